@@ -4,22 +4,36 @@
 #include <errno.h>
 #include <sys/socket.h>
 
-/* "MSG subject sid [reply] size" and "HMSG subject sid [reply] headers size": what comes behind the line. */
+static void keep_word(char *to, size_t cap, slice word)
+{
+    size_t len = word.len < cap ? word.len : cap - 1;
+    memcpy(to, slice_ptr(word), len);
+    to[len] = '\0';
+}
+
+/* "MSG subject sid [reply] size" and "HMSG subject sid [reply] headers size": what comes behind the line.
+ * Without sscanf, which would take as long as a server takes to store the message. */
 static size_t read_line(struct reader *r)
 {
-    char word[6][192];
-    int words = sscanf(r->line, "%191s %191s %191s %191s %191s %191s", word[0], word[1], word[2], word[3],
-                       word[4], word[5]);
-    bool headers = word[0][0] == 'H';
-    if (words < 4 || strstr(word[0], "MSG") == NULL) {
-        if (word[0][0] == '-')
+    slice word[6];
+    size_t words = 0;
+    for (const char *p = r->line; words < 6 && (unsigned char)*p > ' '; words++) {
+        const char *from = p;
+        while ((unsigned char)*p > ' ')
+            p++;
+        word[words] = slice_make(from, (size_t)(p - from));
+        while (*p == ' ')
+            p++;
+    }
+    bool headers = words >= 5 && slice_eq_str(word[0], "HMSG");
+    if (!headers && (words < 4 || !slice_eq_str(word[0], "MSG"))) {
+        if (r->line[0] == '-')
             fail("the server says %s", r->line);
         return 0;
     }
-    bool replied = words == (headers ? 6 : 5);
-    snprintf(r->frame.subject, sizeof r->frame.subject, "%.127s", word[1]);
-    snprintf(r->frame.reply, sizeof r->frame.reply, "%s", replied ? word[3] : "");
-    return strtoul(word[words - 1], NULL, 10) + 2;
+    keep_word(r->frame.subject, sizeof r->frame.subject, word[1]);
+    keep_word(r->frame.reply, sizeof r->frame.reply, words == (headers ? 6 : 5) ? word[3] : SLICE_EMPTY);
+    return strtoul((const char *)word[words - 1].ptr, NULL, 10) + 2;
 }
 
 static void end_frame(struct reader *r)
