@@ -20,6 +20,7 @@
 #include <sys/uio.h>
 
 #define DISK_PATH_MAX 4096
+#define DISK_PAGE     4096u
 
 enum disk_open_flags {
     DISK_READ = 1,   /* read only */
@@ -27,6 +28,9 @@ enum disk_open_flags {
     DISK_CREATE = 4, /* create when absent (mode 0600) */
     DISK_EXCL = 8,   /* with CREATE: -EEXIST when present */
     DISK_TRUNC = 16, /* empty it */
+    /* Past the system's cache, where the file system can. For disk_pwritev_synced alone, whose addresses,
+     * lengths and places must be multiples of DISK_PAGE then. */
+    DISK_DIRECT = 32,
 };
 
 struct disk_stat {
@@ -48,6 +52,8 @@ struct disk_ops {
     /* NULL: see disk_pread_cached */
     ssize_t (*pread_cached)(struct disk_file *, void *buf, size_t len, uint64_t at);
     ssize_t (*pwritev)(struct disk_file *, const struct iovec *iov, int count, uint64_t at);
+    /* NULL: see disk_pwritev_synced */
+    int (*pwritev_synced)(struct disk_file *, const struct iovec *iov, int count, uint64_t at);
     int (*truncate)(struct disk_file *, uint64_t size);
     int (*reserve)(struct disk_file *,
                    uint64_t size);   /* space for `size` bytes without changing the length */
@@ -109,6 +115,18 @@ static inline int disk_reserve(struct disk_file *f, uint64_t size)
 static inline int disk_sync(struct disk_file *f)
 {
     return f->ops->sync(f);
+}
+/* These bytes are on disk when it returns 0; of others in the file it says nothing. */
+static inline int disk_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
+{
+    if (f->ops->pwritev_synced != NULL)
+        return f->ops->pwritev_synced(f, iov, count, at);
+    ssize_t n = disk_pwritev(f, iov, count, at);
+    return n < 0 ? (int)n : disk_sync(f);
+}
+static inline uint64_t disk_whole_pages(uint64_t bytes)
+{
+    return (bytes + DISK_PAGE - 1) / DISK_PAGE * DISK_PAGE;
 }
 static inline int disk_file_stat(struct disk_file *f, struct disk_stat *out)
 {

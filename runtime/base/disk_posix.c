@@ -51,6 +51,8 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
         free(f);
         return -err;
     }
+    if (flags & DISK_DIRECT) /* where that is refused the cache is used */
+        (void)fcntl(f->fd, F_SETFL, O_DIRECT);
     f->base.ops = &posix_ops;
     *out = &f->base;
     return 0;
@@ -163,17 +165,46 @@ static uint64_t now_ns(void)
     return (uint64_t)t.tv_sec * 1000 * MS + (uint64_t)t.tv_nsec;
 }
 
-static int posix_sync(struct disk_file *f)
+static void count_sync(uint64_t begin)
 {
-    uint64_t begin = now_ns();
-    int rc = result(fdatasync(fd_of(f)));
     uint64_t took = now_ns() - begin;
     size_t i = 0;
     while (i < DISK_SYNC_BOUNDS && took > disk_sync_bounds[i])
         i++;
     atomic_fetch_add_explicit(&sync_counts[i], 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&sync_total, took, memory_order_relaxed);
+}
+
+static int posix_sync(struct disk_file *f)
+{
+    uint64_t begin = now_ns();
+    int rc = result(fdatasync(fd_of(f)));
+    count_sync(begin);
     return rc;
+}
+
+/* The system can not do it in that way: pages are too small for this disk, or the call is unknown. */
+static bool is_refusal(int error)
+{
+    return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS || error == EPERM || error == EINTR;
+}
+
+static int posix_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
+{
+    size_t want = 0;
+    for (int i = 0; i < count; i++)
+        want += iov[i].iov_len;
+    uint64_t begin = now_ns();
+    ssize_t n = pwritev2(fd_of(f), iov, count, (off_t)at, RWF_DSYNC);
+    if (n < 0 && !is_refusal(errno))
+        return -errno;
+    if (n == (ssize_t)want) {
+        count_sync(begin);
+        return 0;
+    }
+    /* Through the cache from now on, which takes any piece, and tells why a write was short. */
+    n = fcntl(fd_of(f), F_SETFL, 0) < 0 ? -errno : posix_pwritev(f, iov, count, at);
+    return n < 0 ? (int)n : posix_sync(f);
 }
 
 bool disk_sync_times(const struct disk *d, struct disk_sync_times *out)
@@ -299,6 +330,7 @@ static const struct disk_ops posix_ops = {
     .pread = posix_pread,
     .pread_cached = posix_pread_cached,
     .pwritev = posix_pwritev,
+    .pwritev_synced = posix_pwritev_synced,
     .truncate = posix_truncate,
     .reserve = posix_reserve,
     .sync = posix_sync,

@@ -1,9 +1,11 @@
 #include "store/journal.h"
 
+#include "store/appender.h"
 #include "store/files.h"
 #include "store/format/hash.h"
 
 #include <errno.h>
+#include <stdalign.h>
 #include <stdio.h>
 
 #define MAGIC       "MIDGEJNL"
@@ -15,8 +17,7 @@
 #define SEGMENT_MAX (4ULL << 30)
 #define SALT_SIZE   16
 #define SPARE       "midge.journal.spare"
-#define ZEROS       4096
-#define PIECE       64 /* of those, by which a file grows ahead of its entries */
+#define PIECE       64 /* pages by which a file grows ahead of its entries */
 
 /* A segment that a crash has left, and what of it is still claimed. */
 struct leftover {
@@ -45,12 +46,11 @@ struct journal {
     uint64_t segment_bytes;
     struct disk_file *file; /* the segment that takes entries; NULL before the first */
     uint64_t generation;
-    uint64_t size;
-    uint64_t end; /* of the file: behind `size` are zeros, or what it held before */
+    struct appender out;
+    uint64_t end; /* of the file: behind the entries are zeros, or what it held before */
     struct hash_key key;
-    struct byte_buf group;
     bool has_spare;   /* SPARE is the file of a retired segment, to be used again */
-    uint64_t spoiled; /* the youngest generation whose sync has failed: no file up to it is used again, as
+    uint64_t spoiled; /* the youngest generation whose write has failed: no file up to it is used again, as
                          what is written over such a place may never reach the disk (files_renew) */
     uint64_t oldest;  /* of this process that may still exist */
     uint64_t held;    /* generation that claims of an earlier process were carried into; 0: none */
@@ -302,9 +302,8 @@ int journal_claimed(struct journal *j, slice path)
 
 /* ---- segments ---- */
 
-static int sync_segment(struct journal *j)
+static int note_result(struct journal *j, int rc)
 {
-    int rc = disk_sync(j->file);
     if (rc < 0)
         j->spoiled = j->generation;
     return rc;
@@ -312,10 +311,13 @@ static int sync_segment(struct journal *j)
 
 static int write_header(struct journal *j)
 {
-    uint8_t h[HEADER] = {0};
+    uint8_t *h = appender_room(&j->out, HEADER);
+    if (h == NULL)
+        return journal_flush(j);
     /* Eight bytes, no string: NOLINTNEXTLINE(bugprone-not-null-terminated-result) */
     memcpy(h, MAGIC, 8);
     put_u32(h + 8, VERSION);
+    put_u32(h + 12, 0);
     put_u64(h + 16, j->generation);
     /* The salt tells entries of this segment from anything else that could lie in a reused file. The
      * generation is never used twice in a folder, so it is salt enough; sums guard against damage, not
@@ -324,8 +326,7 @@ static int write_header(struct journal *j)
     put_u64(h + 32, ~j->generation);
     j->key = key_of(h + 24);
     put_u64(h + HEADER - STORE_SUM_SIZE, hash64(&j->key, h, HEADER - STORE_SUM_SIZE));
-    ssize_t n = disk_pwrite(j->file, h, sizeof h, 0);
-    return n < 0 ? (int)n : sync_segment(j);
+    return journal_flush(j);
 }
 
 int journal_roll(struct journal *j)
@@ -334,6 +335,7 @@ int journal_roll(struct journal *j)
     if (j->file != NULL)
         disk_close(j->file);
     j->file = NULL;
+    appender_free(&j->out);
     j->generation++;
     if (!segment_path(j, j->generation, path))
         return -ENAMETOOLONG;
@@ -343,7 +345,7 @@ int journal_roll(struct journal *j)
         rc = disk_rename(j->disk, old, path);
     j->has_spare = false;
     if (rc == 0 || rc == -ENOENT)
-        rc = disk_open(j->disk, path, DISK_WRITE | DISK_CREATE, &j->file);
+        rc = disk_open(j->disk, path, DISK_WRITE | DISK_CREATE | DISK_DIRECT, &j->file);
     if (rc < 0)
         j->file = NULL;
     if (rc == 0)
@@ -352,7 +354,6 @@ int journal_roll(struct journal *j)
         rc = disk_file_stat(j->file, &there);
     if (rc == 0)
         rc = disk_sync_dir(j->disk, j->dir);
-    j->size = HEADER;
     j->end = there.size;
     if (rc < 0 && j->file != NULL) {
         disk_close(j->file);
@@ -364,7 +365,7 @@ int journal_roll(struct journal *j)
 /* What lies before it is written. */
 static uint64_t grown_to(const struct journal *j)
 {
-    return j->end > j->size ? j->end : j->size;
+    return disk_whole_pages(j->end > j->out.size ? j->end : j->out.size);
 }
 
 bool journal_can_grow(const struct journal *j)
@@ -374,7 +375,7 @@ bool journal_can_grow(const struct journal *j)
 
 int journal_grow(struct journal *j)
 {
-    static const uint8_t zeros[ZEROS];
+    static alignas(DISK_PAGE) const uint8_t zeros[DISK_PAGE];
     struct iovec piece[PIECE];
     uint64_t from = grown_to(j);
     if (!journal_can_grow(j))
@@ -382,11 +383,10 @@ int journal_grow(struct journal *j)
     int count = 0;
     for (uint64_t at = from; at < j->segment_bytes && count < PIECE; at += sizeof zeros)
         piece[count++] = (struct iovec){.iov_base = (void *)(uintptr_t)zeros, .iov_len = sizeof zeros};
-    ssize_t n = disk_pwritev(j->file, piece, count, from);
-    int rc = n < 0 ? (int)n : sync_segment(j);
+    int rc = note_result(j, disk_pwritev_synced(j->file, piece, count, from));
     if (rc < 0)
         return rc;
-    j->end = from + (uint64_t)n;
+    j->end = from + (uint64_t)count * sizeof zeros;
     return 1;
 }
 
@@ -450,41 +450,31 @@ int journal_retire(struct journal *j, uint64_t generation)
 
 void journal_add(struct journal *j, const struct journal_entry *e)
 {
-    struct byte_buf *b = &j->group;
     slice path = relative(j, e->path);
-    size_t from = b->len, size = ENTRY_HEAD + path.len + e->bytes.len + STORE_SUM_SIZE;
-    buf_u32(b, (uint32_t)size);
-    buf_u16(b, (uint16_t)path.len);
-    buf_u16(b, e->is_void ? KIND_VOID : KIND_BYTES);
-    buf_u64(b, j->generation);
-    buf_u32(b, e->block);
-    buf_u32(b, 0);
-    buf_u64(b, e->offset);
-    buf_slice(b, path);
-    buf_slice(b, e->bytes);
-    if (!b->failed)
-        buf_u64(b, hash64(&j->key, b->ptr + from, b->len - from));
+    size_t summed = ENTRY_HEAD + path.len + e->bytes.len;
+    uint8_t *p = appender_room(&j->out, summed + STORE_SUM_SIZE);
+    if (p == NULL)
+        return;
+    put_u32(p, (uint32_t)(summed + STORE_SUM_SIZE));
+    put_u16(p + 4, (uint16_t)path.len);
+    put_u16(p + 6, e->is_void ? KIND_VOID : KIND_BYTES);
+    put_u64(p + 8, j->generation);
+    put_u32(p + 16, e->block);
+    put_u32(p + 20, 0);
+    put_u64(p + 24, e->offset);
+    memcpy(p + ENTRY_HEAD, slice_ptr(path), path.len);
+    memcpy(p + ENTRY_HEAD + path.len, slice_ptr(e->bytes), e->bytes.len);
+    put_u64(p + summed, hash64(&j->key, p, summed));
 }
 
 size_t journal_group_size(const struct journal *j)
 {
-    return j->group.len;
+    return j->out.gathered;
 }
 
 int journal_flush(struct journal *j)
 {
-    int rc = j->group.failed ? -ENOMEM : 0;
-    if (rc == 0 && j->file == NULL)
-        rc = -EBADF;
-    if (rc == 0) {
-        ssize_t n = disk_pwrite(j->file, j->group.ptr, j->group.len, j->size);
-        rc = n < 0 ? (int)n : sync_segment(j);
-    }
-    if (rc == 0)
-        j->size += j->group.len;
-    j->group.len = 0;
-    j->group.failed = false;
-    return rc;
+    return note_result(j, appender_flush(&j->out, j->file));
 }
 
 uint64_t journal_generation(const struct journal *j)
@@ -492,9 +482,14 @@ uint64_t journal_generation(const struct journal *j)
     return j->generation;
 }
 
+uint64_t journal_size(const struct journal *j)
+{
+    return j->out.size;
+}
+
 bool journal_is_full(const struct journal *j)
 {
-    return j->file == NULL || j->size >= j->segment_bytes;
+    return j->file == NULL || j->out.size >= j->segment_bytes;
 }
 
 /* All is in the blocks but claims that nobody has taken: these get a segment of their own, the others go. */
@@ -523,7 +518,7 @@ int journal_close(struct journal *j, bool clean)
         disk_close(j->file);
     for (size_t i = 0; i < j->left_count; i++)
         buf_free(&j->left[i].bytes);
-    buf_free(&j->group);
+    appender_free(&j->out);
     free(j->left);
     free(j->claims);
     free(j->dir);

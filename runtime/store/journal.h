@@ -49,6 +49,7 @@ size_t journal_group_size(const struct journal *);
 
 /* The generation that takes entries now; `full` when the next group begins a new one. */
 uint64_t journal_generation(const struct journal *);
+uint64_t journal_size(const struct journal *); /* bytes of it so far */
 bool journal_is_full(const struct journal *);
 /* Begin a new segment. */
 int journal_roll(struct journal *);

@@ -33,7 +33,7 @@ struct sim_file {
     struct sim_disk *disk;
     struct sim_node *node;
     unsigned life;
-    bool writable;
+    bool writable, direct;
     char path[];
 };
 
@@ -161,8 +161,12 @@ static int do_open(struct sim_disk *d, const char *path, int flags, struct disk_
     struct sim_file *f = malloc(sizeof *f + len);
     if (f == NULL)
         abort();
-    *f = (struct sim_file){
-        .base.ops = &sim_ops, .disk = d, .node = n, .life = d->life, .writable = (flags & DISK_WRITE) != 0};
+    *f = (struct sim_file){.base.ops = &sim_ops,
+                           .disk = d,
+                           .node = n,
+                           .life = d->life,
+                           .writable = (flags & DISK_WRITE) != 0,
+                           .direct = (flags & DISK_DIRECT) != 0};
     memcpy(f->path, path, len);
     sim_node_use(&d->tree, n);
     d->open++;
@@ -241,8 +245,11 @@ static ssize_t sim_pwritev(struct disk_file *base, const struct iovec *iov, int 
     struct sim_file *f = (struct sim_file *)base;
     struct sim_disk *d = f->disk;
     size_t len = 0;
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
+        if (f->direct && (at | (uintptr_t)iov[i].iov_base | iov[i].iov_len) % DISK_PAGE != 0)
+            return -EINVAL;
         len += iov[i].iov_len;
+    }
     int rc = enter_file(f, SIM_WRITE, true, len);
     if (f->life != d->life)
         return -EIO;
