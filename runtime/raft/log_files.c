@@ -216,7 +216,7 @@ int log_remove_block(struct file_log *l, size_t i)
     }
     log_runs_drop(&l->fresh, number);
     if (l->blocks[i].file != NULL)
-        storage_file_release(l->blocks[i].file);
+        storage_file_removed(l->blocks[i].file);
     memmove(l->blocks + i, l->blocks + i + 1, (l->block_count - i - 1) * sizeof *l->blocks);
     l->block_count--;
     return 0;

@@ -88,6 +88,7 @@ void storage_port_free(struct storage_port *p)
 int storage_close(struct storage *st)
 {
     int rc = 0, done;
+    storage_forget_removed(st);
     while ((done = storage_retire_some(st, SIZE_MAX, true)) > 0) {
     }
     rc = done;
@@ -305,6 +306,8 @@ bool storage_run(struct storage *st)
     pthread_mutex_lock(&st->lock);
     struct storage_job *jobs = queue_take_all(&st->waiting);
     pthread_mutex_unlock(&st->lock);
+    if (st->opt.wake_bulk == NULL)
+        storage_forget_removed(st);
     if (jobs == NULL)
         return run_replacements(st, IDLE_REPLACED) || storage_retire_some(st, IDLE_SYNCS, false) > 0 ||
                storage_grow_ahead(st);
@@ -320,7 +323,7 @@ bool storage_run_bulk(struct storage *st)
     struct storage_job *j = queue_take(&st->bulk);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
-        return false;
+        return storage_forget_removed(st);
     j->next = NULL;
     j->rc = begin_job(st, j);
     end_group(st, j, group_files(j, &count));

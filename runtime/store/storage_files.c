@@ -6,6 +6,7 @@
 
 #define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too: each holds a descriptor */
 
+#define RIPE  4  /* an old segment is left alone until the next one has that part of its size */
 #define ROOMY 16 /* segments that a disk has room for where their space is written ahead */
 
 /* ---- files ---- */
@@ -65,7 +66,8 @@ void storage_file_release(struct storage_file *f)
     pthread_mutex_unlock(&st->lock);
     if (!last)
         return;
-    disk_close(f->file);
+    if (f->file != NULL)
+        disk_close(f->file);
     free_file(f);
 }
 
@@ -77,6 +79,52 @@ int storage_file_reserve(struct storage_file *f, uint64_t size)
 int storage_file_truncate(struct storage_file *f, uint64_t size)
 {
     return disk_truncate(f->file, size);
+}
+
+/* ---- files that were removed ---- */
+
+void storage_file_removed(struct storage_file *f)
+{
+    struct storage *st = f->storage;
+    pthread_mutex_lock(&st->lock);
+    f->next_removed = st->removed;
+    st->removed = f;
+    pthread_mutex_unlock(&st->lock);
+    void (*wake)(void *) = st->opt.wake_bulk != NULL ? st->opt.wake_bulk : st->opt.wake;
+    if (wake != NULL)
+        wake(st->opt.wake_ctx);
+}
+
+/* Until that is done a power cut may bring it back, and then it needs its bytes. */
+static bool sync_removal(const struct storage_file *f)
+{
+    char folder[DISK_PATH_MAX];
+    snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(f->path, '/') - f->path), f->path);
+    return disk_sync_dir(f->storage->opt.disk, folder) == 0;
+}
+
+bool storage_forget_removed(struct storage *st)
+{
+    pthread_mutex_lock(&st->lock);
+    struct storage_file *all = st->removed, *next;
+    st->removed = NULL;
+    pthread_mutex_unlock(&st->lock);
+    bool any = all != NULL, synced = false;
+    for (struct storage_file *f = all; f != NULL; f = next) {
+        next = f->next_removed;
+        synced = synced || sync_removal(f);
+        if (synced) {
+            pthread_mutex_lock(&f->syncing);
+            struct disk_file *open = f->file;
+            f->file = NULL;
+            f->unsynced = false;
+            pthread_mutex_unlock(&f->syncing);
+            disk_close(open);
+        }
+        synced = synced && next != NULL && strcmp(next->dir, f->dir) == 0; /* once for a row of them */
+        storage_file_release(f);
+    }
+    return any;
 }
 
 /* ---- files whose sync has failed ---- */
@@ -177,7 +225,7 @@ static int sync_file(struct storage_file *f)
 int storage_sync_file(struct storage_file *f)
 {
     pthread_mutex_lock(&f->syncing);
-    int rc = sync_file(f);
+    int rc = f->file == NULL ? 0 : sync_file(f);
     pthread_mutex_unlock(&f->syncing);
     return rc;
 }
@@ -253,10 +301,19 @@ int storage_list_dirty(struct storage *st, struct storage_file *f)
     return 0;
 }
 
+/* The oldest segment takes no more entries, and the next one is well begun: meanwhile the blocks of busy raft
+ * logs have gone, without ever having been written to the disk. */
+static bool is_ripe(const struct storage *st)
+{
+    const struct dirty_list *next = st->dirty->next;
+    return next != NULL && (next->next != NULL || next->count >= SEGMENT_FILES / RIPE ||
+                            journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
+}
+
 int storage_retire_some(struct storage *st, size_t n, bool all)
 {
     struct dirty_list *l = st->dirty;
-    if (l == NULL || (l->next == NULL && !all))
+    if (l == NULL || (!all && !is_ripe(st)))
         return 0;
     for (; n > 0 && l->synced < l->count; l->synced++) {
         struct storage_file *f = l->files[l->synced];

@@ -14,7 +14,7 @@
 
 struct storage_file {
     struct storage *storage;
-    struct disk_file *file;
+    struct disk_file *file; /* NULL, under `syncing`: it is removed for good */
     char *path;
     char *dir; /* of the store, as the journal names it */
     uint32_t block;
@@ -25,6 +25,7 @@ struct storage_file {
     bool in_group;                   /* from here on of the thread that has the store's job */
     int rc;                          /* of the group's sync */
     struct storage_file *next_dirty; /* in the group at work */
+    struct storage_file *next_removed;
 };
 
 /* The files whose bytes a journal segment holds. */
@@ -62,11 +63,12 @@ struct storage {
     char *dir;
     pthread_mutex_t lock;
     pthread_cond_t completed;
-    struct job_queue waiting;   /* under the lock */
-    struct job_queue bulk;      /* under the lock: for storage_run_bulk */
-    struct job_queue replacing; /* under the lock: jobs that replace a file */
-    struct suspect *suspects;   /* under the lock */
-    pthread_mutex_t claim_lock; /* for the journal's claims */
+    struct job_queue waiting;     /* under the lock */
+    struct job_queue bulk;        /* under the lock: for storage_run_bulk */
+    struct job_queue replacing;   /* under the lock: jobs that replace a file */
+    struct suspect *suspects;     /* under the lock */
+    struct storage_file *removed; /* under the lock: held until their folders are synced */
+    pthread_mutex_t claim_lock;   /* for the journal's claims */
     struct journal *journal;
     struct dirty_list *dirty; /* oldest first; the last is the present segment's */
     size_t newly_listed;      /* files, since the last look at the old segments */
@@ -78,6 +80,8 @@ const char *storage_relative(const struct storage *st, const char *dir);
 
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);
+/* [either storage thread] Be done with the files that were removed. false: there was none. */
+bool storage_forget_removed(struct storage *st);
 /* The segment that takes entries now has bytes of the file: it must be synced before that can go. */
 int storage_list_dirty(struct storage *st, struct storage_file *f);
 /* There is a segment that takes entries; a new one when the present is full or broken. */

@@ -20,6 +20,9 @@ int storage_file_open(struct storage_port *, const char *dir, uint32_t block, bo
                       struct storage_file **out);
 void storage_file_hold(struct storage_file *); /* one more to release it */
 void storage_file_release(struct storage_file *);
+/* The same when its name was removed, and nothing more is going to be written: the storage syncs that, and
+ * then neither needs to sync the file nor keeps its space. */
+void storage_file_removed(struct storage_file *);
 /* Owner of the store: space for the file up to `size` bytes; -ENOSPC when there is none. Runs at once. */
 int storage_file_reserve(struct storage_file *, uint64_t size);
 /* Cut the file to `size`, which also gives back what was reserved beyond. Nothing may be in work for it. */

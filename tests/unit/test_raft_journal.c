@@ -320,10 +320,44 @@ static void no_promise_is_alone(void)
     }
 }
 
+static void count_block_syncs(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    (void)bytes;
+    *(unsigned *)ctx += op == SIM_SYNC && strstr(path, ".blk") != NULL;
+}
+
+/* The journal has made its entries durable, and snapshots take them away before the journal wants to. */
+static void the_blocks_of_a_busy_log_never_reach_the_disk(void)
+{
+    enum { SEGMENT = 100000 };
+    struct server s;
+    struct group g;
+    unsigned syncs = 0;
+    uint64_t most = 0;
+    server_new(&s, 1, SEGMENT);
+    group_open(&g, &s, 0, 0, false);
+    sim_disk_on_call(s.sim, count_block_syncs, &syncs);
+    for (uint64_t i = 1; i <= 3000; i++) {
+        CU_ASSERT_EQUAL_FATAL(raft_log_append(g.log, body_of(i, 0), 1), 0);
+        CU_ASSERT_EQUAL_FATAL(group_sync(&g), 0);
+        if (i % 20 == 0)
+            CU_ASSERT_EQUAL_FATAL(raft_log_compact(g.log, i - 2), 0);
+        while (storage_run(s.storage)) {
+        }
+        most = sim_disk_used(s.sim) > most ? sim_disk_used(s.sim) : most;
+    }
+    CU_ASSERT(sim_disk_counts(s.sim)->bytes_written > 10 * SEGMENT);
+    CU_ASSERT_EQUAL(syncs, 0);
+    CU_ASSERT(most < 2 * SEGMENT + SEGMENT / 4); /* nor do they keep their space */
+    group_close(&g);
+    server_free(&s);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(many_groups_take_one_sync),
     UNIT_TEST(a_synced_entry_survives_in_the_journal),
     UNIT_TEST(no_promise_is_alone),
+    UNIT_TEST(the_blocks_of_a_busy_log_never_reach_the_disk),
 };
 
 UNIT_MAIN("raft journal", tests)
