@@ -62,6 +62,14 @@ void net_soon(struct net_loop *l, struct net_task *task)
     l->last_soon = task;
 }
 
+void net_sooner(struct net_loop *l, struct net_task *task)
+{
+    task->next = l->soon;
+    if (l->soon == NULL)
+        l->last_soon = task;
+    l->soon = task;
+}
+
 static void run_soon(struct net_loop *l)
 {
     struct net_task *task = l->soon;

@@ -86,6 +86,8 @@ void net_post(struct net_loop *l, struct net_task *task);
  * has happened meanwhile. Posted from such a task it runs in the next turn when there is much to do. The task
  * is in one list at a time. */
 void net_soon(struct net_loop *l, struct net_task *task);
+/* The same, before those that wait: for what gives another thread its work. */
+void net_sooner(struct net_loop *l, struct net_task *task);
 
 /* [loop] Run what others have posted so far. */
 void net_drain_inbox(struct net_loop *l);

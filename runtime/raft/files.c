@@ -54,7 +54,7 @@ static int load(const struct raft_files *f, const char *name, uint8_t **bytes, s
     return rc;
 }
 
-static int write_temporary(struct raft_files *f, const char *path, const struct iovec *iov, int count)
+static int write_temporary(const struct raft_files *f, const char *path, const struct iovec *iov, int count)
 {
     struct disk_file *file;
     int rc = disk_open(f->disk, path, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &file);
@@ -66,13 +66,13 @@ static int write_temporary(struct raft_files *f, const char *path, const struct 
     return rc != 0 ? rc : closed;
 }
 
-/* NAME.tmp, written and synced, takes the place of NAME; then the folder is synced. */
-static int replace(struct raft_files *f, const char *folder, const char *name, const struct iovec *iov,
-                   int count)
+/* BESIDE.tmp, written and synced, takes the place of NAME; then the folder is synced. */
+static int replace_by(const struct raft_files *f, const char *folder, const char *beside, const char *name,
+                      const struct iovec *iov, int count)
 {
     char path[DISK_PATH_MAX], tmp[DISK_PATH_MAX], dir[DISK_PATH_MAX];
     int n = snprintf(path, sizeof path, "%s%s/%s", f->dir, folder, name);
-    int m = snprintf(tmp, sizeof tmp, "%s%s/%s.tmp", f->dir, folder, name);
+    int m = snprintf(tmp, sizeof tmp, "%s%s/%s.tmp", f->dir, folder, beside);
     int k = snprintf(dir, sizeof dir, "%s%s", f->dir, folder);
     if (n >= DISK_PATH_MAX || m >= DISK_PATH_MAX || k >= DISK_PATH_MAX)
         return -ENAMETOOLONG;
@@ -84,6 +84,11 @@ static int replace(struct raft_files *f, const char *folder, const char *name, c
     if (rc != 0)
         disk_unlink(f->disk, tmp); /* the error that counts is rc */
     return rc;
+}
+
+static int replace(const struct raft_files *f, const char *name, const struct iovec *iov, int count)
+{
+    return replace_by(f, "", name, name, iov, count);
 }
 
 /* ---- the folder ---- */
@@ -394,7 +399,7 @@ int raft_files_save_vote(struct raft_files *f, const struct raft_promise *p)
     put_u64(tav, p->term);
     memcpy(tav + 8, &p->vote, 8);
     struct iovec iov = {tav, p->vote == 0 ? 8 : 16};
-    return replace(f, "", "tav.idx", &iov, 1);
+    return replace(f, "tav.idx", &iov, 1);
 }
 
 /* ---- peers ---- */
@@ -471,9 +476,9 @@ int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers)
     size_t len = raft_peers_encode(peers, bytes);
     hash_sum(&f->key, slice_make(bytes, len), bytes + len);
     struct iovec summed = {bytes, len + STORE_SUM_SIZE}, plain = {bytes, len};
-    int rc = replace(f, "", "peers.sum", &summed, 1);
+    int rc = replace(f, "peers.sum", &summed, 1);
     if (rc == 0)
-        rc = replace(f, "", "peers.idx", &plain, 1);
+        rc = replace(f, "peers.idx", &plain, 1);
     free(bytes);
     return rc;
 }
@@ -527,6 +532,7 @@ static bool parse_name(const char *name, uint64_t *term, uint64_t *index)
 struct search {
     struct raft_files *f;
     uint64_t term, index; /* the newest; or the one to keep */
+    uint64_t most;        /* index of the newest */
     bool dropping;
     int rc;
 };
@@ -551,7 +557,7 @@ static int look(void *ctx, const char *name, bool is_dir)
         s->rc = drop(s->f, name);
         return s->rc;
     }
-    if (!s->dropping && (term > s->term || (term == s->term && index > s->index))) {
+    if (!s->dropping && index <= s->most && (term > s->term || (term == s->term && index > s->index))) {
         s->term = term;
         s->index = index;
     }
@@ -584,9 +590,10 @@ static bool parse_snapshot(const struct raft_files *f, uint8_t *bytes, size_t le
     return out->index > 0 && raft_peers_decode(slice_make(bytes + 20, peers), &out->peers, ids);
 }
 
-int raft_files_load_snapshot(struct raft_files *f, struct raft_snapshot_file *out, raft_id *ids)
+int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_snapshot_file *out,
+                             raft_id *ids)
 {
-    struct search s = {.f = f};
+    struct search s = {.f = f, .most = most};
     int rc = scan(f, &s);
     if (rc != 0)
         return rc;
@@ -608,12 +615,12 @@ int raft_files_load_snapshot(struct raft_files *f, struct raft_snapshot_file *ou
     return 0;
 }
 
-int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s)
+int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
+                              struct raft_snapshot_draft *out)
 {
     size_t peers = 10 + s->peers.count * sizeof *s->peers.ids;
     size_t len = 20 + peers + s->data.len + STORE_SUM_SIZE;
     uint8_t *bytes = malloc(len);
-    char name[64];
     if (bytes == NULL)
         return -ENOMEM;
     put_u64(bytes, s->term);
@@ -623,20 +630,43 @@ int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_fi
     if (s->data.len > 0)
         memcpy(bytes + 20 + peers, s->data.ptr, s->data.len);
     hash_sum(&f->key, slice_make(bytes, len - STORE_SUM_SIZE), bytes + len - STORE_SUM_SIZE);
-    snprintf(name, sizeof name, "snap.%llu.%llu", (unsigned long long)s->term, (unsigned long long)s->index);
-    struct iovec iov = {bytes, len};
-    int rc = replace(f, "/snapshots", name, &iov, 1);
-    free(bytes);
+    *out = (struct raft_snapshot_draft){.term = s->term, .index = s->index, .bytes = bytes, .len = len};
+    return 0;
+}
+
+static int put_snapshot(const struct raft_files *f, const char *beside, const struct raft_snapshot_draft *d)
+{
+    char name[64];
+    const struct iovec iov = {d->bytes, d->len};
+    snprintf(name, sizeof name, "snap.%llu.%llu", (unsigned long long)d->term, (unsigned long long)d->index);
+    return replace_by(f, "/snapshots", beside, name, &iov, 1);
+}
+
+/* The owner may take the temporary file away, as a name that is no snapshot's: then this fails. */
+int raft_files_save_draft(const struct raft_files *f, const struct raft_snapshot_draft *d)
+{
+    return put_snapshot(f, "draft", d);
+}
+
+int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s)
+{
+    struct raft_snapshot_draft d;
+    int rc = raft_files_draft_snapshot(f, s, &d);
+    if (rc != 0)
+        return rc;
+    rc = put_snapshot(f, "snap", &d);
+    free(d.bytes);
     return rc;
+}
+
+int raft_files_sync_snapshots(const struct raft_files *f)
+{
+    char dir[DISK_PATH_MAX];
+    return path_of(f, "snapshots", dir) ? disk_sync_dir(f->disk, dir) : -ENAMETOOLONG;
 }
 
 int raft_files_drop_snapshots(struct raft_files *f, uint64_t term, uint64_t index)
 {
     struct search s = {.f = f, .term = term, .index = index, .dropping = true};
-    char dir[DISK_PATH_MAX];
-    if (!path_of(f, "snapshots", dir))
-        return -ENAMETOOLONG;
-    /* The one that stays must be there for good: a process that was killed may have named it a moment ago. */
-    int rc = index > 0 ? disk_sync_dir(f->disk, dir) : 0;
-    return rc == 0 ? scan(f, &s) : rc;
+    return scan(f, &s);
 }

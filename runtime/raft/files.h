@@ -81,11 +81,25 @@ struct raft_snapshot_file {
     slice data;
     uint8_t *bytes; /* owner of data; free it */
 };
-/* The newest snapshot. -ENOENT: none. -EBADMSG: it is damaged. Names that are no snapshot's are removed. */
-int raft_files_load_snapshot(struct raft_files *f, struct raft_snapshot_file *out, raft_id *ids);
+/* The newest snapshot with an index up to `most`. -ENOENT: none. -EBADMSG: it is damaged. Names that are no
+ * snapshot's are removed. */
+int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_snapshot_file *out,
+                             raft_id *ids);
 /* Written and synced; older ones are removed with raft_files_drop_snapshots. */
 int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s);
-/* All but that one (0, 0: all). */
+/* The same in two steps: the bytes of the file (free them), and [any one thread, beside the owner] the disk.
+ */
+struct raft_snapshot_draft {
+    uint64_t term, index;
+    uint8_t *bytes;
+    size_t len;
+};
+int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
+                              struct raft_snapshot_draft *out);
+int raft_files_save_draft(const struct raft_files *f, const struct raft_snapshot_draft *d);
+/* The names of those that are there. */
+int raft_files_sync_snapshots(const struct raft_files *f);
+/* All but that one, whose name must be synced (0, 0: all). */
 int raft_files_drop_snapshots(struct raft_files *f, uint64_t term, uint64_t index);
 
 /* Peer state as bytes (docs/spec/raft.md 3.5); out has room for 10 + 8 * count. */

@@ -62,7 +62,10 @@ static int do_append(struct raft_node *n, const struct raft_effect *f)
     note_stored(n, &f->msg.append);
     if (n->host.stored != NULL)
         n->host.stored(n->ctx, f->index, &f->msg.append);
-    return raft_log_append(n->log, body, n->wall);
+    int rc = raft_log_append(n->log, body, n->wall);
+    if (rc == 0 && !n->volatile_log)
+        raft_recent_add(&n->recent, f->index, &f->msg.append);
+    return rc;
 }
 
 /* Damage heals from a peer. Any other error is the disk's: to cut off what it may still hold would make one
@@ -96,7 +99,9 @@ static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
     struct raft_snapshot_file s;
     raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
     uint8_t *peers = malloc(10 + RAFT_PEERS_MAX * sizeof *ids);
-    int rc = ids == NULL || peers == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, &s, ids);
+    int rc = ids == NULL || peers == NULL
+                 ? -ENOMEM
+                 : raft_files_load_snapshot(&n->files, f->msg.append.pindex, &s, ids);
     if (rc == 0) {
         struct raft_entry entries[2] = {
             {RAFT_SNAPSHOT, s.data},
@@ -119,6 +124,8 @@ static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
 static int do_install(struct raft_node *n, const struct raft_effect *f)
 {
     struct raft_snapshot_file s = {.term = f->term, .index = f->index, .peers = f->peers, .data = f->data};
+    raft_node_void_drafts(n);
+    raft_recent_clear(&n->recent);
     int rc = raft_files_save_snapshot(&n->files, &s);
     if (rc == 0)
         rc = raft_files_drop_snapshots(&n->files, f->term, f->index);
@@ -168,22 +175,34 @@ static bool handed_up(const struct raft_entry *e)
            (change && e->data.len == sizeof(raft_id));
 }
 
+/* The list is changed. */
+static void hand_up(struct raft_node *n, uint64_t index, uint64_t term, struct raft_entry *list, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (handed_up(&list[i]))
+            list[kept++] = list[i];
+    }
+    n->host.apply(n->ctx, index, term, list, kept);
+}
+
 /* 0, or why the entry cannot be read. */
 static int apply_one(struct raft_node *n, uint64_t index)
 {
     slice stored;
     struct raft_msg m;
+    struct recent_append *kept = raft_recent_take(&n->recent, index);
+    if (kept != NULL) {
+        hand_up(n, index, kept->term, kept->entries, kept->count);
+        free(kept);
+        return 0;
+    }
     int rc = raft_log_read(n->log, index, &stored);
     if (rc != 0)
         return rc;
     if (!raft_wire_decode((struct raft_addr){.place = RAFT_TO_APPEND}, stored, &n->applied, &m))
         return -EBADMSG;
-    size_t count = 0;
-    for (size_t i = 0; i < m.append.count; i++) {
-        if (handed_up(&n->applied.list[i]))
-            n->applied.list[count++] = n->applied.list[i];
-    }
-    n->host.apply(n->ctx, index, m.append.term, n->applied.list, count);
+    hand_up(n, index, m.append.term, n->applied.list, m.append.count);
     return 0;
 }
 
@@ -213,7 +232,7 @@ static int do_apply_snapshot(struct raft_node *n, const struct raft_effect *f)
 {
     struct raft_snapshot_file s;
     raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
-    int rc = ids == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, &s, ids);
+    int rc = ids == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, f->index, &s, ids);
     if (rc == 0) {
         n->host.apply_snapshot(n->ctx, f->index, s.data);
         free(s.bytes);
@@ -249,6 +268,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
     case RAFT_DO_APPEND:
         return do_append(n, f);
     case RAFT_DO_TRUNCATE:
+        raft_recent_clear(&n->recent);
         return raft_log_truncate(n->log, f->index);
     case RAFT_DO_COMPACT:
         return do_compact(n, f);
@@ -391,21 +411,6 @@ void raft_node_applied(struct raft_node *n, int64_t now, uint64_t processed, uin
     settle(n);
 }
 
-enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force)
-{
-    struct raft_snapshot_file s = {.data = state};
-    if (n->error != 0)
-        return RAFT_WRITE_ERROR;
-    enum raft_rc rc = raft_snapshot_head(n->raft, force, &s.term, &s.index, &s.peers);
-    if (rc != RAFT_OK)
-        return rc;
-    /* A failed snapshot is no write error: the log still has all. */
-    if (raft_files_save_snapshot(&n->files, &s) != 0)
-        return RAFT_WRITE_ERROR;
-    struct raft_event e = {.type = RAFT_EV_SNAPSHOT_SAVED, .now = now, .index = s.index, .bytes = state.len};
-    return raft_node_event(n, &e, NULL);
-}
-
 const struct raft *raft_node_raft(const struct raft_node *n)
 {
     return n->raft;
@@ -459,7 +464,7 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
     struct raft_snapshot_file s;
     if (c->raft.volatile_log)
         return raft_files_drop_snapshots(&n->files, 0, 0);
-    int rc = raft_files_load_snapshot(&n->files, &s, ids);
+    int rc = raft_files_load_snapshot(&n->files, UINT64_MAX, &s, ids);
     *lost = rc == -EBADMSG;
     if (rc == -EBADMSG)
         return raft_files_drop_snapshots(&n->files, 0, 0);
@@ -469,7 +474,8 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
     stored->snapshot_index = s.index;
     stored->peers = s.peers;
     free(s.bytes);
-    return raft_files_drop_snapshots(&n->files, s.term, s.index);
+    rc = raft_files_sync_snapshots(&n->files); /* a process that was killed may have named it a moment ago */
+    return rc == 0 ? raft_files_drop_snapshots(&n->files, s.term, s.index) : rc;
 }
 
 static int load_state(struct raft_node *n, const struct raft_node_config *c, bool fresh,
@@ -568,8 +574,10 @@ void raft_node_close(struct raft_node *n)
     if (n == NULL)
         return;
     assert(!n->sync.out);
+    raft_node_end_drafts(n);
     raft_free(n->raft);
     raft_log_close(n->log);
+    raft_recent_clear(&n->recent);
     if (n->promise != NULL)
         storage_file_release(n->promise);
     raft_files_close(&n->files);

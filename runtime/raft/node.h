@@ -58,7 +58,7 @@ struct raft_node_config {
 int raft_node_open(const struct raft_node_config *config, int64_t now, int64_t wall, struct raft_node **out);
 /* Once: subscribe, hand up what is committed. Then the member waits for RAFT_EV_NETWORK. */
 void raft_node_start(struct raft_node *n, int64_t now);
-/* Nothing more is written. */
+/* Nothing more is written; it waits for a draft that the storage has. */
 void raft_node_close(struct raft_node *n);
 
 const struct raft *raft_node_raft(const struct raft_node *n);
@@ -87,6 +87,14 @@ bool raft_node_has_port(const struct raft_node *n);
 
 /* Save the upper layer's state at the applied index as a snapshot, synced, and compact the log. */
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force);
+/* The same without waiting for the disk. draft takes the state at the applied index, in place of an earlier
+ * draft. save_draft, when all that the state speaks of is durable, has the storage write it; the log is
+ * compacted when the port tells that it is done. Nobody hears when that fails, or another snapshot or a catch
+ * up comes in between: the log still has all. */
+enum raft_rc raft_node_draft(struct raft_node *n, slice state);
+void raft_node_save_draft(struct raft_node *n);
+/* Both, for a state that speaks of nothing but itself. */
+enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state);
 
 /* The errno of the write that closed the member, 0 when none did. */
 int raft_node_error(const struct raft_node *n);

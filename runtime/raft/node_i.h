@@ -1,11 +1,12 @@
-/* node_i.h: the inside of a node, shared by node.c (effects, events, opening) and node_sync.c (what it does
- * for the disk to be ahead of what it says). */
+/* node_i.h: the inside of a node, shared by node.c (effects, events, opening), node_sync.c (what it does
+ * for the disk to be ahead of what it says) and node_snapshot.c (its own snapshots). */
 #ifndef RAFT_NODE_I_H
 #define RAFT_NODE_I_H
 
 #include "raft/files.h"
 #include "raft/log.h"
 #include "raft/node.h"
+#include "raft/recent.h"
 #include "raft/wire.h"
 #include "store/storage_job.h"
 
@@ -29,9 +30,24 @@ struct sync {
     void *ctx;
 };
 
+struct draft {
+    struct raft_snapshot_draft file; /* without bytes: there is none */
+    size_t state_len;
+    bool wanted; /* to be saved as soon as the one before is */
+};
+
+struct saving {
+    struct storage_job job; /* first */
+    struct raft_node *node;
+    struct draft draft;
+    bool out;
+    bool is_void; /* another snapshot has come meanwhile, and may have removed this one's file */
+};
+
 struct raft_node {
     struct raft *raft;
     struct raft_log *log;
+    struct raft_recent recent;
     struct raft_files files;
     struct raft_host host;
     void *ctx;
@@ -52,6 +68,9 @@ struct raft_node {
     struct storage_port *port;
     struct storage_file *promise; /* promise.idx as the storage knows it */
 
+    struct draft draft;
+    struct saving saving;
+
     uint64_t stored_commit; /* what a restart would find */
 
     struct raft_wire_entries entries; /* of a message */
@@ -59,5 +78,9 @@ struct raft_node {
     uint8_t *body;
     size_t body_cap;
 };
+
+/* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
+void raft_node_void_drafts(struct raft_node *n);
+void raft_node_end_drafts(struct raft_node *n);
 
 #endif

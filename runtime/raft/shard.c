@@ -101,7 +101,7 @@ static void next_turn(struct raft_shard *s)
     if (s->turn_posted)
         return;
     s->turn_posted = true;
-    net_soon(s->loop, &s->turn);
+    net_sooner(s->loop, &s->turn); /* the disk works while what was committed is applied */
 }
 
 static void free_group(struct raft_group *g);

@@ -18,12 +18,13 @@ add_test(NAME client_js_buckets COMMAND node tests/clients/buckets.mjs WORKING_D
 add_test(NAME client_js_origin COMMAND node tests/clients/origin.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_mqtt COMMAND node tests/clients/mqtt.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_faults COMMAND node tests/clients/faults.mjs 25 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+add_test(NAME client_js_faults_large COMMAND node tests/clients/faults.mjs 12 1 16000 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_replace COMMAND node tests/clients/replace.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_mosquitto COMMAND node tests/clients/mosquitto.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_browser COMMAND node tests/clients/browser.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_sourcing COMMAND node tests/clients/sourcing.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(client_libnats client_libnats_js client_js client_js_backup client_js_buckets client_js_origin
-    client_js_faults client_js_replace client_js_mqtt client_js_sourcing client_mosquitto client_browser
+    client_js_faults client_js_faults_large client_js_replace client_js_mqtt client_js_sourcing client_mosquitto client_browser
     PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
     FIXTURES_REQUIRED certs)
 

@@ -1,6 +1,7 @@
 // cluster.mjs: what tests of three servers share: a stream with three replicas, clients that use it all the time, and who
 // judges in the end that nothing was lost.
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { freePort, load, Peer, sleep } from './peer.mjs';
 
 const { connect } = load('@nats-io/transport-node');
@@ -31,12 +32,16 @@ async function startCluster(programs) {
 
 // ---- clients ----
 
+// A message is its id, a blank, and bytes that can not be packed.
+const idOf = (data) => Buffer.from(data.subarray(0, data.indexOf(0x20))).toString();
+
 // `acked` is where each message is, by its id.
 async function publish(js, name, acked, state) {
     for (let n = 1; !state.ends; n++) {
         const msgID = `${name}-${n}`;
+        const data = Buffer.concat([Buffer.from(`${msgID} `), state.padding]);
         while (acked.get(msgID) === undefined) {
-            const ack = await js.publish('orders', msgID, { msgID, timeout: 2000 }).catch(() => undefined);
+            const ack = await js.publish('orders', data, { msgID, timeout: 2000 }).catch(() => undefined);
             if (ack !== undefined)
                 acked.set(msgID, ack.seq);
             await sleep(10);
@@ -49,7 +54,7 @@ async function consume(js, seen, state) {
         try {
             const worker = await js.consumers.get('S', 'worker');
             for await (const m of await worker.fetch({ max_messages: 200, expires: 1000 })) {
-                seen.add(m.string());
+                seen.add(idOf(m.data));
                 m.ack();
             }
         } catch {
@@ -83,7 +88,7 @@ async function checkLeader(nc, jsm, leader, acked) {
     for (let first = state.first_seq; first <= state.last_seq; first += 100) {
         const seqs = Array.from({ length: Math.min(100, state.last_seq - first + 1) }, (_, i) => first + i);
         for (const m of await Promise.all(seqs.map((seq) => jsm.streams.getMessage('S', { seq })))) {
-            const id = new TextDecoder().decode(m.data);
+            const id = idOf(m.data);
             assert.equal(found.get(id), undefined, `s${leader} has ${id} twice`);
             found.set(id, m.seq);
         }
@@ -95,8 +100,8 @@ async function checkLeader(nc, jsm, leader, acked) {
 
 // Clients publish, each message again until it is acknowledged, and a consumer reads, while `trouble(jsm)` lasts. In the
 // end each server leads once: it must have every acknowledged message at its place, once, and the consumer must have seen
-// all of them.
-export async function loseNothing(peers, trouble) {
+// all of them. Messages have `padding` bytes beside their ids.
+export async function loseNothing(peers, trouble, padding = 0) {
     const servers = peers.map((p) => `127.0.0.1:${p.port}`);
     const nc = await connect({ servers, maxReconnectAttempts: -1, reconnectTimeWait: 200, timeout: 5000 });
     await until('a leader', async () => {
@@ -108,7 +113,7 @@ export async function loseNothing(peers, trouble) {
         (await jsm.streams.add({ name: 'S', subjects: ['orders'], num_replicas: 3 })) !== undefined);
     await jsm.consumers.add('S', { durable_name: 'worker', ack_policy: AckPolicy.Explicit, ack_wait: 5e9 });
     await until('it begins', isWhole(jsm));
-    const [acked, seen, state] = [new Map(), new Set(), {}];
+    const [acked, seen, state] = [new Map(), new Set(), { padding: randomBytes(padding) }];
     const publishers = Array.from({ length: PUBLISHERS }, (_, i) => publish(js, `p${i}`, acked, state));
     const reader = consume(js, seen, state);
     try {

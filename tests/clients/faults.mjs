@@ -1,8 +1,9 @@
 // faults.mjs: three real servers, while one after the other is killed, paused, restarted or loses its disk.
 //
-//     SERVER_UNDER_TEST=build/release/midge node tests/clients/faults.mjs [SECONDS [SEED]]
+//     SERVER_UNDER_TEST=build/release/midge node tests/clients/faults.mjs [SECONDS [SEED [BYTES]]]
 //
-// Nothing is lost (cluster.mjs). With NATS_SERVER one of the three is a Go server.
+// Nothing is lost (cluster.mjs). With NATS_SERVER one of the three is a Go server. With messages of some thousand BYTES
+// snapshots take the place of the log every few seconds: who was away misses more than the log has.
 //
 // covers: JC-117
 import { rmSync } from 'node:fs';
@@ -12,6 +13,7 @@ import { runAll, sleep } from './peer.mjs';
 
 const seconds = Number(process.argv[2] ?? 25);
 let seed = Number(process.argv[3] ?? Date.now() % 1e6);
+const bytes = Number(process.argv[4] ?? 0);
 
 // Below n; the same for the same seed.
 function chance(n) {
@@ -57,7 +59,7 @@ async function breakThings(peers, jsm) {
 const tests = {
     [`nothing is lost in ${seconds} s of faults, seed ${seed}`]: () =>
         withCluster([undefined, undefined, process.env.NATS_SERVER], (peers) =>
-            loseNothing(peers, (jsm) => breakThings(peers, jsm))),
+            loseNothing(peers, (jsm) => breakThings(peers, jsm), bytes)),
 };
 
 await runAll(tests, (2 * seconds + 300) * 1000); // what an hour has brought is read from each server

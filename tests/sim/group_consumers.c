@@ -87,7 +87,8 @@ static void applied(void *ctx, uint64_t processed, uint64_t up_to)
 static enum raft_rc snapshot(void *ctx, slice state, bool force)
 {
     struct group_consumer *c = ctx;
-    return raft_node_snapshot(c->node, group_clock(c->server), state, force);
+    return force ? raft_node_snapshot(c->node, group_clock(c->server), state, true)
+                 : raft_node_snapshot_soon(c->node, state);
 }
 
 static void step_down(void *ctx)

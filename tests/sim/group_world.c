@@ -234,6 +234,16 @@ static enum raft_rc snapshot(void *ctx, slice state, bool force)
     return raft_node_snapshot(s->node, group_clock(s), state, force);
 }
 
+static enum raft_rc draft(void *ctx, slice state)
+{
+    return raft_node_draft(((struct group_server *)ctx)->node, state);
+}
+
+static void save_draft(void *ctx)
+{
+    raft_node_save_draft(((struct group_server *)ctx)->node);
+}
+
 static void purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
 {
     struct group_server *s = ctx;
@@ -453,10 +463,12 @@ void group_server_start(struct group_server *s)
     ledger_init(&s->atomic, 1000);
     ledger_init(&s->fast, 1000);
     ledger_init(&s->outstanding, 64 << 20);
-    struct stream_group_options o = {.sink = {s, propose, applied, snapshot, purged, removed, NULL, trouble,
-                                              has_leader, step_down, pause_it, wake, NULL},
+    struct stream_group_options o = {.sink = {s, propose, applied, snapshot, draft, save_draft, purged,
+                                              removed, NULL, trouble, has_leader, step_down, pause_it, wake,
+                                              NULL},
                                      .link = {s, hear, send, random_bytes, say},
                                      .sync = SLICE_LIT("$JSC.SYNC.simulate"),
+                                     .log_bytes = s->lives % 2 == 0 ? 0 : 2000,
                                      .outstanding = &s->outstanding};
     memcpy(o.self, s->name, CATCHUP_NAME);
     s->group = stream_group_new(&o);

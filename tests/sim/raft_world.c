@@ -141,7 +141,11 @@ void node_take_snapshot(struct sim_node *n, bool force)
     memcpy(state, &n->machine.index, 8);
     memcpy(state + 8, &n->machine.count, 8);
     memcpy(state + 16, &n->machine.hash, 8);
-    enum raft_rc rc = raft_node_snapshot(n->node, node_clock(n), slice_make(state, sizeof state), force);
+    /* A draft is saved with the next report: anything may happen before that, and before its end is heard. */
+    enum raft_rc rc =
+        !force && !n->snapshot_wanted && n->machine.index % 2 == 0
+            ? raft_node_draft(n->node, slice_make(state, sizeof state))
+            : raft_node_snapshot(n->node, node_clock(n), slice_make(state, sizeof state), force);
     if (rc == RAFT_OK) {
         n->machine.snapshot_at = n->machine.index;
         n->snapshot_wanted = false;
@@ -157,6 +161,7 @@ static void report(void *ctx)
         return;
     n->reported = n->machine.index;
     raft_node_applied(n->node, node_clock(n), n->reported, n->reported);
+    raft_node_save_draft(n->node);
     if (n->machine.index == n->reported &&
         (n->snapshot_wanted || n->machine.index - n->machine.snapshot_at >= n->w->plan->snapshot_every))
         node_take_snapshot(n, sched_chance(n->w->s, 0.2));

@@ -36,7 +36,7 @@ static void is_found(enum raft_bug_number bug, uint64_t seed, const char *says)
 
 static void a_vote_told_before_it_is_synced(void)
 {
-    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 87, VOTES);
+    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 233, VOTES);
 }
 
 /* An entry of an earlier term must be counted, lost with its leader and overwritten. */
@@ -47,12 +47,12 @@ static void entries_of_an_earlier_term_committed_by_count(void)
 
 static void entries_stored_without_a_look_at_the_one_before(void)
 {
-    is_found(RAFT_BUG_NO_LOG_MATCHING, 3, MACHINE);
+    is_found(RAFT_BUG_NO_LOG_MATCHING, 10, MACHINE);
 }
 
 static void a_vote_forgotten_at_a_restart(void)
 {
-    is_found(RAFT_BUG_FORGET_VOTE, 125, VOTES);
+    is_found(RAFT_BUG_FORGET_VOTE, 29, VOTES);
 }
 
 static void two_membership_changes_at_once(void)
@@ -62,12 +62,12 @@ static void two_membership_changes_at_once(void)
 
 static void entries_acknowledged_before_they_are_synced(void)
 {
-    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 17, COMPLETE);
+    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 16, MACHINE);
 }
 
 static void a_snapshot_older_than_the_commit(void)
 {
-    is_found(RAFT_BUG_OLD_SNAPSHOT, 104, SNAPSHOT);
+    is_found(RAFT_BUG_OLD_SNAPSHOT, 34, SNAPSHOT);
 }
 
 static void damaged_entries_served(void)
@@ -77,12 +77,12 @@ static void damaged_entries_served(void)
 
 static void a_lost_tail_unnoticed(void)
 {
-    is_found(RAFT_BUG_NO_PROMISE, 17, COMPLETE);
+    is_found(RAFT_BUG_NO_PROMISE, 12, COMPLETE);
 }
 
 static void votes_without_comparing_logs(void)
 {
-    is_found(RAFT_BUG_VOTE_ANY_LOG, 3, COMPLETE);
+    is_found(RAFT_BUG_VOTE_ANY_LOG, 4, COMPLETE);
 }
 
 /* A plan that fails is shortened, and still fails in the same way. */
@@ -91,7 +91,7 @@ static void a_failing_plan_is_shortened(void)
     struct raft_sim_options o = {.faults = RAFT_FAULT_ALL};
     struct raft_plan p;
     struct raft_result first, again;
-    raft_plan_make(&p, 3, &o);
+    raft_plan_make(&p, 10, &o);
     raft_bug = RAFT_BUG_NO_LOG_MATCHING;
     raft_plan_run(&p, &first, NULL);
     size_t before = p.action_count;

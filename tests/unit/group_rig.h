@@ -18,6 +18,8 @@ struct replica {
     struct world *w;
     struct stream_rig rig;
     struct stream_group *group;
+    struct byte_buf draft; /* of the next snapshot */
+    uint64_t draft_index;
     struct byte_buf state; /* the last snapshot */
     uint64_t state_index, applied;
     unsigned given_away, snapshots;
@@ -87,6 +89,27 @@ static inline enum raft_rc snapshot(void *ctx, slice state, bool force)
     r->state_index = r->applied;
     buf_slice(&r->state, state);
     return RAFT_OK;
+}
+
+static inline enum raft_rc draft(void *ctx, slice state)
+{
+    struct replica *r = ctx;
+    r->tries++;
+    if (r->busy)
+        return RAFT_SNAPSHOT_BUSY;
+    r->draft.len = 0;
+    r->draft_index = r->applied;
+    buf_slice(&r->draft, state);
+    return RAFT_OK;
+}
+
+static inline void save_draft(void *ctx)
+{
+    struct replica *r = ctx;
+    r->snapshots++;
+    r->state.len = 0;
+    r->state_index = r->draft_index;
+    buf_slice(&r->state, buf_view(&r->draft));
 }
 
 static inline void purged(void *ctx, const struct entry_purge *p, const struct js_failure *why,
@@ -176,6 +199,8 @@ static inline void new_group(struct replica *r)
                  .propose = propose,
                  .applied = applied,
                  .snapshot = snapshot,
+                 .draft = draft,
+                 .save_draft = save_draft,
                  .purged = purged,
                  .removed = removed,
                  .trouble = trouble,
@@ -334,6 +359,7 @@ static inline void stop(struct world *w)
         stream_group_free(w->replicas[k].group);
         rig_stop(&w->replicas[k].rig);
         buf_free(&w->replicas[k].state);
+        buf_free(&w->replicas[k].draft);
     }
     for (size_t i = 0; i < w->proposed; i++)
         buf_free(&w->log[i].data);

@@ -339,7 +339,7 @@ static int newest_snapshot(uint64_t *index, const char *data)
     struct raft_files f = open_files();
     struct raft_snapshot_file s;
     raft_id ids[RAFT_PEERS_MAX];
-    int rc = raft_files_load_snapshot(&f, &s, ids);
+    int rc = raft_files_load_snapshot(&f, UINT64_MAX, &s, ids);
     *index = rc == 0 ? s.index : 0;
     if (rc == 0) {
         CU_ASSERT(slice_eq_str(s.data, data) && s.peers.count == 2);

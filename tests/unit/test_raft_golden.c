@@ -116,7 +116,7 @@ static void check_small_files(const char *dir, const struct group *of)
     CU_ASSERT(found && all_three(&peers));
     CU_ASSERT_EQUAL(raft_files_load_commit(&f, &commit), 0);
     CU_ASSERT_EQUAL(commit, of->commit_file);
-    int rc = raft_files_load_snapshot(&f, &s, ids);
+    int rc = raft_files_load_snapshot(&f, UINT64_MAX, &s, ids);
     CU_ASSERT_EQUAL(rc, of->snapshot == 0 ? -ENOENT : 0);
     if (rc == 0) {
         CU_ASSERT(s.term == 1 && s.index == of->snapshot && all_three(&s.peers) && s.data.len > 0);
@@ -150,7 +150,7 @@ static void what_we_write_is_what_the_server_writes(const char *dir, const struc
         CU_ASSERT(same_file(a, b));
     }
     if (of->snapshot > 0) {
-        CU_ASSERT_EQUAL_FATAL(raft_files_load_snapshot(&from, &s, ids), 0);
+        CU_ASSERT_EQUAL_FATAL(raft_files_load_snapshot(&from, UINT64_MAX, &s, ids), 0);
         CU_ASSERT_EQUAL(raft_files_save_snapshot(&to, &s), 0);
         free(s.bytes);
         snprintf(a, sizeof a, "%s/snapshots/snap.1.%d", dir, (int)of->snapshot);

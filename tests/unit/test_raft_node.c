@@ -5,6 +5,7 @@
 #include "raft/wire.h"
 #include "sim/sched.h"
 #include "sim/sim_disk.h"
+#include "store/storage.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -15,10 +16,13 @@
 struct host {
     struct sched *s;
     struct sim_disk *disk;
+    struct storage *storage; /* NULL: the node syncs its files itself */
+    struct storage_port *port;
     struct raft_node *node;
     int64_t now, deadline;
     bool wants_sync;
     uint64_t applied, entries; /* of this life */
+    char state[16];            /* of the snapshot that was handed up */
     bool learner;
     bool in_turn; /* no entry came before the one that precedes it */
     unsigned sends;
@@ -58,7 +62,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
 static void on_apply_snapshot(void *ctx, uint64_t index, slice data)
 {
     struct host *h = ctx;
-    (void)data;
+    snprintf(h->state, sizeof h->state, "%.*s", (int)data.len, (const char *)data.ptr);
     h->applied = index;
     raft_node_applied(h->node, h->now, index, index);
 }
@@ -97,6 +101,7 @@ static void host_start(struct host *h, bool meta, bool in_memory)
                                  .dir = DIR,
                                  .group = SLICE_LIT(GROUP),
                                  .block_size = RAFT_LOG_BLOCK,
+                                 .port = h->port,
                                  .keep_commit = meta,
                                  .raft = {.id = self,
                                           .seed = 1,
@@ -307,6 +312,10 @@ static void nothing_is_handed_up_behind_an_entry_that_can_not_be_read(void)
                         NULL);
         for (uint64_t at = 0; at < 3; at++)
             hear(h, at, at, (struct raft_entry){RAFT_NORMAL, SLICE_LIT("data")});
+        host_kill(h); /* now the log alone has them */
+        host_start(h, false, false);
+        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                        NULL);
         CU_ASSERT(status(h).pindex == 3 && h->applied == 0);
         sim_disk_fail(h->disk,
                       (struct sim_disk_rule){.ops = SIM_OP(SIM_READ), .times = 1, .error = errors[i]});
@@ -339,6 +348,148 @@ static void who_became_a_member_is_no_learner_after_a_restart(void)
     host_free(h);
 }
 
+static void what_was_just_appended_is_not_read_again(void)
+{
+    struct host *h = host_new();
+    host_start(h, false, false);
+    lead(h);
+    uint64_t reads = sim_disk_counts(h->disk)->calls[SIM_READ], entries = h->entries;
+    for (int i = 0; i < 10; i++)
+        propose(h, SLICE_LIT("one"));
+    CU_ASSERT(h->entries == entries + 10 && h->in_turn);
+    CU_ASSERT_EQUAL(sim_disk_counts(h->disk)->calls[SIM_READ], reads);
+    host_free(h);
+}
+
+/* ---- drafts ---- */
+
+static void on_wake(void *ctx)
+{
+    (void)ctx;
+}
+
+static void on_help(void *ctx)
+{
+    storage_run(((struct host *)ctx)->storage);
+}
+
+/* With a storage that works when somebody waits, or at `work`. */
+static void start_with_storage(struct host *h)
+{
+    const struct storage_options o = {
+        .disk = sim_disk_base(h->disk), .dir = "/js", .wake = on_wake, .wake_ctx = h, .help = on_help};
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &h->storage), 0);
+    h->port = storage_port_new(h->storage, NULL, NULL);
+    h->state[0] = '\0';
+    host_start(h, false, false);
+    lead(h);
+}
+
+static void work(struct host *h)
+{
+    while (storage_run(h->storage) || storage_poll(h->port) > 0) {
+    }
+}
+
+static void end_with_storage(struct host *h)
+{
+    raft_node_close(h->node);
+    h->node = NULL;
+    storage_port_free(h->port);
+    storage_close(h->storage);
+}
+
+/* Of one more entry: its index. */
+static uint64_t draft(struct host *h, const char *state)
+{
+    propose(h, SLICE_LIT("entry"));
+    CU_ASSERT_EQUAL(raft_node_draft(h->node, slice_str(state)), RAFT_OK);
+    return h->applied;
+}
+
+static void a_draft_takes_the_place_of_the_log_when_the_storage_has_written_it(void)
+{
+    struct host *h = host_new();
+    start_with_storage(h);
+    uint64_t index = draft(h, "first");
+    propose(h, SLICE_LIT("behind it"));
+    work(h);
+    CU_ASSERT_EQUAL(status(h).snapshot_index, 0);
+    uint64_t calls = sim_disk_counts(h->disk)->changing;
+    raft_node_save_draft(h->node);
+    CU_ASSERT(sim_disk_counts(h->disk)->changing == calls && status(h).snapshot_index == 0);
+    work(h);
+    CU_ASSERT_EQUAL(status(h).snapshot_index, index);
+
+    draft(h, "second");
+    raft_node_save_draft(h->node);
+    storage_run(h->storage); /* written, and not heard of */
+    CU_ASSERT_EQUAL(raft_node_snapshot_soon(h->node, SLICE_LIT("third")), RAFT_OK);
+    index = h->applied;
+    work(h);
+    CU_ASSERT_EQUAL(status(h).snapshot_index, index);
+
+    draft(h, "at the close");
+    raft_node_save_draft(h->node);
+    end_with_storage(h);
+    start_with_storage(h);
+    CU_ASSERT_STRING_EQUAL(h->state, "at the close");
+    end_with_storage(h);
+    host_free(h);
+}
+
+static void a_draft_that_fails_or_is_overtaken_changes_nothing(void)
+{
+    struct host *h = host_new();
+    start_with_storage(h);
+    draft(h, "failed");
+    sim_disk_fail(h->disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .path = "*.tmp", .error = -EIO});
+    raft_node_save_draft(h->node);
+    work(h);
+    CU_ASSERT(status(h).snapshot_index == 0 && status(h).leading);
+    sim_disk_heal(h->disk);
+
+    draft(h, "overtaken");
+    propose(h, SLICE_LIT("entry"));
+    raft_node_save_draft(h->node);
+    CU_ASSERT_EQUAL(raft_node_snapshot(h->node, h->now, SLICE_LIT("at once"), true), RAFT_OK);
+    work(h);
+    CU_ASSERT_EQUAL(status(h).snapshot_index, h->applied);
+    end_with_storage(h);
+    start_with_storage(h);
+    CU_ASSERT_STRING_EQUAL(h->state, "at once");
+    end_with_storage(h);
+    host_free(h);
+}
+
+static void a_power_cut_leaves_the_draft_or_the_log(void)
+{
+    bool cut = true;
+    for (uint64_t at = 1; cut; at++) {
+        struct host *h = host_new();
+        start_with_storage(h);
+        draft(h, "old");
+        raft_node_save_draft(h->node);
+        uint64_t index = draft(h, "new");
+        propose(h, SLICE_LIT("behind it"));
+        sim_disk_cut_at(h->disk, at);
+        raft_node_save_draft(h->node);
+        work(h);
+        cut = sim_disk_is_off(h->disk);
+        if (!cut)
+            sim_disk_crash(h->disk);
+        sim_disk_cut_at(h->disk, 0);
+        end_with_storage(h);
+        sim_disk_start(h->disk);
+        start_with_storage(h);
+        bool is_new = strcmp(h->state, "new") == 0;
+        CU_ASSERT(is_new || (cut && strcmp(h->state, "old") == 0));
+        CU_ASSERT(h->in_turn && h->applied > index + 1 && h->entries == (is_new ? 1 : 2));
+        end_with_storage(h);
+        host_free(h);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_forwarded_proposal_is_answered_when_it_is_in_the_log),
     UNIT_TEST(a_group_in_memory_begins_without_a_snapshot),
@@ -346,5 +497,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_long_log_is_replayed_entry_by_entry),
     UNIT_TEST(nothing_is_handed_up_behind_an_entry_that_can_not_be_read),
     UNIT_TEST(who_became_a_member_is_no_learner_after_a_restart),
+    UNIT_TEST(what_was_just_appended_is_not_read_again),
+    UNIT_TEST(a_draft_takes_the_place_of_the_log_when_the_storage_has_written_it),
+    UNIT_TEST(a_draft_that_fails_or_is_overtaken_changes_nothing),
+    UNIT_TEST(a_power_cut_leaves_the_draft_or_the_log),
 };
 UNIT_MAIN("raft_node", tests)

@@ -194,12 +194,10 @@ static void states_take_the_place_of_a_long_log(void)
     put_many(&w, 1, NULL);
     fill(&w, 10);
     unsigned n = r->snapshots; /* there was none */
-    pass(&w, 100);
     fill(&w, 65000);
     CU_ASSERT_EQUAL(r->snapshots, n);
     fill(&w, 600);
     CU_ASSERT_EQUAL(r->snapshots, n + 1);
-    pass(&w, 70);
     for (size_t i = 0; i + 100 < sizeof large; i++) /* nothing that could be packed */
         large[i] = (char)(1 + sched_below(r->rig.sched, 127));
     for (int i = 0; i < 7; i++)
@@ -247,6 +245,44 @@ static void a_state_is_tried_again_and_then_forced(void)
     stop(&w);
 }
 
+/* A long log is no reason to try it in each turn, and to force it within moments. */
+static void a_long_log_waits_for_who_catches_up(void)
+{
+    static struct world w;
+    struct replica *r = &w.replicas[1];
+    start(&w, "\"subjects\":[\"s.*\"]");
+    put_many(&w, 1, NULL);
+    fill(&w, 10);
+    unsigned n = r->snapshots;
+    r->busy = true;
+    r->tries = 0;
+    fill(&w, 66000);
+    pass(&w, 10);
+    CU_ASSERT(r->tries == 1 && r->snapshots == n);
+    r->busy = false;
+    pass(&w, 6);
+    CU_ASSERT(r->tries == 2 && r->snapshots == n + 1);
+    stop(&w);
+}
+
+/* What the log forgets must be safe in the store. */
+static void a_draft_is_not_saved_when_the_store_has_lost_something(void)
+{
+    static struct world w;
+    struct replica *r = &w.replicas[1];
+    start(&w, "\"subjects\":[\"s.*\"]");
+    put_many(&w, 1, NULL);
+    fill(&w, 65000);
+    unsigned n = r->snapshots;
+    put_many(&w, 1, NULL);
+    sim_disk_fail(r->rig.disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
+    fill(&w, 600);
+    pass(&w, 200);
+    CU_ASSERT(r->snapshots == n && w.replicas[2].snapshots > n);
+    sim_disk_heal(r->rig.disk);
+    stop(&w);
+}
+
 /* Who has stopped in order has all in its state. covers: JC-66 */
 static void after_a_rest_nothing_is_replayed(void)
 {
@@ -264,9 +300,15 @@ static void after_a_rest_nothing_is_replayed(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(a_state_removes_what_has_gone),          UNIT_TEST(what_is_missing_comes_from_the_leader),
-    UNIT_TEST(a_lost_message_is_asked_for_again),      UNIT_TEST(an_empty_replica_gets_what_was_before),
-    UNIT_TEST(leaders_know_what_they_can_send),        UNIT_TEST(states_take_the_place_of_a_long_log),
-    UNIT_TEST(a_state_is_tried_again_and_then_forced), UNIT_TEST(after_a_rest_nothing_is_replayed),
+    UNIT_TEST(a_state_removes_what_has_gone),
+    UNIT_TEST(what_is_missing_comes_from_the_leader),
+    UNIT_TEST(a_lost_message_is_asked_for_again),
+    UNIT_TEST(an_empty_replica_gets_what_was_before),
+    UNIT_TEST(leaders_know_what_they_can_send),
+    UNIT_TEST(states_take_the_place_of_a_long_log),
+    UNIT_TEST(a_state_is_tried_again_and_then_forced),
+    UNIT_TEST(after_a_rest_nothing_is_replayed),
+    UNIT_TEST(a_long_log_waits_for_who_catches_up),
+    UNIT_TEST(a_draft_is_not_saved_when_the_store_has_lost_something),
 };
 UNIT_MAIN("replicas that miss something", tests)

@@ -152,7 +152,7 @@ static void save(struct consumer_group *g, bool force, int64_t now)
     buf_free(&b);
     g->saved_at = now;
     g->save_at = now + (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT ? STATE_EVERY : STATE_APART);
-    g->has_state |= rc == RAFT_OK;
+    g->has_state |= force && rc == RAFT_OK;
     if (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT)
         g->since_entries = g->since_bytes = 0;
 }

@@ -38,7 +38,7 @@ struct consumer_group_sink {
     /* As those of struct stream_group_sink: */
     enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
-    enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
+    enum raft_rc (*snapshot)(void *ctx, slice state, bool force); /* on disk at once only with `force` */
     void (*step_down)(void *ctx);
     /* Nothing more is applied: let another one lead, show it, close and open again after a while. */
     void (*trouble)(void *ctx, const char *why);

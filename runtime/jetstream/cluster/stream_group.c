@@ -5,16 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define S             INT64_C(1000000000)
-#define STATE_ENTRIES 65536u
-#define STATE_BYTES   (8u << 20)
-#define STATE_EVERY   (120 * S)
-#define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
-#define STATE_RETRY   (15 * S)
-
 enum {
-    STATE_TRIES = 5,   /* then it is saved though others catch up */
-    GAP_A_TURN = 10000 /* proposals */
+    OUT_KEPT = 8 << 20, /* bytes of room for the proposals of the next turn */
+    GAP_A_TURN = 10000  /* proposals */
 };
 #define GAP_AHEAD \
     UINT64_C(50000) /* proposals that are not applied yet: a log with too many loses its leader */
@@ -29,6 +22,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->sink = o->sink;
     g->link = o->link;
     g->outstanding = o->outstanding;
+    g->log_bytes = o->log_bytes;
     g->one_by_one = o->one_by_one;
     g->tells_sources = o->tells_sources;
     g->state_at = g->fetch.at = STORE_TIME_NONE;
@@ -46,7 +40,7 @@ void stream_group_join(struct stream_group *g, struct stream *s)
 void stream_group_adopt(struct stream_group *g, struct stream *s)
 {
     stream_group_join(g, s);
-    g->alone = true;
+    g->alone = g->adopted = true;
 }
 
 /* The log goes: what it has given must be safe in the store. */
@@ -267,7 +261,7 @@ static void propose_all(struct stream_group *g)
     free(list);
     g->out_count = 0;
     g->out.len = 0;
-    if (g->out.cap > STATE_BYTES)
+    if (g->out.cap > OUT_KEPT)
         buf_free(&g->out);
 }
 
@@ -293,7 +287,7 @@ static void found(struct stream_group *g, int64_t now)
         (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
     }
     free(state);
-    g->has_state = group_save(g, true, now);
+    g->has_state = group_save(g, now);
 }
 
 /* All before our first entry is applied, and nobody else proposes: the numbers go on from here. */
@@ -317,57 +311,6 @@ static void take_lead(struct stream_group *g, int64_t now)
         stream_lead(g->stream, g->leads, now);
     if (g->leads && !g->has_state && group_state(g).last > 0)
         found(g, now);
-}
-
-/* ---- the state in place of the log ---- */
-
-bool group_save(struct stream_group *g, bool force, int64_t now)
-{
-    struct store *store = stream_store(g->stream);
-    uint8_t *state = NULL;
-    size_t len = 0;
-    uint64_t spread = 0;
-    enum raft_rc rc = RAFT_WRITE_ERROR;
-    if (g->batch.count > 0 || (g->log.first != NULL && g->log.first->at > 0) || catchup_fetch_runs(&g->fetch))
-        return false;
-    /* What the log forgets must be safe in the store. */
-    if (store_sync_now(store) == STORE_OK && group_encode(g, &state, &len) == STORE_OK)
-        rc = g->sink.snapshot(g->sink.ctx, slice_make(state, len), force || g->unsaved >= STATE_TRIES);
-    free(state);
-    g->link.random(g->link.ctx, &spread, sizeof spread);
-    bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* that one: it says the same already */
-    g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * S : STATE_RETRY);
-    g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
-    g->unsaved = done ? 0 : g->unsaved + 1;
-    if (done) {
-        g->since_entries = g->since_bytes = 0;
-        g->save_soon = false;
-        g->saved_failed = g->failed;
-    }
-    g->has_state |= rc == RAFT_OK;
-    return done;
-}
-
-/* What was refused can not be found out again from the messages: that is saved at once. */
-static void save_when_due(struct stream_group *g, int64_t now)
-{
-    if (g->stopped)
-        return;
-    if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
-        (void)group_save(g, true, now);
-    if (g->since_entries == 0)
-        return;
-    if (g->state_at == STORE_TIME_NONE)
-        g->state_at = now + STATE_EVERY;
-    bool full = g->since_entries >= STATE_ENTRIES || g->since_bytes >= STATE_BYTES;
-    if (now >= g->state_at || (full && now >= g->state_at - STATE_EVERY))
-        (void)group_save(g, false, now);
-}
-
-void stream_group_rest(struct stream_group *g, int64_t now)
-{
-    if (g->stream != NULL && stream_ready(g->stream) && !g->stopped && g->since_entries > 0)
-        (void)group_save(g, true, now);
 }
 
 /* ---- turns ---- */
@@ -402,7 +345,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     if (g->gap.count > 0)
         propose_gap(g);
     propose_all(g);
-    save_when_due(g, now);
+    group_save_when_due(g, now);
     if (more || g->changed || g->out_count > 0)
         g->sink.wake(g->sink.ctx);
 }
@@ -410,7 +353,8 @@ void stream_group_turn(struct stream_group *g, int64_t now)
 int64_t stream_group_at(const struct stream_group *g)
 {
     int64_t at = group_peers_at(g);
-    if (g->since_entries > 0 && g->state_at != STORE_TIME_NONE && (at == STORE_TIME_NONE || g->state_at < at))
+    if (g->since_entries > 0 && !g->draft_waits && g->state_at != STORE_TIME_NONE &&
+        (at == STORE_TIME_NONE || g->state_at < at))
         at = g->state_at;
     return at;
 }

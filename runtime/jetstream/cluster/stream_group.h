@@ -49,6 +49,9 @@ struct stream_group_sink {
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
     /* Save the state at the applied index in place of the log. */
     enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
+    /* The same without waiting for the disk: raft_node_draft, raft_node_save_draft. */
+    enum raft_rc (*draft)(void *ctx, slice state);
+    void (*save_draft)(void *ctx);
     /* The leader's answers; `why` NULL: it is done, and `count` messages are gone. */
     void (*purged)(void *ctx, const struct entry_purge *, const struct js_failure *why, uint64_t count);
     void (*removed)(void *ctx, const struct entry_remove *, const struct js_failure *why);
@@ -73,6 +76,7 @@ struct stream_group_options {
     slice sync;              /* $JSC.SYNC.<8>, of the assignment; copied */
     bool tells_sources; /* snapshots say how far the sources were read, which servers before 2.15 refuse */
     bool one_by_one;    /* a gap is an entry for each sequence: older servers know no ranges */
+    uint64_t log_bytes; /* of entries, at which the state takes their place; 0: 8 MiB */
     struct ledger *outstanding; /* of catch ups, of the whole server */
 };
 

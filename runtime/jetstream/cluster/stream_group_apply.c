@@ -47,7 +47,7 @@ static bool begins(struct stream_group *g, uint64_t lseq, const struct store_sta
 /* The stream had messages before it had this log, and here are none of them: they come first. */
 static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
 {
-    if (group_state(g).last > 0 || g->leads || m->lseq <= g->failed ||
+    if (g->leads || group_state(g).last > 0 || m->lseq <= g->failed ||
         m->lseq - g->failed >= STORE_SEQUENCE_MAX || stream_config(g->stream)->has_mirror || is_flow(m))
         return false;
     group_fetch(g, m->lseq - g->failed, index - 1, now);
@@ -314,7 +314,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
     }
     if (c->len > 0 && !g->has_state && g->applied > 0) {
         group_report(g);
-        g->has_state = group_save(g, true, now); /* if not, a restart has more to do */
+        g->has_state = group_save(g, now); /* if not, a restart has more to do */
     }
     if (c->len == 0) /* a new leader */
         drop_batch(g);

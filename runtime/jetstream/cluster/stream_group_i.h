@@ -2,6 +2,7 @@
  *
  *     stream_group.c        life, the leader's proposals, turns
  *     stream_group_state.c  what its snapshots say
+ *     stream_group_save.c   when one takes the place of the log
  *     stream_group_apply.c  what is committed, into the stream
  *     stream_group_peers.c  catch ups, as follower and as leader */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_I_H
@@ -50,6 +51,7 @@ struct stream_group {
     /* the lead */
     bool leads;
     bool alone;   /* the stream has no log yet */
+    bool adopted; /* it had none at first: its store may be one that is synced by a timer */
     bool leaving; /* and soon none any more */
     uint64_t term;
     bool changed; /* what the raft group has said last: */
@@ -68,10 +70,15 @@ struct stream_group {
     /* snapshots */
     bool has_state;
     uint64_t since_entries, since_bytes;
+    uint64_t log_bytes; /* of the options */
     int64_t state_at;
     int64_t save_after; /* the last try has failed */
     unsigned unsaved;   /* tries that have failed, since one did not */
     bool save_soon;
+    size_t state_len; /* of the last one */
+    bool drafted;     /* the last one may not have reached the disk */
+    bool draft_waits; /* until the store is durable up to: */
+    uint64_t draft_mark;
 
     struct catchup_fetch fetch;
     bool hears; /* requests of others */
@@ -89,10 +96,13 @@ static inline struct store_state group_state(const struct stream_group *g)
 /* What a snapshot says; malloc'ed. */
 enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t *len);
 
+/* ---- stream_group_save.c */
+/* The state takes the place of the log, on disk when this returns. false: not now. */
+bool group_save(struct stream_group *, int64_t now);
+void group_save_when_due(struct stream_group *, int64_t now);
+
 /* ---- stream_group.c */
 void group_stop(struct stream_group *, enum stream_group_trouble, const char *why);
-/* The state takes the place of the log. false: not now. */
-bool group_save(struct stream_group *, bool force, int64_t now);
 /* Tell the log how far we are. */
 void group_report(struct stream_group *);
 

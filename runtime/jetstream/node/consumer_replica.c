@@ -119,7 +119,8 @@ static void on_applied(void *ctx, uint64_t processed, uint64_t applied)
 
 static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
 {
-    return js_group_snapshot(((struct consumer_replica *)ctx)->group, state, force);
+    struct raft_group *g = ((struct consumer_replica *)ctx)->group;
+    return force ? js_group_snapshot(g, state, true) : raft_node_snapshot_soon(raft_group_node(g), state);
 }
 
 static void on_step_down(void *ctx)

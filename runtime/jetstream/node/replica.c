@@ -125,6 +125,16 @@ static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
     return js_group_snapshot(((struct replica *)ctx)->group, state, force);
 }
 
+static enum raft_rc on_draft(void *ctx, slice state)
+{
+    return raft_node_draft(raft_group_node(((struct replica *)ctx)->group), state);
+}
+
+static void on_save_draft(void *ctx)
+{
+    raft_node_save_draft(raft_group_node(((struct replica *)ctx)->group));
+}
+
 static void answer(struct replica *r, const struct entry_asker *who, const struct js_failure *why,
                    uint64_t count)
 {
@@ -475,6 +485,8 @@ static bool make_engine(struct replica *r, slice sync)
                                               .propose = on_propose,
                                               .applied = on_applied,
                                               .snapshot = on_snapshot,
+                                              .draft = on_draft,
+                                              .save_draft = on_save_draft,
                                               .purged = on_purged,
                                               .removed = on_removed,
                                               .flow = on_flow,

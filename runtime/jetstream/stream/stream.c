@@ -303,6 +303,13 @@ bool stream_mend(struct stream *s, int64_t now)
 
 /* ---- one of several replicas ---- */
 
+bool stream_is_durable(const struct stream *s, uint64_t mark)
+{
+    struct store_progress p;
+    store_progress(s->store, &p);
+    return !s->rewound && p.durable >= mark;
+}
+
 /* What followed from messages is to be found anew. */
 static enum store_rc look_again(struct stream *s, enum store_rc rc, int64_t now)
 {

@@ -385,6 +385,8 @@ enum store_rc stream_track_sources(struct stream *, const slice *names, size_t c
 enum store_rc stream_track_more(struct stream *);
 /* How often a failed write has taken the stream's last messages. Then the positions are to be found anew. */
 uint64_t stream_losses(const struct stream *);
+/* The store is durable up to that mark of its own, and no loss waits to be counted. */
+bool stream_is_durable(const struct stream *, uint64_t mark);
 /* How far a source was read, by its name in the sense of store/source_table.h: false when it is none of this
  * stream's. `identity` is valid until the next change. */
 bool stream_source_position(const struct stream *, slice name, uint64_t *seq, slice *identity);

@@ -1,0 +1,109 @@
+/* A node's own snapshots: saved at once, or by the storage while the node goes on (node.h). */
+#include "raft/node_i.h"
+
+#include <stdlib.h>
+
+static enum raft_rc head_of(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
+{
+    return n->error != 0 ? RAFT_WRITE_ERROR
+                         : raft_snapshot_head(n->raft, force, &s->term, &s->index, &s->peers);
+}
+
+static enum raft_rc tell_saved(struct raft_node *n, int64_t now, uint64_t index, size_t len)
+{
+    const struct raft_event e = {.type = RAFT_EV_SNAPSHOT_SAVED, .now = now, .index = index, .bytes = len};
+    return raft_node_event(n, &e, NULL);
+}
+
+static void drop_draft(struct draft *d)
+{
+    free(d->file.bytes);
+    *d = (struct draft){0};
+}
+
+void raft_node_void_drafts(struct raft_node *n)
+{
+    drop_draft(&n->draft);
+    n->saving.is_void = true;
+}
+
+enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force)
+{
+    struct raft_snapshot_file s = {.data = state};
+    enum raft_rc rc = head_of(n, force, &s);
+    if (rc != RAFT_OK)
+        return rc;
+    /* A failed snapshot is no write error: the log still has all. */
+    if (raft_files_save_snapshot(&n->files, &s) != 0)
+        return RAFT_WRITE_ERROR;
+    raft_node_void_drafts(n);
+    return tell_saved(n, now, s.index, state.len);
+}
+
+/* ---- by the storage ---- */
+
+enum raft_rc raft_node_draft(struct raft_node *n, slice state)
+{
+    struct raft_snapshot_file s = {.data = state};
+    drop_draft(&n->draft);
+    enum raft_rc rc = head_of(n, false, &s);
+    if (rc != RAFT_OK)
+        return rc;
+    n->draft.state_len = state.len;
+    return raft_files_draft_snapshot(&n->files, &s, &n->draft.file) == 0 ? RAFT_OK : RAFT_NO_MEMORY;
+}
+
+/* [storage] */
+static int write_draft(struct storage_job *job)
+{
+    const struct saving *s = (struct saving *)job;
+    return raft_files_save_draft(&s->node->files, &s->draft.file);
+}
+
+static void on_written(struct storage_job *job, int rc)
+{
+    struct saving *s = (struct saving *)job;
+    struct raft_node *n = s->node;
+    struct raft_snapshot_file head;
+    uint64_t index = s->draft.file.index;
+    size_t len = s->draft.state_len;
+    s->out = false;
+    drop_draft(&s->draft);
+    /* Somebody may have begun to catch up from the log meanwhile: then it stays. */
+    if (rc == 0 && !s->is_void && head_of(n, false, &head) == RAFT_OK)
+        tell_saved(n, n->now, index, len);
+    if (n->draft.wanted)
+        raft_node_save_draft(n);
+}
+
+void raft_node_save_draft(struct raft_node *n)
+{
+    struct saving *s = &n->saving;
+    n->draft.wanted = n->draft.file.bytes != NULL;
+    if (!n->draft.wanted || s->out)
+        return;
+    *s = (struct saving){.job = {.direct = true, .then = write_draft, .done = on_written},
+                         .node = n,
+                         .draft = n->draft,
+                         .out = true};
+    n->draft = (struct draft){0};
+    if (n->port != NULL)
+        storage_submit(n->port, &s->job);
+    else
+        on_written(&s->job, write_draft(&s->job));
+}
+
+enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state)
+{
+    enum raft_rc rc = raft_node_draft(n, state);
+    if (rc == RAFT_OK)
+        raft_node_save_draft(n);
+    return rc;
+}
+
+void raft_node_end_drafts(struct raft_node *n)
+{
+    raft_node_void_drafts(n);
+    while (n->saving.out)
+        storage_wait(n->port);
+}
