@@ -110,9 +110,23 @@ static const struct rule rules[] = {
     {admit_limits, 0},
 };
 
+static enum verdict admit_behind(struct draft *d, const struct inflight *batch)
+{
+    d->batch = batch;
+    enum verdict v = rules_ask(d, rules, sizeof(rules) / sizeof(rules[0]));
+    d->batch = NULL;
+    return v;
+}
+
 enum verdict stream_admit(struct draft *d)
 {
-    enum verdict v = rules_ask(d, rules, sizeof(rules) / sizeof(rules[0]));
+    static const struct inflight nothing;
+    return admit_behind(d, &nothing);
+}
+
+enum verdict stream_admit_with(struct draft *d, struct inflight *batch)
+{
+    enum verdict v = admit_behind(d, batch);
     if (v != VERDICT_PASS)
         return v;
     const struct inflight_message m = {.subject = d->subject,
@@ -123,7 +137,7 @@ enum verdict stream_admit(struct draft *d)
                                        .keep = d->s->config.allow_msg_counter,
                                        .hdr = d->hdr,
                                        .data = d->data};
-    return inflight_add(d->batch, &m)
+    return inflight_add(batch, &m)
                ? VERDICT_PASS
                : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_MEMORY));
 }

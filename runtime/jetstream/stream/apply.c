@@ -66,6 +66,8 @@ void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
     char number[40];
     if (is_replicated(s) && !duplicate && fast_applied(d, seq))
         return;
+    if (!s->leads || d->entry->message.reply.len == 0)
+        return;
     out->len = 0;
     codec_out_put(out, codec_out_slice(&s->ack_head));
     put_sequence(out, seq);

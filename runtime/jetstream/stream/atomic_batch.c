@@ -143,7 +143,7 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
         struct staged m = take_staged(&r);
         const struct stream_entry e = {
             .kind = STREAM_STORE, .ts = now, .message = {.subject = m.subject, .hdr = m.hdr, .data = m.data}};
-        struct draft d = {.s = s, .entry = &e, .now = now, .batch = &batch, .why = why};
+        struct draft d = {.s = s, .entry = &e, .now = now, .why = why};
         if (!draft_begin(&d)) {
             js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_NO_MEMORY));
             v = VERDICT_REFUSED;
@@ -152,7 +152,7 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
                         header_name(HEADER_EXPECTED_LAST_ID), SLICE_EMPTY);
             v = VERDICT_REFUSED;
         } else {
-            v = stream_admit(&d);
+            v = stream_admit_with(&d, &batch);
         }
         /* Replicas transform the subject when they store it. */
         put_staged(out, &(struct staged){is_replicated(s) ? m.subject : d.subject, d.hdr, d.data});

@@ -353,13 +353,9 @@ static void ping(const struct draft *d, const struct fast_place *p, struct fast_
 
 static enum verdict admit(struct draft *d)
 {
-    struct inflight none = {.seed = d->s->ids.seed};
-    /* cppcheck-suppress autoVariables; read by stream_admit alone */
-    d->batch = &none;
     enum verdict v = header_found(&d->headers, HEADER_BATCH_ID) && !draft_remove_header(d, HEADER_BATCH_ID)
                          ? refuse_no_memory(d)
                          : stream_admit(d);
-    inflight_free(&none);
     /* The first one of that id is on its way. */
     return v == VERDICT_REFUSED && d->why->error == JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT
                ? VERDICT_DUPLICATE

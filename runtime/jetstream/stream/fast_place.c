@@ -73,8 +73,7 @@ static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX
     struct codec_arena room = codec_arena_on(text, FAST_REPLY_MAX);
     const struct codec_json_options o = {.arena = &room};
     slice said;
-    if (!slice_starts(m->reply, SLICE_LIT("_R_.")) ||
-        !codec_headers_get(m->hdr, header_name(HEADER_REQUEST_INFO), &said) ||
+    if (!codec_headers_get(m->hdr, header_name(HEADER_REQUEST_INFO), &said) ||
         !codec_json_read(&info_table, &info, said, &o, &error))
         return m->reply;
     return info.reply;
@@ -82,7 +81,8 @@ static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX
 
 bool fast_place_read(const struct stream_message *m, char text[FAST_REPLY_MAX], struct fast_place *p)
 {
-    slice reply = is_fast(m->reply) ? m->reply : said_reply(m, text);
+    bool imported = slice_starts(m->reply, SLICE_LIT("_R_.")) && !is_fast(m->reply);
+    slice reply = imported ? said_reply(m, text) : m->reply;
     if (!is_fast(reply))
         return false;
     *p = (struct fast_place){0};

@@ -12,16 +12,12 @@ static uint64_t size_of(const struct draft *d)
 static bool propose(struct draft *d)
 {
     struct stream *s = d->s;
-    struct inflight alone = {.seed = s->ids.seed};
     slice reply = d->entry->message.reply;
     if (!s->leads)
         return true;
-    /* cppcheck-suppress autoVariables; read by the checks below alone */
-    d->batch = &alone;
     enum verdict v = batch_check_first(d);
     if (v == VERDICT_PASS)
         v = stream_admit(d);
-    inflight_free(&alone);
     if (d->entry->trace != NULL && v != VERDICT_LATER) {
         d->checked = v == VERDICT_PASS;
         d->no_interest =
@@ -69,16 +65,11 @@ static enum stream_applied take_message(struct draft *d)
                                                [VERDICT_REFUSED] = STREAM_REFUSED,
                                                [VERDICT_DUPLICATE] = STREAM_DUPLICATE,
                                                [VERDICT_LATER] = STREAM_LATER};
-    struct inflight alone = {.seed = d->s->ids.seed};
     enum verdict v = VERDICT_PASS;
-    /* cppcheck-suppress autoVariables; read by the checks below alone */
-    d->batch = &alone;
     if (!d->entry->mirrored) /* a mirror has all that its origin has */
         v = batch_check_first(d);
     if (v == VERDICT_PASS && !d->entry->mirrored)
         v = stream_admit(d);
-    inflight_free(&alone);
-    d->batch = NULL;
     if (v != VERDICT_PASS)
         return came[v];
     struct stream_entry e = *d->entry;

@@ -40,16 +40,15 @@ enum verdict refuse_sequence(struct draft *d, enum header said, uint64_t actual)
 
 enum verdict rules_ask(struct draft *d, const struct rule *rules, size_t count)
 {
-    enum verdict v = VERDICT_PASS;
-    for (size_t i = 0; i < count && v == VERDICT_PASS; i++) {
-        int when = rules[i].when;
-        bool skip = ((when & RULE_ONCE) != 0 && d->admitted) ||
-                    ((when & RULE_HEADERS) != 0 && d->hdr.len == 0) ||
-                    ((when & RULE_CLIENTS) != 0 && d->entry->sourced);
-        if (!skip)
-            v = rules[i].check(d);
+    int unasked = (d->admitted ? RULE_ONCE : 0) | (d->entry->sourced ? RULE_CLIENTS : 0);
+    for (const struct rule *r = rules; r < rules + count; r++) {
+        if ((r->when & unasked) != 0 || ((r->when & RULE_HEADERS) != 0 && d->hdr.len == 0))
+            continue;
+        enum verdict v = r->check(d);
+        if (v != VERDICT_PASS)
+            return v;
     }
-    return v;
+    return VERDICT_PASS;
 }
 
 enum verdict rule_record_size(struct draft *d)

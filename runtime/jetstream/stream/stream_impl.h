@@ -136,7 +136,7 @@ struct draft {
     slice data;
     struct headers headers; /* of hdr */
     bool admitted; /* already checked by a leader or for a batch: only what must hold then is asked */
-    struct inflight *batch; /* stream_admit: what comes before it in its batch */
+    const struct inflight *batch; /* while it is admitted: what comes before it in its batch */
     enum rollup rollup;
     int64_t ttl;           /* seconds, as the store takes it */
     slice total;           /* of a counter */
@@ -205,8 +205,10 @@ enum verdict rule_scheduler(struct draft *);
 
 /* ---- admit.c ---- */
 
-/* May it be proposed, or stored with its batch? Then it counts as part of that. */
+/* May it be proposed? */
 enum verdict stream_admit(struct draft *);
+/* ... or stored with its batch, behind what that has so far? Then it counts as part of that. */
+enum verdict stream_admit_with(struct draft *, struct inflight *batch);
 /* What is asked of each message of a batch when it comes. */
 enum verdict batch_check_first(struct draft *);
 
