@@ -47,6 +47,10 @@ enum s2_rc s2_block_length(slice block, size_t *len, size_t *head)
     return S2_CORRUPT;
 }
 
+/* Most elements are no longer. So many bytes move in one step, without a call; those that are too many are
+ * overwritten by what follows. */
+#define SHORT 16u
+
 struct decoder {
     const uint8_t *in, *end;
     uint8_t *dst;
@@ -72,7 +76,10 @@ static bool literal(struct decoder *d, uint32_t m)
     size_t n = (size_t)less1 + 1;
     if (n > (size_t)(d->end - d->in) || n > d->len - d->done)
         return false;
-    memcpy(d->dst + d->done, d->in, n);
+    if (n <= SHORT && (size_t)(d->end - d->in) >= SHORT && d->len - d->done >= SHORT)
+        memcpy(d->dst + d->done, d->in, SHORT);
+    else
+        memcpy(d->dst + d->done, d->in, n);
     d->in += n;
     d->done += n;
     return true;
@@ -80,14 +87,19 @@ static bool literal(struct decoder *d, uint32_t m)
 
 /* Copy n bytes from `offset` back. When they overlap, what is there already repeats: each round doubles it.
  */
-static bool copy(struct decoder *d, size_t offset, size_t n)
+static inline bool copy(struct decoder *d, size_t offset, size_t n)
 {
     if (offset == 0 || offset > d->done || n > d->len - d->done)
         return false;
     d->offset = offset;
     uint8_t *to = d->dst + d->done;
     const uint8_t *from = to - offset;
+    bool is_short = n <= SHORT && offset >= SHORT && d->len - d->done >= SHORT;
     d->done += n;
+    if (is_short) {
+        memcpy(to, from, SHORT);
+        return true;
+    }
     while (n > offset) {
         memcpy(to, from, offset);
         to += offset;

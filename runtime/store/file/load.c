@@ -38,18 +38,17 @@ enum store_rc block_load_key(struct block *b)
     return rc;
 }
 
-/* Replace the compressed form in `out` by the plain one. */
+/* Replace the compressed form in `out` by the plain one. It is the smaller one that moves: who reads block
+ * after block into one buffer keeps its memory. */
 static enum store_rc expand(struct byte_buf *out)
 {
-    struct byte_buf plain = {0};
-    enum store_rc rc = envelope_open(buf_view(out), BLOCK_FILE_MAX, &plain);
-    if (rc != STORE_OK) {
-        buf_free(&plain);
-        return rc;
-    }
-    buf_free(out);
-    *out = plain;
-    return STORE_OK;
+    struct byte_buf packed = {0};
+    buf_slice(&packed, buf_view(out));
+    out->len = 0;
+    enum store_rc rc =
+        packed.failed ? STORE_NO_MEMORY : envelope_open(buf_view(&packed), BLOCK_FILE_MAX, out);
+    buf_free(&packed);
+    return rc;
 }
 
 enum store_rc block_file_plain(struct block_file *f, struct byte_buf *out)

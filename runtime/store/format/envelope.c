@@ -13,29 +13,41 @@ bool envelope_is(slice file)
     return file.len >= HEAD + 1 && memcmp(file.ptr, "cmp", 3) == 0;
 }
 
-static enum store_rc open_s2(slice body, uint64_t max, struct byte_buf *out)
+/* Append what the chunks hold, at most `max` bytes, and then `behind`. */
+static enum store_rc unpack(struct s2_reader s2, slice chunks, uint64_t max, slice behind,
+                            struct byte_buf *out)
+{
+    enum s2_rc rc = S2_OK;
+    while (rc == S2_OK && chunks.len > 0) {
+        slice data;
+        size_t used;
+        rc = s2_reader_next(&s2, chunks, &used, &data);
+        chunks = slice_from(chunks, used);
+        if (rc == S2_OK && data.len > max)
+            rc = S2_TOO_LARGE;
+        if (rc == S2_OK) {
+            buf_slice(out, data);
+            max -= data.len;
+        }
+    }
+    if (rc == S2_MORE && chunks.len == 0 && s2.skip == 0) /* a chunk without data was the last */
+        rc = S2_OK;
+    s2_reader_free(&s2);
+    buf_slice(out, behind);
+    if (rc == S2_NO_MEMORY || out->failed)
+        return STORE_NO_MEMORY;
+    return rc == S2_OK ? STORE_OK : STORE_CORRUPT;
+}
+
+/* The stated length is not believed, as the Go server does not: it only says how much room to begin with. */
+static enum store_rc open_s2(slice body, uint64_t stated, uint64_t max, struct byte_buf *out)
 {
     if (body.len < TRAILER)
         return STORE_CORRUPT;
-    uint8_t *plain;
-    size_t len;
-    switch (s2_stream_decode(slice_first(body, body.len - TRAILER), max, &plain, &len)) {
-    case S2_OK:
-        break;
-    case S2_NO_MEMORY:
+    if (stated <= max && buf_room(out, (size_t)stated) == NULL)
         return STORE_NO_MEMORY;
-    default:
-        return STORE_CORRUPT;
-    }
-    if (out->ptr == NULL) {
-        /* The usual case: keep the decoder's buffer. */
-        *out = (struct byte_buf){.ptr = plain, .len = len, .cap = len};
-    } else {
-        buf_bytes(out, plain, len);
-        free(plain);
-    }
-    buf_bytes(out, body.ptr + body.len - TRAILER, TRAILER);
-    return out->failed ? STORE_NO_MEMORY : STORE_OK;
+    size_t chunks = body.len - TRAILER;
+    return unpack((struct s2_reader){0}, slice_first(body, chunks), max, slice_from(body, chunks), out);
 }
 
 enum store_rc envelope_open(slice file, uint64_t max, struct byte_buf *out)
@@ -43,12 +55,12 @@ enum store_rc envelope_open(slice file, uint64_t max, struct byte_buf *out)
     if (!envelope_is(file))
         return STORE_CORRUPT;
     struct byte_reader r = byte_reader_of(slice_from(file, HEAD));
-    take_uv(&r); /* the stated length: not believed, as the Go server does not */
+    uint64_t stated = take_uv(&r);
     if (r.bad)
         return STORE_CORRUPT;
     slice body = slice_make(r.p, reader_left(&r));
     if (file.ptr[3] == ALGO_S2)
-        return open_s2(body, max, out);
+        return open_s2(body, stated, max, out);
     if (file.ptr[3] != ALGO_RAW || body.len > max)
         return STORE_CORRUPT;
     buf_slice(out, body);
@@ -114,21 +126,5 @@ struct envelope_piece *envelope_pieces(slice file, size_t *count)
 
 enum store_rc envelope_open_some(slice pieces, slice behind, struct byte_buf *out)
 {
-    struct s2_reader s2 = {.started = true};
-    enum s2_rc rc = S2_OK;
-    while (rc == S2_OK && pieces.len > 0) {
-        slice data;
-        size_t used;
-        rc = s2_reader_next(&s2, pieces, &used, &data);
-        pieces = slice_from(pieces, used);
-        if (rc == S2_OK)
-            buf_slice(out, data);
-    }
-    if (rc == S2_MORE && pieces.len == 0) /* a chunk without data was the last */
-        rc = S2_OK;
-    s2_reader_free(&s2);
-    buf_slice(out, behind);
-    if (rc == S2_NO_MEMORY || out->failed)
-        return STORE_NO_MEMORY;
-    return rc == S2_OK ? STORE_OK : STORE_CORRUPT;
+    return unpack((struct s2_reader){.started = true}, pieces, UINT64_MAX, behind, out);
 }
