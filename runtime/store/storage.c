@@ -88,7 +88,8 @@ void storage_port_free(struct storage_port *p)
 int storage_close(struct storage *st)
 {
     int rc = 0, done;
-    storage_forget_removed(st);
+    while (storage_close_released(st)) {
+    }
     while ((done = storage_retire_some(st, SIZE_MAX, true)) > 0) {
     }
     rc = done;
@@ -306,11 +307,10 @@ bool storage_run(struct storage *st)
     pthread_mutex_lock(&st->lock);
     struct storage_job *jobs = queue_take_all(&st->waiting);
     pthread_mutex_unlock(&st->lock);
-    if (st->opt.wake_bulk == NULL)
-        storage_forget_removed(st);
+    bool closed = st->opt.wake_bulk == NULL && storage_close_released(st);
     if (jobs == NULL)
-        return run_replacements(st, IDLE_REPLACED) || storage_retire_some(st, IDLE_SYNCS, false) > 0 ||
-               storage_grow_ahead(st);
+        return closed || run_replacements(st, IDLE_REPLACED) ||
+               storage_retire_some(st, IDLE_SYNCS, false) > 0 || storage_grow_ahead(st);
     run_group(st, jobs);
     run_replacements(st, BUSY_REPLACED);
     return true;
@@ -323,10 +323,11 @@ bool storage_run_bulk(struct storage *st)
     struct storage_job *j = queue_take(&st->bulk);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
-        return storage_forget_removed(st);
+        return storage_close_released(st);
     j->next = NULL;
     j->rc = begin_job(st, j);
     end_group(st, j, group_files(j, &count));
+    storage_close_released(st);
     return true;
 }
 

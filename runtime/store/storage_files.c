@@ -36,7 +36,7 @@ int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, b
                       : snprintf(path, sizeof path, "%s/promise.idx", dir);
     f->storage = p->storage;
     f->block = block;
-    f->refs = 1;
+    f->owners = f->refs = 1;
     pthread_mutex_init(&f->syncing, NULL);
     f->dir = strdup(storage_relative(p->storage, dir));
     f->path = strdup(path);
@@ -51,14 +51,7 @@ int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, b
     return 0;
 }
 
-void storage_file_hold(struct storage_file *f)
-{
-    pthread_mutex_lock(&f->storage->lock);
-    f->refs++;
-    pthread_mutex_unlock(&f->storage->lock);
-}
-
-void storage_file_release(struct storage_file *f)
+static void unref(struct storage_file *f)
 {
     struct storage *st = f->storage;
     pthread_mutex_lock(&st->lock);
@@ -71,6 +64,41 @@ void storage_file_release(struct storage_file *f)
     free_file(f);
 }
 
+void storage_file_hold(struct storage_file *f)
+{
+    pthread_mutex_lock(&f->storage->lock);
+    f->owners++;
+    pthread_mutex_unlock(&f->storage->lock);
+}
+
+static void release(struct storage_file *f, bool removed)
+{
+    struct storage *st = f->storage;
+    void (*wake)(void *) = st->opt.wake_bulk != NULL ? st->opt.wake_bulk : st->opt.wake;
+    pthread_mutex_lock(&st->lock);
+    f->removed |= removed;
+    bool last = --f->owners == 0, listed = f->refs > 1;
+    if (last && listed) {
+        f->next_released = st->released;
+        st->released = f;
+    }
+    pthread_mutex_unlock(&st->lock);
+    if (last && !listed)
+        unref(f);
+    else if (last && wake != NULL)
+        wake(st->opt.wake_ctx);
+}
+
+void storage_file_release(struct storage_file *f)
+{
+    release(f, false);
+}
+
+void storage_file_removed(struct storage_file *f)
+{
+    release(f, true);
+}
+
 int storage_file_reserve(struct storage_file *f, uint64_t size)
 {
     return disk_reserve(f->file, size);
@@ -79,52 +107,6 @@ int storage_file_reserve(struct storage_file *f, uint64_t size)
 int storage_file_truncate(struct storage_file *f, uint64_t size)
 {
     return disk_truncate(f->file, size);
-}
-
-/* ---- files that were removed ---- */
-
-void storage_file_removed(struct storage_file *f)
-{
-    struct storage *st = f->storage;
-    pthread_mutex_lock(&st->lock);
-    f->next_removed = st->removed;
-    st->removed = f;
-    pthread_mutex_unlock(&st->lock);
-    void (*wake)(void *) = st->opt.wake_bulk != NULL ? st->opt.wake_bulk : st->opt.wake;
-    if (wake != NULL)
-        wake(st->opt.wake_ctx);
-}
-
-/* Until that is done a power cut may bring it back, and then it needs its bytes. */
-static bool sync_removal(const struct storage_file *f)
-{
-    char folder[DISK_PATH_MAX];
-    snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(f->path, '/') - f->path), f->path);
-    return disk_sync_dir(f->storage->opt.disk, folder) == 0;
-}
-
-bool storage_forget_removed(struct storage *st)
-{
-    pthread_mutex_lock(&st->lock);
-    struct storage_file *all = st->removed, *next;
-    st->removed = NULL;
-    pthread_mutex_unlock(&st->lock);
-    bool any = all != NULL, synced = false;
-    for (struct storage_file *f = all; f != NULL; f = next) {
-        next = f->next_removed;
-        synced = synced || sync_removal(f);
-        if (synced) {
-            pthread_mutex_lock(&f->syncing);
-            struct disk_file *open = f->file;
-            f->file = NULL;
-            f->unsynced = false;
-            pthread_mutex_unlock(&f->syncing);
-            disk_close(open);
-        }
-        synced = synced && next != NULL && strcmp(next->dir, f->dir) == 0; /* once for a row of them */
-        storage_file_release(f);
-    }
-    return any;
 }
 
 /* ---- files whose sync has failed ---- */
@@ -230,6 +212,36 @@ int storage_sync_file(struct storage_file *f)
     return rc;
 }
 
+/* Until that is done a power cut may bring it back, and then it needs its bytes. */
+static bool sync_removal(const struct storage_file *f)
+{
+    char folder[DISK_PATH_MAX];
+    snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(f->path, '/') - f->path), f->path);
+    return disk_sync_dir(f->storage->opt.disk, folder) == 0;
+}
+
+/* One whose sync fails stays open, and is tried again when its segment is to be retired. */
+bool storage_close_released(struct storage *st)
+{
+    pthread_mutex_lock(&st->lock);
+    struct storage_file *f = st->released;
+    if (f != NULL)
+        st->released = f->next_released;
+    pthread_mutex_unlock(&st->lock);
+    if (f == NULL)
+        return false;
+    if (!f->unsynced || (f->removed && sync_removal(f)) || storage_sync_file(f) == 0) {
+        pthread_mutex_lock(&f->syncing);
+        struct disk_file *open = f->file;
+        f->file = NULL;
+        f->unsynced = false;
+        pthread_mutex_unlock(&f->syncing);
+        disk_close(open);
+    }
+    unref(f);
+    return true;
+}
+
 static struct dirty_list *present_list(struct storage *st)
 {
     struct dirty_list *l = st->dirty;
@@ -294,7 +306,9 @@ int storage_list_dirty(struct storage *st, struct storage_file *f)
         l->files = grown;
         l->cap = cap;
     }
-    storage_file_hold(f);
+    pthread_mutex_lock(&st->lock);
+    f->refs++;
+    pthread_mutex_unlock(&st->lock);
     st->newly_listed++;
     f->listed = l->generation;
     l->files[l->count++] = f;
@@ -323,7 +337,7 @@ int storage_retire_some(struct storage *st, size_t n, bool all)
                 return rc;
             n--;
         }
-        storage_file_release(f);
+        unref(f);
     }
     if (l->synced < l->count)
         return 1;
@@ -372,7 +386,7 @@ void storage_free_lists(struct storage *st)
     for (struct dirty_list *l = st->dirty; l != NULL;) {
         struct dirty_list *next = l->next;
         for (; l->synced < l->count; l->synced++)
-            storage_file_release(l->files[l->synced]);
+            unref(l->files[l->synced]);
         free(l->files);
         free(l);
         l = next;

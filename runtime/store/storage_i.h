@@ -14,18 +14,20 @@
 
 struct storage_file {
     struct storage *storage;
-    struct disk_file *file; /* NULL, under `syncing`: it is removed for good */
+    struct disk_file *file; /* NULL, under `syncing`: released and safe, though lists still name it */
     char *path;
     char *dir; /* of the store, as the journal names it */
     uint32_t block;
-    unsigned refs;                   /* under the lock: the store's and one for each dirty list it is in */
+    unsigned owners; /* under the lock: who has opened or holds it */
+    unsigned refs;   /* under the lock: one for the owners or `released`, one for each dirty list it is in */
+    bool removed;    /* under the lock: storage_file_removed */
     pthread_mutex_t syncing;         /* one at a time: the system tells of a failure once */
     atomic_bool unsynced;            /* bytes that only the journal holds for sure */
     uint64_t listed;                 /* storage_run's: generation of the dirty list that it joined last */
     bool in_group;                   /* from here on of the thread that has the store's job */
     int rc;                          /* of the group's sync */
     struct storage_file *next_dirty; /* in the group at work */
-    struct storage_file *next_removed;
+    struct storage_file *next_released;
 };
 
 /* The files whose bytes a journal segment holds. */
@@ -63,12 +65,12 @@ struct storage {
     char *dir;
     pthread_mutex_t lock;
     pthread_cond_t completed;
-    struct job_queue waiting;     /* under the lock */
-    struct job_queue bulk;        /* under the lock: for storage_run_bulk */
-    struct job_queue replacing;   /* under the lock: jobs that replace a file */
-    struct suspect *suspects;     /* under the lock */
-    struct storage_file *removed; /* under the lock: held until their folders are synced */
-    pthread_mutex_t claim_lock;   /* for the journal's claims */
+    struct job_queue waiting;      /* under the lock */
+    struct job_queue bulk;         /* under the lock: for storage_run_bulk */
+    struct job_queue replacing;    /* under the lock: jobs that replace a file */
+    struct suspect *suspects;      /* under the lock */
+    struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
+    pthread_mutex_t claim_lock;    /* for the journal's claims */
     struct journal *journal;
     struct dirty_list *dirty; /* oldest first; the last is the present segment's */
     size_t newly_listed;      /* files, since the last look at the old segments */
@@ -80,8 +82,9 @@ const char *storage_relative(const struct storage *st, const char *dir);
 
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);
-/* [either storage thread] Be done with the files that were removed. false: there was none. */
-bool storage_forget_removed(struct storage *st);
+/* [the thread of what is large] Make a released file safe and close it: one that was deleted would keep its
+ * space until its segment is retired, which may be never. false: there was none. */
+bool storage_close_released(struct storage *st);
 /* The segment that takes entries now has bytes of the file: it must be synced before that can go. */
 int storage_list_dirty(struct storage *st, struct storage_file *f);
 /* There is a segment that takes entries; a new one when the present is full or broken. */

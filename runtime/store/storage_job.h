@@ -10,8 +10,8 @@
 #include "store/journal.h"
 #include "store/storage.h"
 
-/* A file that is written through the storage. Opened and released by its store; really closed when nothing
- * behind needs it. Only the storage writes and syncs it. */
+/* A file that is written through the storage. Opened and released by its store; the storage then syncs what
+ * the journal alone has of it, and closes it. Only the storage writes and syncs it. */
 struct storage_file;
 
 /* Block file number `block` in the msgs folder of the store `dir`; 0: the promise.idx of the raft group
@@ -20,8 +20,7 @@ int storage_file_open(struct storage_port *, const char *dir, uint32_t block, bo
                       struct storage_file **out);
 void storage_file_hold(struct storage_file *); /* one more to release it */
 void storage_file_release(struct storage_file *);
-/* The same when its name was removed, and nothing more is going to be written: the storage syncs that, and
- * then neither needs to sync the file nor keeps its space. */
+/* The same when its name was removed: that is synced instead of its bytes. */
 void storage_file_removed(struct storage_file *);
 /* Owner of the store: space for the file up to `size` bytes; -ENOSPC when there is none. Runs at once. */
 int storage_file_reserve(struct storage_file *, uint64_t size);
