@@ -47,7 +47,8 @@ static enum store_rc open_s2(slice body, uint64_t stated, uint64_t max, struct b
     if (stated <= max && buf_room(out, (size_t)stated) == NULL)
         return STORE_NO_MEMORY;
     size_t chunks = body.len - TRAILER;
-    return unpack((struct s2_reader){0}, slice_first(body, chunks), max, slice_from(body, chunks), out);
+    return unpack((struct s2_reader){0}, slice_first(body, chunks), max,
+                  slice_make(body.ptr + chunks, TRAILER), out);
 }
 
 enum store_rc envelope_open(slice file, uint64_t max, struct byte_buf *out)
