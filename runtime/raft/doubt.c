@@ -8,7 +8,9 @@
  *    behind that place, and its own vote does not make a majority. Once the log reaches the place again the
  *    doubt is gone.
  *  - forgot_log: it does not know what it acknowledged (the log is empty and the group is not new, or the
- *    promise itself is unreadable). Its votes are "empty" until the log matched the leader's once.
+ *    promise itself is unreadable). Its votes are "empty" until the log matched the leader's once. While it
+ *    does not know its term that may be a leader whom the others have replaced: the match counts when none of
+ *    them has told a later term.
  *  - forgot_vote: it does not know its term and vote. It may have voted for somebody who leads, or will lead,
  *    in a later term than those it sees now; acknowledging entries of an earlier leader would break that
  *    vote. So it acknowledges nothing until every other member has told its term since. It asks by a
@@ -49,6 +51,8 @@ static void vote_known(struct raft *r)
     if (r->vote == 0)
         r->vote = r->cfg.id;
     r->state_dirty = true;
+    if (r->matched_term > 0 && r->matched_term == r->term)
+        raft_doubt_matched(r);
 }
 
 /* Have all the others answered? */
@@ -81,7 +85,8 @@ void raft_doubt_heard(struct raft *r, raft_id id)
  * leader, elected without our own vote. */
 void raft_doubt_matched(struct raft *r)
 {
-    if (r->forgot_log) {
+    r->matched_term = r->term;
+    if (r->forgot_log && (!r->forgot_vote || r->role == RAFT_LEADER)) {
         r->forgot_log = false;
         raft_want_promise(r);
     }

@@ -131,6 +131,7 @@ struct raft {
     struct raft_pos promise_asked; /* the log end when it was last asked for */
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */
+    uint64_t matched_term;         /* of the last leader whose log ours has matched */
     bool forgot_log_saved, promise_known;
     bool peers_saved;       /* peers.idx is there */
     struct raft_held *held; /* ring */

@@ -67,7 +67,7 @@ static void entries_acknowledged_before_they_are_synced(void)
 
 static void a_snapshot_older_than_the_commit(void)
 {
-    is_found(RAFT_BUG_OLD_SNAPSHOT, 34, SNAPSHOT);
+    is_found(RAFT_BUG_OLD_SNAPSHOT, 36, SNAPSHOT);
 }
 
 static void damaged_entries_served(void)

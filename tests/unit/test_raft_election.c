@@ -679,13 +679,30 @@ static void who_forgot_its_vote_acknowledges_nothing_until_all_have_answered(voi
     CU_ASSERT(probe_find(p, RAFT_DO_APPEND) != NULL);
     CU_ASSERT(probe_sent(p, RAFT_MSG_APPEND_RESPONSE) == NULL);
     probe_vote(p, 6, 'C', false, false); /* C knows a later term: it may have our vote in it */
-    CU_ASSERT(probe_status(p).term == 6 && !probe_status(p).forgot);
+    CU_ASSERT(probe_status(p).term == 6);
     CU_ASSERT(probe_status(p).vote != 0);
     probe_append(p, 'B', 4, 4, 1, 0, 1);
     CU_ASSERT(!probe_sent(p, RAFT_MSG_APPEND_RESPONSE)->msg.append_response.success);
     probe_append(p, 'C', 6, 4, 1, 0, 1);
     CU_ASSERT(probe_sent(p, RAFT_MSG_APPEND_RESPONSE)->msg.append_response.success);
+    CU_ASSERT(!probe_status(p).forgot);
     probe_free(p);
+}
+
+/* B may have been cut off while C and we, before our disk was wiped, committed more: then B and we must not
+ * make a majority. */
+static void the_log_of_a_leader_that_was_replaced_ends_no_doubt(void)
+{
+    for (uint64_t told = 4; told <= 6; told += 2) {
+        struct probe *p = probe_new(
+            &(struct probe_setup){.members = "ABC", .stored = {.vote_lost = true, .promise_lost = true}});
+        probe_append(p, 'B', 4, 0, 0, 0, 1);
+        probe_vote(p, told, 'C', false, false);
+        CU_ASSERT_EQUAL(probe_status(p).forgot, told > 4);
+        probe_append(p, told > 4 ? 'C' : 'B', told, 4, 1, 0, 1);
+        CU_ASSERT(!probe_status(p).forgot);
+        probe_free(p);
+    }
 }
 
 static const struct unit_test tests[] = {
@@ -697,6 +714,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_empty_log_votes_empty_unless_the_group_is_new),
     UNIT_TEST(who_knows_that_it_acknowledged_nothing_is_a_voter_like_others),
     UNIT_TEST(empty_votes_need_everybody),
+    UNIT_TEST(the_log_of_a_leader_that_was_replaced_ends_no_doubt),
     UNIT_TEST(a_new_meta_group_needs_all_its_servers),
     UNIT_TEST(a_new_stream_group_needs_a_quorum),
     UNIT_TEST(votes_that_do_not_count),
