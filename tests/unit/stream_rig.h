@@ -208,10 +208,27 @@ static inline void rig_config(struct stream_config *c, const char *members, cons
     CU_ASSERT_FATAL(stream_config_check(c, &rules, &why));
 }
 
+/* The storage of rigs that come up works only when somebody waits for it, or runs it. */
+static bool rig_slow_storage;
+
+static inline void rig_storage_wake(void *ctx)
+{
+    (void)ctx;
+}
+
+static inline void rig_storage_help(void *ctx)
+{
+    storage_run(((struct stream_rig *)ctx)->storage);
+}
+
 static inline struct store *rig_file_store(struct stream_rig *r, const struct stream_config *c)
 {
     struct store *store;
-    struct storage_options so = {.disk = sim_disk_base(r->disk), .dir = "/js"};
+    struct storage_options so = {.disk = sim_disk_base(r->disk),
+                                 .dir = "/js",
+                                 .wake = rig_slow_storage ? rig_storage_wake : NULL,
+                                 .wake_ctx = r,
+                                 .help = rig_storage_help};
     CU_ASSERT_EQUAL_FATAL(storage_open(&so, &r->storage), 0);
     r->host = (struct store_host){.disk = so.disk,
                                   .port = storage_port_new(r->storage, NULL, NULL),

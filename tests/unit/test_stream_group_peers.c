@@ -266,6 +266,26 @@ static void a_long_log_waits_for_who_catches_up(void)
 }
 
 /* What the log forgets must be safe in the store. */
+static void a_draft_waits_until_the_store_is_durable(void)
+{
+    static struct world w;
+    struct replica *r = &w.replicas[1];
+    rig_slow_storage = true;
+    start(&w, "\"subjects\":[\"s.*\"]");
+    rig_slow_storage = false;
+    put_many(&w, 1, NULL);
+    fill(&w, 65000);
+    unsigned n = r->snapshots, tries = r->tries;
+    put_many(&w, 1, NULL);
+    fill(&w, 600);
+    CU_ASSERT(r->tries == tries + 1 && r->snapshots == n);
+    while (storage_run(r->rig.storage) || storage_poll(r->rig.host.port) > 0) {
+    }
+    turns(&w);
+    CU_ASSERT_EQUAL(r->snapshots, n + 1);
+    stop(&w);
+}
+
 static void a_draft_is_not_saved_when_the_store_has_lost_something(void)
 {
     static struct world w;
@@ -309,6 +329,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_state_is_tried_again_and_then_forced),
     UNIT_TEST(after_a_rest_nothing_is_replayed),
     UNIT_TEST(a_long_log_waits_for_who_catches_up),
+    UNIT_TEST(a_draft_waits_until_the_store_is_durable),
     UNIT_TEST(a_draft_is_not_saved_when_the_store_has_lost_something),
 };
 UNIT_MAIN("replicas that miss something", tests)
