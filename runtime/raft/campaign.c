@@ -71,7 +71,7 @@ void raft_lone_campaign(struct raft *r)
 {
     const struct raft_membership *now = raft_members_now(&r->members);
     if (r->role == RAFT_FOLLOWER && r->online && !r->had_leader && now->size == 1 &&
-        raft_is_member(r, r->cfg.id) && r->processed >= r->commit)
+        raft_is_member(r, r->cfg.id) && !raft_roster_stands(r) && r->processed >= r->commit)
         raft_election_due(r);
 }
 
@@ -133,12 +133,13 @@ static struct tally tally(const struct raft *r)
 
 /* A group that boots expects so many servers and knows some of them. A majority of the known and of all wins;
  * so do all together, whatever some of them have forgotten (its first leader is elected like that). */
-static bool wins_booting(const struct raft *r, const struct tally *t)
+static bool wins_booting(struct raft *r, const struct tally *t)
 {
     const struct raft_membership *now = raft_members_now(&r->members);
     uint32_t normal = t->members + t->strangers, known = t->members + t->empty_members;
     return (t->members >= now->count / 2 + 1 && normal >= now->boot / 2 + 1) ||
-           (known >= now->count && known + t->strangers + t->empty_strangers >= now->boot);
+           (known >= now->count && known + t->strangers + t->empty_strangers >= now->boot &&
+            raft_roster_voted(r));
 }
 
 /* "If votes received from majority of servers: become leader." Votes of members that may have forgotten
@@ -148,9 +149,8 @@ void raft_count_votes(struct raft *r)
     if (r->role != RAFT_CANDIDATE || !r->own_vote)
         return;
     struct tally t = tally(r);
-    bool won = raft_boot(r) > 0 ? wins_booting(r, &t)
-                                : t.members >= r->quorum ||
-                                      t.members + t.empty_members >= raft_members_now(&r->members)->size;
+    bool all = t.members + t.empty_members >= raft_members_now(&r->members)->size && raft_roster_voted(r);
+    bool won = raft_boot(r) > 0 ? wins_booting(r, &t) : t.members >= r->quorum || all;
     if (won)
         raft_become_leader(r);
 }

@@ -183,6 +183,14 @@ static void force_members(struct raft *r, const struct raft_peers *peers)
     raft_members_changed(r);
 }
 
+static bool strike(struct raft *r, const struct raft_peers *gone)
+{
+    bool any = false;
+    for (uint32_t i = 0; i < gone->count; i++)
+        any |= raft_roster_strike(r, gone->ids[i]);
+    return any;
+}
+
 /* Members that an operator has declared gone for good are dropped, when the group could not do it itself. */
 enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone)
 {
@@ -200,13 +208,14 @@ enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone)
         others += id != r->cfg.id;
     }
     if (count == now->count)
-        return RAFT_PEER_NOT_FOUND;
+        return strike(r, gone) ? RAFT_OK : RAFT_PEER_NOT_FOUND;
     if (others >= now->size / 2 + 1)
         return RAFT_QUORUM_POSSIBLE;
     if (count == 0)
         return RAFT_LAST_PEER;
     struct raft_peers left = {.size = count, .count = count, .extension = now->extension, .ids = r->ids};
     force_members(r, &left);
+    strike(r, gone);
     return RAFT_OK;
 }
 
@@ -221,6 +230,7 @@ enum raft_rc raft_rescue(struct raft *r, uint64_t quorum)
         return RAFT_NOT_VOTING;
     if (r->log.last == 0)
         return RAFT_LOG_EMPTY;
+    r->roster.count = 0; /* nor is anybody waited for whom our log does not name */
     if (quorum == r->natural_quorum) {
         raft_rescue_end(r);
         return RAFT_OK;

@@ -1,14 +1,20 @@
 /* From what the disk held to a member. */
 #include "raft/raft_i.h"
 
+static struct raft_peers bounded(struct raft_peers peers)
+{
+    if (peers.count > RAFT_PEERS_MAX)
+        peers.count = RAFT_PEERS_MAX;
+    return peers;
+}
+
 static bool load_members(struct raft *r, const struct raft_stored *s)
 {
-    uint32_t count = s->peers.count < RAFT_PEERS_MAX ? s->peers.count : RAFT_PEERS_MAX;
-    struct raft_peers peers = s->peers;
-    peers.count = count;
-    if (!raft_members_reserve(&r->members, count + 1u))
+    struct raft_peers peers = bounded(s->peers), roster = bounded(s->roster);
+    if (!raft_members_reserve(&r->members, peers.count + 1u) || !raft_roster_reserve(r, roster.count))
         return false;
     raft_members_reset(&r->members, s->snapshot_index, &peers);
+    raft_roster_set(r, &roster);
     return true;
 }
 

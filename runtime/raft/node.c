@@ -478,22 +478,25 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
     return rc == 0 ? raft_files_drop_snapshots(&n->files, s.term, s.index) : rc;
 }
 
+/* ids has room for two lists of RAFT_PEERS_MAX: the snapshot's, and the roster. */
 static int load_state(struct raft_node *n, const struct raft_node_config *c, bool fresh,
                       struct raft_stored *stored, raft_id *ids)
 {
     struct raft_vote_state v;
-    bool lost = false, found = true;
+    bool lost = false, found = false;
     int rc = raft_files_load_vote(&n->files, &v);
     if (rc == 0)
         rc = load_snapshot(n, c, ids, stored, &lost);
-    if (rc == 0 && stored->snapshot_index == 0)
-        rc = raft_files_load_peers(&n->files, &stored->peers, ids, &found);
+    if (rc == 0)
+        rc = raft_files_load_peers(&n->files, &stored->roster, ids + RAFT_PEERS_MAX, &found);
     if (rc != 0)
         return rc;
-    if (!found) {
-        if (c->boot.size == 0)
+    if (!found)
+        stored->roster = c->boot;
+    if (stored->snapshot_index == 0) {
+        if (!found && c->boot.size == 0)
             return -ENOENT;
-        stored->peers = c->boot;
+        stored->peers = stored->roster;
     }
     stored->term = v.p.term;
     stored->vote = v.p.vote;
@@ -526,7 +529,7 @@ int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, 
     if (c->group.len > RAFT_GROUP_MAX)
         return -ENAMETOOLONG;
     struct raft_node *n = calloc(1, sizeof *n);
-    raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
+    raft_id *ids = malloc(sizeof *ids * 2 * RAFT_PEERS_MAX);
     if (n == NULL || ids == NULL) {
         free(n);
         free(ids);

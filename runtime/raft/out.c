@@ -106,7 +106,8 @@ bool raft_out_reserve(struct raft *r, const struct raft_event *e)
     size_t effects = EFFECTS_FIXED + 2 * r->peer_count + r->held_count + 2 * batches;
     return reserve_effects(r, effects) && reserve_held(r) && reserve_ids(r, ids + 1) &&
            reserve_own(r, OWN_PER_STEP * (16 + 8 * (ids + 2))) && reserve_peers(r, ids) &&
-           raft_members_reserve(&r->members, ids + 2) && raft_map_reserve(&r->log, batches + OWN_PER_STEP);
+           raft_members_reserve(&r->members, ids + 2) && raft_roster_reserve(r, ids + 2) &&
+           raft_map_reserve(&r->log, batches + OWN_PER_STEP);
 }
 
 void raft_out_begin(struct raft *r)
@@ -183,6 +184,11 @@ static bool promise_due(const struct raft *r)
            (raft_pos_cmp(raft_end(r), r->promise_asked) != 0 || r->forgot_log != r->forgot_log_saved);
 }
 
+static bool peers_due(const struct raft *r)
+{
+    return r->peers_dirty && !raft_roster_stands(r);
+}
+
 struct raft_effect *raft_emit_disk(struct raft *r, enum raft_effect_type type)
 {
     struct raft_effect *f = raft_emit(r, type);
@@ -194,7 +200,7 @@ struct raft_effect *raft_emit_disk(struct raft *r, enum raft_effect_type type)
 /* What must be durable before a promise made now may leave. */
 static uint64_t gate(struct raft *r)
 {
-    if (r->state_dirty || r->peers_dirty || promise_due(r))
+    if (r->state_dirty || peers_due(r) || promise_due(r))
         return raft_disk_op(r);
     return r->op;
 }
@@ -273,9 +279,10 @@ void raft_out_end(struct raft *r, struct raft_update *u)
             f->on = r->forgot_vote;
             r->state_dirty = false;
         }
-        if (r->peers_dirty) {
+        if (peers_due(r)) {
             struct raft_effect *f = raft_emit_disk(r, RAFT_DO_SAVE_PEERS);
             f->peers = raft_membership_whole(raft_members_now(&r->members));
+            raft_roster_set(r, &f->peers);
             r->peers_dirty = false;
         }
         /* The second case: an op was given out for a promise that is not due any more. */

@@ -7,6 +7,7 @@ void raft_free(struct raft *r)
         return;
     raft_map_free(&r->log);
     raft_members_free(&r->members);
+    free(r->roster.ids);
     free(r->peers);
     free(r->held);
     free(r->effects);
@@ -165,7 +166,8 @@ static void start(struct raft *r)
     if (r->snapshot.index > 0)
         r->snapshot_pending = true;
     raft_doubt_begin(r);
-    bool peers_known = r->peers_saved && !r->peers_dirty;
+    bool peers_known = r->peers_saved && !r->peers_dirty && !raft_roster_has_more(r) &&
+                       r->roster.count == raft_members_now(&r->members)->count;
     raft_members_changed(r);
     r->peers_dirty = !peers_known;
     /* What we may have forgotten must be on the disk before the first entry comes. */

@@ -330,14 +330,15 @@ struct raft_stored {
     uint64_t term;
     raft_id vote;
     bool state_saved;   /* term and vote are on the disk as they are here */
-    bool peers_saved;   /* so are the peers */
+    bool peers_saved;   /* so is the roster */
     bool vote_lost;     /* no record of term and vote, or a damaged one */
     bool promise_known; /* promise_term and promise_index come from a record, which may say (0, 0) */
     bool promise_lost;  /* the promise is unreadable, or an earlier life was told so and never caught up */
     uint64_t promise_term, promise_index;
     uint64_t snapshot_term, snapshot_index; /* 0, 0: none */
     uint64_t commit;                        /* commit.idx, or 0 */
-    struct raft_peers peers;                /* of the snapshot, else of peers.idx, else the bootstrap's */
+    struct raft_peers peers;                /* of the snapshot, else the roster */
+    struct raft_peers roster;               /* of peers.idx, else the bootstrap's */
 };
 
 struct raft;

@@ -9,7 +9,8 @@
  *     lead.c               proposals, sending, commit   change.c               membership, evict, rescue
  *     apply.c              commit, apply, pause         snapshot.c             save, install, compact
  *     disk.c               durable, failed, damaged     transfer.c             handing leadership on
- *     doubt.c              what a member may have forgotten */
+ *     doubt.c              what a member may have forgotten
+ *     roster.c             the members that a damaged log may no longer name */
 #ifndef RAFT_RAFT_I_H
 #define RAFT_RAFT_I_H
 
@@ -81,6 +82,12 @@ struct raft_held {
     struct raft_msg msg;
 };
 
+struct raft_roster {
+    raft_id *ids;
+    uint32_t count;
+    size_t cap;
+};
+
 struct raft_removed {
     raft_id id;
     int64_t at;
@@ -112,6 +119,7 @@ struct raft {
     bool snapshot_bad;     /* our snapshot could not be read */
 
     struct raft_members members;
+    struct raft_roster roster;
     uint32_t quorum;
     uint32_t natural_quorum;
     int64_t rescue_until;
@@ -322,6 +330,14 @@ void raft_doubt_heard(struct raft *r, raft_id peer);
 void raft_doubt_matched(struct raft *r);
 void raft_doubt_not_member_before(struct raft *r);
 void raft_doubt_probe(struct raft *r);
+
+/* ---- roster.c */
+bool raft_roster_reserve(struct raft *r, size_t count);
+void raft_roster_set(struct raft *r, const struct raft_peers *peers); /* room was reserved */
+bool raft_roster_strike(struct raft *r, raft_id id); /* on an operator's word; was it there? */
+bool raft_roster_has_more(const struct raft *r);     /* than the membership in effect */
+bool raft_roster_stands(const struct raft *r);       /* it has more, and the log is in doubt */
+bool raft_roster_voted(struct raft *r);              /* candidate: all on it, if it stands */
 
 /* ---- tick.c */
 void raft_tick(struct raft *r);

@@ -82,21 +82,29 @@ enum raft_rc probe_step(struct probe *p, struct raft_event e)
     return p->rc;
 }
 
+static struct raft_peers peers_of(const char *letters, raft_id *ids)
+{
+    uint32_t count = (uint32_t)strlen(letters);
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = probe_id(letters[i]);
+    return (struct raft_peers){.size = count, .count = count, .ids = ids};
+}
+
 struct probe *probe_new(const struct probe_setup *s)
 {
     struct probe *p = calloc(1, sizeof *p);
     if (p == NULL)
         abort();
-    raft_id ids[32];
-    uint32_t count = (uint32_t)strlen(s->members);
-    for (uint32_t i = 0; i < count; i++)
-        ids[i] = probe_id(s->members[i]);
+    raft_id ids[32], roster[32];
     struct raft_config config = s->config;
     struct raft_stored stored = s->stored;
     p->self = config.id = probe_id('A');
     if (config.seed == 0)
         config.seed = 7;
-    stored.peers = (struct raft_peers){.size = s->size > 0 ? s->size : count, .count = count, .ids = ids};
+    stored.peers = peers_of(s->members, ids);
+    if (s->size > 0)
+        stored.peers.size = s->size;
+    stored.roster = peers_of(s->roster != NULL ? s->roster : s->members, roster);
     p->now = 1000 * RAFT_S;
     p->r = raft_new(&config, &stored);
     if (p->r == NULL)

@@ -39,7 +39,8 @@ raft_id probe_id(char letter);
 /* An engine "A" among `members` ("ABC"), recovered with an empty or given log. */
 struct probe_setup {
     const char *members;
-    uint32_t size; /* 0: the number of members */
+    const char *roster; /* whom peers.idx names; NULL: the members */
+    uint32_t size;      /* 0: the number of members */
     struct raft_config config;
     struct raft_stored stored;
     const uint64_t

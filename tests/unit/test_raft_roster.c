@@ -1,0 +1,168 @@
+/* A log that has lost its end may have lost the entries that added members. */
+#include "sim/raft_probe.h"
+#include "unit.h"
+
+static const uint64_t log_11[] = {1, 1, 0};
+
+/* "A" has acknowledged entries up to `promised`, and finds two. */
+static struct probe *restarted(const char *members, const char *roster, uint64_t promised, bool promise_lost)
+{
+    return probe_new(&(struct probe_setup){.members = members,
+                                           .roster = roster,
+                                           .config = {.managed = true},
+                                           .stored = {.term = 1,
+                                                      .state_saved = true,
+                                                      .peers_saved = true,
+                                                      .promise_known = true,
+                                                      .promise_lost = promise_lost,
+                                                      .promise_term = 1,
+                                                      .promise_index = promised},
+                                           .terms = log_11,
+                                           .offline = true});
+}
+
+static void go_online(struct probe *p)
+{
+    probe_step(p, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+}
+
+static bool wins_with(struct probe *p, const char *voters)
+{
+    uint64_t term = probe_status(p).term;
+    for (int timers = 0; timers < 100 && probe_status(p).term == term; timers++)
+        probe_fire(p);
+    for (; *voters != '\0'; voters++)
+        probe_vote(p, probe_status(p).term, *voters, true, false);
+    return probe_status(p).role == RAFT_LEADER;
+}
+
+static void add(struct probe *p, uint64_t pindex, char who)
+{
+    raft_id id = probe_id(who);
+    probe_append_one(p, 'B', 1, 1, pindex, (struct raft_entry){RAFT_ADD_PEER, slice_make(&id, sizeof id)});
+}
+
+static void the_first_member_does_not_lead_alone_again(void)
+{
+    for (int promise_lost = 0; promise_lost < 2; promise_lost++) {
+        struct probe *p = restarted("A", "ABC", promise_lost ? 0 : 9, promise_lost);
+        CU_ASSERT_PTR_NULL(probe_find(p, RAFT_DO_SAVE_PEERS)); /* the next start must know it, too */
+        go_online(p);
+        CU_ASSERT_EQUAL(probe_status(p).term, 1); /* the leader is not disturbed */
+        CU_ASSERT_FALSE(wins_with(p, ""));
+        CU_ASSERT_FALSE(wins_with(p, "B"));
+        CU_ASSERT(wins_with(p, "BC")); /* nobody has more */
+        probe_free(p);
+    }
+}
+
+/* The third member was added by the first and itself. */
+static void nor_with_a_second_that_lags(void)
+{
+    struct probe *p = restarted("AB", "ABC", 9, false);
+    go_online(p);
+    CU_ASSERT_FALSE(wins_with(p, "B"));
+    probe_free(p);
+}
+
+/* As many new servers as it once expected are not the group. */
+static void nor_as_the_group_that_it_was_when_it_booted(void)
+{
+    struct probe *p = probe_new(&(struct probe_setup){
+        .members = "A",
+        .size = 3,
+        .roster = "ABCDE",
+        .stored = {.term = 1, .promise_known = true, .promise_term = 1, .promise_index = 9},
+        .terms = log_11});
+    CU_ASSERT_FALSE(wins_with(p, "DE"));
+    CU_ASSERT(wins_with(p, "BCDE"));
+    probe_free(p);
+}
+
+static void a_majority_that_forgot_nothing_is_enough(void)
+{
+    struct probe *p = restarted("ABCD", "ABCDE", 9, false);
+    go_online(p);
+    CU_ASSERT(wins_with(p, "BCD"));
+    probe_free(p);
+}
+
+static void who_always_was_alone_leads(void)
+{
+    struct probe *p = restarted("A", "A", 9, false);
+    go_online(p);
+    CU_ASSERT_EQUAL(probe_status(p).role, RAFT_LEADER);
+    probe_free(p);
+}
+
+/* peers.idx is written before the log is synced. */
+static void a_whole_log_corrects_the_roster(void)
+{
+    struct probe *p = restarted("A", "AB", 2, false);
+    const struct raft_effect *saved = probe_find(p, RAFT_DO_SAVE_PEERS);
+    CU_ASSERT(saved != NULL && saved->peers.count == 1);
+    go_online(p);
+    CU_ASSERT_EQUAL(probe_status(p).role, RAFT_LEADER);
+    probe_free(p);
+}
+
+static void the_roster_stands_until_the_log_is_back(void)
+{
+    struct probe *p = restarted("A", "ABC", 4, false);
+    go_online(p);
+    add(p, 2, 'B');
+    CU_ASSERT(probe_status(p).size == 2 && probe_find(p, RAFT_DO_SAVE_PEERS) == NULL);
+    add(p, 3, 'D');
+    const struct raft_effect *saved = probe_find(p, RAFT_DO_SAVE_PEERS);
+    CU_ASSERT(saved != NULL && saved->peers.count == 3 && saved->peers.ids[2] == probe_id('D'));
+    probe_free(p);
+}
+
+static void damage_that_is_found_while_running_is_the_same(void)
+{
+    struct probe *p = restarted("A", "A", 2, false);
+    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    go_online(p);
+    add(p, 2, 'B');
+    add(p, 3, 'C');
+    probe_step(p, (struct raft_event){.type = RAFT_EV_DAMAGED, .index = 3});
+    CU_ASSERT(probe_status(p).size == 1 && probe_find(p, RAFT_DO_SAVE_PEERS) == NULL);
+    probe_step(p, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = false});
+    CU_ASSERT_FALSE(wins_with(p, ""));
+    CU_ASSERT_EQUAL(probe_status(p).role, RAFT_CANDIDATE);
+    probe_free(p);
+}
+
+static void an_operator_may_give_the_others_up(void)
+{
+    raft_id gone[] = {probe_id('B'), probe_id('C')};
+    struct probe *p = restarted("A", "ABC", 9, false);
+    go_online(p);
+    struct raft_event evict = {.type = RAFT_EV_EVICT, .peers = {.count = 1, .ids = gone}};
+    CU_ASSERT_EQUAL(probe_step(p, evict), RAFT_OK);
+    CU_ASSERT_FALSE(wins_with(p, ""));
+    evict.peers.count = 2;
+    CU_ASSERT_EQUAL(probe_step(p, evict), RAFT_OK);
+    CU_ASSERT(wins_with(p, ""));
+    probe_free(p);
+
+    p = restarted("A", "ABC", 9, false);
+    go_online(p);
+    CU_ASSERT_EQUAL(probe_step(p, (struct raft_event){.type = RAFT_EV_RESCUE, .index = 1}), RAFT_OK);
+    CU_ASSERT(wins_with(p, ""));
+    probe_free(p);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(the_first_member_does_not_lead_alone_again),
+    UNIT_TEST(nor_with_a_second_that_lags),
+    UNIT_TEST(nor_as_the_group_that_it_was_when_it_booted),
+    UNIT_TEST(a_majority_that_forgot_nothing_is_enough),
+    UNIT_TEST(who_always_was_alone_leads),
+    UNIT_TEST(a_whole_log_corrects_the_roster),
+    UNIT_TEST(the_roster_stands_until_the_log_is_back),
+    UNIT_TEST(damage_that_is_found_while_running_is_the_same),
+    UNIT_TEST(an_operator_may_give_the_others_up),
+};
+
+UNIT_MAIN("raft: the roster", tests)
