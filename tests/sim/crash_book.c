@@ -197,6 +197,19 @@ static bool stream_is_full(const struct crash_book *b, const struct store_state 
            (l->max_bytes > 0 || (l->max_msgs > 0 && st->msgs == (uint64_t)l->max_msgs));
 }
 
+/* A younger one that a limit had removed is not there, but may have been: by bytes, one that is too large for
+ * the room that is left pushes out all before it, and then itself. */
+static bool rose_and_went(const struct crash_book *b, const struct store_state *st,
+                          const struct crash_fate *f)
+{
+    for (size_t i = 0; b->n.limits.max_bytes > 0 && i < b->fates; i++) {
+        const struct crash_fate *g = &b->fate[i];
+        if (g->died != 0 && g->by_limit && g->born > f->born && g->m.seq < st->first)
+            return true;
+    }
+    return false;
+}
+
 /* A limit has taken it for one that should not be there.
  *
  * Nothing records a removal by a subject's limit. When younger messages of the subject are removed, too, and
@@ -210,8 +223,10 @@ static bool crowded_out(const struct crash_book *b, const struct store_state *st
     bool full = stream_is_full(b, st, f);
     if (!ordered)
         return full || subject_is_full(b, f);
-    if (!full || l->max_per_subject <= 0 || seen->risen == 0)
+    if (!full || l->max_per_subject <= 0)
         return false;
+    if (seen->risen == 0)
+        return rose_and_went(b, st, f);
     seen->risen -= l->max_bytes <= 0; /* by bytes one may push out several */
     return true;
 }
