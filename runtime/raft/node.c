@@ -129,6 +129,8 @@ static int do_install(struct raft_node *n, const struct raft_effect *f)
     int rc = raft_files_save_snapshot(&n->files, &s);
     if (rc == 0)
         rc = raft_files_drop_snapshots(&n->files, f->term, f->index);
+    if (rc == 0) /* a later one of ours, perhaps damaged, must not come back in its place */
+        rc = raft_files_sync_snapshots(&n->files);
     return rc == 0 ? raft_log_reset(n->log, f->index) : rc;
 }
 
@@ -466,16 +468,20 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
         return raft_files_drop_snapshots(&n->files, 0, 0);
     int rc = raft_files_load_snapshot(&n->files, UINT64_MAX, &s, ids);
     *lost = rc == -EBADMSG;
-    if (rc == -EBADMSG)
-        return raft_files_drop_snapshots(&n->files, 0, 0);
-    if (rc != 0)
-        return rc == -ENOENT ? 0 : rc;
-    stored->snapshot_term = s.term;
-    stored->snapshot_index = s.index;
-    stored->peers = s.peers;
-    free(s.bytes);
-    rc = raft_files_sync_snapshots(&n->files); /* a process that was killed may have named it a moment ago */
-    return rc == 0 ? raft_files_drop_snapshots(&n->files, s.term, s.index) : rc;
+    if (rc == 0) {
+        stored->snapshot_term = s.term;
+        stored->snapshot_index = s.index;
+        stored->peers = s.peers;
+        free(s.bytes);
+    } else if (rc == -EBADMSG) {
+        rc = raft_files_drop_snapshots(&n->files, 0, 0);
+    }
+    if (rc != 0 && rc != -ENOENT)
+        return rc;
+    /* A process that was killed may have named one, or removed a damaged one, a moment ago. If that came back
+     * it would take along the log that is written from here on. */
+    rc = raft_files_sync_snapshots(&n->files);
+    return rc == 0 ? raft_files_drop_snapshots(&n->files, stored->snapshot_term, stored->snapshot_index) : rc;
 }
 
 /* ids has room for two lists of RAFT_PEERS_MAX: the snapshot's, and the roster. */
@@ -485,7 +491,7 @@ static int load_state(struct raft_node *n, const struct raft_node_config *c, boo
     struct raft_vote_state v;
     bool lost = false, found = false;
     int rc = raft_files_load_vote(&n->files, &v);
-    if (rc == 0)
+    if (rc == 0 && !fresh)
         rc = load_snapshot(n, c, ids, stored, &lost);
     if (rc == 0)
         rc = raft_files_load_peers(&n->files, &stored->roster, ids + RAFT_PEERS_MAX, &found);

@@ -240,6 +240,33 @@ static void a_group_in_memory_begins_without_a_snapshot(void)
     }
 }
 
+/* If a power cut brought it back, it would take the new log along. */
+static void a_damaged_snapshot_stays_away(void)
+{
+    for (int round = 0; round < 20; round++) {
+        struct host *h = host_new();
+        for (int i = 0; i < round; i++) /* another chance for what is not synced */
+            sched_chance(h->s, 0.5);
+        host_start(h, false, false);
+        lead(h);
+        propose(h, SLICE_LIT("one"));
+        CU_ASSERT_EQUAL(raft_node_snapshot(h->node, h->now, SLICE_LIT("state"), false), RAFT_OK);
+        host_kill(h);
+        CU_ASSERT(sim_disk_rot(h->disk, "*/snap.*", NULL, NULL));
+        host_start(h, false, false);
+        CU_ASSERT_EQUAL(status(h).pindex, 0);
+        lead(h);
+        propose(h, SLICE_LIT("two"));
+        uint64_t last = status(h).pindex;
+        sim_disk_crash(h->disk);
+        raft_node_close(h->node);
+        sim_disk_start(h->disk);
+        host_start(h, false, false);
+        CU_ASSERT_EQUAL(status(h).pindex, last);
+        host_free(h);
+    }
+}
+
 /* What was committed, but for the last entry, a later entry says anyway. covers: RF-140 */
 static void a_meta_group_applies_again_what_it_knew_as_committed(void)
 {
@@ -493,6 +520,7 @@ static void a_power_cut_leaves_the_draft_or_the_log(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_forwarded_proposal_is_answered_when_it_is_in_the_log),
     UNIT_TEST(a_group_in_memory_begins_without_a_snapshot),
+    UNIT_TEST(a_damaged_snapshot_stays_away),
     UNIT_TEST(a_meta_group_applies_again_what_it_knew_as_committed),
     UNIT_TEST(a_long_log_is_replayed_entry_by_entry),
     UNIT_TEST(nothing_is_handed_up_behind_an_entry_that_can_not_be_read),
