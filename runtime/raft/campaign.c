@@ -12,6 +12,11 @@ static bool may_campaign(struct raft *r)
         raft_election_in(r, RAFT_ELECTION_MIN / 4);
         return false;
     }
+    if (raft_boot_barred(r)) {
+        raft_become_follower(r, 0);
+        raft_ask_all(r);
+        return false;
+    }
     /* Who is being added or removed waits for that to be settled, as long as there is a leader. Without one
      * it may hold the only copy of an entry that keeps the others from being elected. So may who is no member
      * by its own log and had to refuse a candidate: by the candidate's log it may be one, whose vote is
@@ -84,6 +89,8 @@ void raft_request_votes(struct raft *r)
         .type = RAFT_MSG_VOTE_REQUEST,
         .vote_request = {
             .term = r->term, .last_term = end.term, .last_index = end.index, .candidate = r->cfg.id}};
+    if (raft_boot_founding(r))
+        raft_ask_all(r); /* its answers come before the votes, which wait for a disk */
     raft_send_when_durable(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg, r->term, 0);
     if (!r->own_vote)
         raft_hold(r, &(struct raft_held){.type = RAFT_HELD_OWN_VOTE, .op = raft_disk_op(r), .term = r->term});
@@ -146,7 +153,7 @@ static bool wins_booting(struct raft *r, const struct tally *t)
  * something ("empty") do not make a majority; all members together do. */
 void raft_count_votes(struct raft *r)
 {
-    if (r->role != RAFT_CANDIDATE || !r->own_vote)
+    if (r->role != RAFT_CANDIDATE || !r->own_vote || raft_boot_barred(r))
         return;
     struct tally t = tally(r);
     bool all = t.members + t.empty_members >= raft_members_now(&r->members)->size && raft_roster_voted(r);

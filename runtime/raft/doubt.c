@@ -99,6 +99,12 @@ void raft_doubt_not_member_before(struct raft *r)
         vote_known(r);
 }
 
+void raft_ask_all(struct raft *r)
+{
+    struct raft_msg msg = {.type = RAFT_MSG_VOTE_REQUEST, .vote_request = {.candidate = r->cfg.id}};
+    raft_send(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg);
+}
+
 void raft_doubt_probe(struct raft *r)
 {
     if (r->forgot_vote)
@@ -108,6 +114,5 @@ void raft_doubt_probe(struct raft *r)
         return;
     }
     r->probe_at = r->now + RAFT_HEARTBEAT;
-    struct raft_msg msg = {.type = RAFT_MSG_VOTE_REQUEST, .vote_request = {.candidate = r->cfg.id}};
-    raft_send(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg);
+    raft_ask_all(r);
 }

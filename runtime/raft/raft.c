@@ -445,9 +445,10 @@ const char *raft_role_name(enum raft_role role)
 const char *raft_note_name(enum raft_note note)
 {
     static const char *const name[] = {
-        "leader",        "not leader",  "lost quorum", "catchup", "caught up", "observed",
-        "want snapshot", "need repair", "removed",     "closed",  "members",   "overrun",
-        "two leaders",   "higher term", "bad catchup", "forgot",  "rescue",    "leader lost",
+        "leader",   "not leader",    "lost quorum", "catchup",      "caught up",
+        "observed", "want snapshot", "need repair", "removed",      "closed",
+        "members",  "overrun",       "two leaders", "higher term",  "bad catchup",
+        "forgot",   "rescue",        "leader lost", "group exists",
     };
-    return (unsigned)note <= RAFT_NOTE_LEADER_LOST ? name[note] : "?";
+    return (unsigned)note <= RAFT_NOTE_GROUP_EXISTS ? name[note] : "?";
 }

@@ -290,6 +290,7 @@ enum raft_note {
     RAFT_NOTE_FORGOT,        /* we start with less than we promised; we do not count until caught up */
     RAFT_NOTE_RESCUE,        /* index: quorum changed by a rescue (or its end) */
     RAFT_NOTE_LEADER_LOST,   /* nobody leads that we know: who did, perhaps we, does no more or is silent */
+    RAFT_NOTE_GROUP_EXISTS,  /* we have no log and peer has one: no first leader is elected */
 };
 
 struct raft_effect {

@@ -10,7 +10,8 @@
  *     apply.c              commit, apply, pause         snapshot.c             save, install, compact
  *     disk.c               durable, failed, damaged     transfer.c             handing leadership on
  *     doubt.c              what a member may have forgotten
- *     roster.c             the members that a damaged log may no longer name */
+ *     roster.c             the members that a damaged log may no longer name
+ *     boot.c               no second first leader */
 #ifndef RAFT_RAFT_I_H
 #define RAFT_RAFT_I_H
 
@@ -149,6 +150,7 @@ struct raft {
     int64_t election_at, heartbeat_at, quorum_check_at, resend_vote_at, stream_check_at, probe_at;
     int64_t resend_every;
     int64_t lost_quorum_told;
+    int64_t no_boot_until; /* see boot.c */
 
     struct raft_addr vote_inbox, append_inbox;
     struct raft_catchup catchup;
@@ -330,6 +332,13 @@ void raft_doubt_heard(struct raft *r, raft_id peer);
 void raft_doubt_matched(struct raft *r);
 void raft_doubt_not_member_before(struct raft *r);
 void raft_doubt_probe(struct raft *r);
+/* Everybody answers with its term and whether it has a log, and need not write anything before. */
+void raft_ask_all(struct raft *r);
+
+/* ---- boot.c */
+bool raft_boot_founding(const struct raft *r); /* we would take part in the election of a first leader */
+void raft_boot_log_seen(struct raft *r, raft_id holder);
+bool raft_boot_barred(const struct raft *r);
 
 /* ---- roster.c */
 bool raft_roster_reserve(struct raft *r, size_t count);

@@ -8,6 +8,8 @@ static bool log_is_enough(const struct raft *r, const struct raft_vote_request *
     struct raft_pos theirs = {q->last_term, q->last_index};
     if (RAFT_BUG(RAFT_BUG_VOTE_ANY_LOG))
         return true;
+    if (q->last_index == 0 && raft_boot_barred(r))
+        return false;
     if (!RAFT_BUG(RAFT_BUG_NO_PROMISE) && raft_pos_cmp(theirs, r->promise) < 0)
         return false;
     return raft_pos_cmp(theirs, raft_end(r)) >= 0;
@@ -26,6 +28,8 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
 {
     if (q->candidate == 0 || q->candidate == r->cfg.id)
         return;
+    if (q->last_index > 0)
+        raft_boot_log_seen(r, q->candidate);
     /* Who knows that it acknowledged nothing has lost nothing either. */
     bool empty = raft_forgot(r) || (r->log.last == 0 && !r->promise_known);
     /* "Reply false if term < currentTerm." */

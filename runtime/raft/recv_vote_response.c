@@ -5,6 +5,8 @@ void raft_recv_vote_response(struct raft *r, const struct raft_vote_response *a)
 {
     if (a->peer == 0 || a->peer == r->cfg.id)
         return;
+    if (!a->granted && !a->empty)
+        raft_boot_log_seen(r, a->peer);
     if (a->term > r->term) {
         raft_adopt_term(r, a->term);
         raft_doubt_heard(r, a->peer);

@@ -300,6 +300,33 @@ static void only_who_was_removed_is_given_up(void)
     sim_server_free(c.servers[0]);
 }
 
+/* Most servers are gone for good, and as many new ones come as a new cluster would expect. They must not
+ * elect one of themselves, whose table is empty. */
+static void new_servers_do_not_found_a_cluster_beside_an_old_one(void)
+{
+    static struct cluster c;
+    for (int64_t round = 0; round < 6; round++) {
+        begin(&c, 20 + (uint64_t)round, "");
+        CU_ASSERT(says(&c, "s", "", "\"seq\":1"));
+        sim_server_end(c.servers[1], SIM_END_KILL);
+        sim_server_end(c.servers[2], SIM_END_KILL);
+        sim_server_run(c.servers[0], round * round * SECOND);
+        for (unsigned number = 4; number <= 6; number++)
+            sim_server_beside(c.servers[0], 1, config(&c, number, "jetstream { store_dir: \"/data\" }\n"));
+        sim_server_run(c.servers[0], 60 * SECOND);
+        CU_ASSERT(sim_client_ask(c.client, "$JS.API.STREAM.NAMES", "", "\"err_code\":10008", 1, SECOND) >= 0);
+        CU_ASSERT(sim_client_ask(c.operator, "$JS.API.META.RESCUE", "{\"quorum_needed\":1}", "new_quorum", 5,
+                                 SECOND) >= 0);
+        CU_ASSERT(sim_client_ask(c.operator, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s2\"}", "success", 60,
+                                 SECOND) >= 0);
+        CU_ASSERT(sim_client_ask(c.operator, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s3\"}", "success", 60,
+                                 SECOND) >= 0);
+        CU_ASSERT(sim_client_ask(c.client, "s", "", "\"stream\":\"S\"", 120, SECOND) >= 0);
+        CU_ASSERT(says(&c, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":1}", "\"subject\":\"s\""));
+        sim_server_free(c.servers[0]);
+    }
+}
+
 /* Streams that the table does not have may be all that is left of something: they stay on the disk. The one
  * that is missing comes from the others. covers: JC-154 (they stay) */
 static void what_the_table_does_not_have_stays(void)
@@ -404,6 +431,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_broken_disk_leads_nobody),
     UNIT_TEST(a_full_disk_leads_nobody),
     UNIT_TEST(only_who_was_removed_is_given_up),
+    UNIT_TEST(new_servers_do_not_found_a_cluster_beside_an_old_one),
     UNIT_TEST(what_the_table_does_not_have_stays),
     UNIT_TEST(who_stops_answers_nothing_late),
     UNIT_TEST(servers_without_jetstream_do_not_count),

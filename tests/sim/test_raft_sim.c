@@ -41,6 +41,7 @@ static void seeds_that_found_faults(void)
     run_seeds(2116, 2116, 0);   /* a wiped member caught up from a leader that was replaced */
     run_seeds(10548, 10548, 0); /* a log was damaged before the entries that added members */
     run_seeds(10918, 10918, 0); /* a power cut brought a damaged snapshot back */
+    run_seeds(24512, 24512, 0); /* new servers elected one of themselves beside the group */
 }
 
 /* The whole trace of a seed, to be freed. */

@@ -209,6 +209,30 @@ static void a_new_meta_group_needs_all_its_servers(void)
     probe_free(p);
 }
 
+static void a_group_that_exists_is_not_founded_again(void)
+{
+    struct probe *p = probe_new(&(struct probe_setup){.members = "A", .size = 3});
+    probe_fire(p);
+    probe_vote(p, 1, 'X', false, false); /* X has a log */
+    CU_ASSERT(probe_note(p, RAFT_NOTE_GROUP_EXISTS) != NULL);
+    probe_vote(p, 1, 'B', true, true);
+    probe_vote(p, 1, 'C', true, true);
+    CU_ASSERT(probe_status(p).role == RAFT_CANDIDATE);
+    probe_vote_request(p, 2, 0, 0, 'B');
+    CU_ASSERT(!vote_answer(p)->granted);
+    probe_vote_request(p, 3, 1, 7, 'X');
+    CU_ASSERT(vote_answer(p)->granted);
+    int64_t seen = p->now;
+    probe_fire(p);
+    CU_ASSERT(probe_status(p).term == 3 && probe_sent(p, RAFT_MSG_VOTE_REQUEST)->msg.vote_request.term == 0);
+    while (probe_status(p).term == 3 && p->now < seen + 60 * RAFT_S) /* X answers no more */
+        probe_fire(p);
+    probe_vote(p, 4, 'B', true, true);
+    probe_vote(p, 4, 'C', true, true);
+    CU_ASSERT(probe_status(p).role == RAFT_LEADER);
+    probe_free(p);
+}
+
 /* covers: RF-39 */
 static void a_new_stream_group_needs_a_quorum(void)
 {
@@ -716,6 +740,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(empty_votes_need_everybody),
     UNIT_TEST(the_log_of_a_leader_that_was_replaced_ends_no_doubt),
     UNIT_TEST(a_new_meta_group_needs_all_its_servers),
+    UNIT_TEST(a_group_that_exists_is_not_founded_again),
     UNIT_TEST(a_new_stream_group_needs_a_quorum),
     UNIT_TEST(votes_that_do_not_count),
     UNIT_TEST(the_preferred_peer_runs_at_once_and_repeats),

@@ -171,6 +171,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
     }
     if (note->note == RAFT_NOTE_CLOSED)
         log_err(c->options.log, "The JetStream meta group is closed: its log could not be written");
+    if (note->note == RAFT_NOTE_GROUP_EXISTS)
+        log_inf(c->options.log, "JetStream cluster exists already, waiting for its metadata leader");
     if (upper(c) != NULL)
         upper(c)->note(c->options.meta_ctx, note);
 }

@@ -1,0 +1,29 @@
+/* A group that exists is not founded a second time.
+ *
+ * A server without a log expects as many others as its configuration names, and all of them together elect a
+ * first leader. That many new servers may come to a group that has no leader just then. One of them would
+ * lead it with an empty log. So they ask before each election who has a log, and while somebody has, they
+ * neither campaign nor vote for each other. New servers that reach none of the old ones cannot know. */
+#include "raft/raft_i.h"
+
+/* Who had the only log may be gone for good. */
+#define REMEMBERED (2 * RAFT_ELECTION_MAX)
+
+bool raft_boot_founding(const struct raft *r)
+{
+    return r->log.last == 0 && raft_boot(r) > 0;
+}
+
+void raft_boot_log_seen(struct raft *r, raft_id holder)
+{
+    if (!raft_boot_founding(r))
+        return;
+    if (!raft_boot_barred(r) && r->leader == 0)
+        raft_note(r, RAFT_NOTE_GROUP_EXISTS)->peer = holder;
+    r->no_boot_until = r->now + REMEMBERED;
+}
+
+bool raft_boot_barred(const struct raft *r)
+{
+    return raft_boot_founding(r) && r->now < r->no_boot_until;
+}
