@@ -101,8 +101,29 @@ static void a_new_consumer_counts_what_was_acknowledged(void)
     }
 }
 
+/* A question may wait for the stream's leader. Who hears "consumer not found" makes it anew. */
+static void a_consumer_that_changes_its_leader_is_not_gone(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(); seed++) {
+        struct sim_server *s[SERVERS];
+        struct sim_client *c = begin(s, seed);
+        char body[128];
+        snprintf(body, sizeof body, READER, 0u, 0u);
+        make(c, "$JS.API.CONSUMER.CREATE.S.C0", body, "consumer_create_response");
+        for (int round = 0; round < 6; round++) {
+            sim_client_send(c, "PUB $JS.API.CONSUMER.INFO.S.C0 _A.1 0\r\n\r\n"
+                               "PUB $JS.API.CONSUMER.LEADER.STEPDOWN.S.C0 _A.2 0\r\n\r\n");
+            sim_server_run(s[0], 3 * SECOND);
+            CU_ASSERT_EQUAL(sim_client_count(c, "consumer not found"), 0);
+            make(c, "$JS.API.CONSUMER.INFO.S.C0", "", "\"num_pending\"");
+        }
+        sim_server_free(s[0]);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_pull_gets_what_was_acknowledged),
     UNIT_TEST(a_new_consumer_counts_what_was_acknowledged),
+    UNIT_TEST(a_consumer_that_changes_its_leader_is_not_gone),
 };
 UNIT_MAIN("consumers know what was acknowledged", tests)

@@ -175,6 +175,7 @@ void hosted_source_close(struct hosted_stream *);
 struct consumer_waiter {
     struct consumer_waiter *next;
     uint64_t number; /* while others may have messages that count, too; 0: they do not */
+    bool moved; /* set before `fn` is told NULL: the consumer is not deleted, it only runs here no more */
     void (*fn)(struct consumer_waiter *, struct hosted_consumer *); /* NULL: the consumer is gone */
 };
 

@@ -512,6 +512,8 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
 {
     struct hosted_stream *s = c->stream;
     struct net_loop *l = s->shard->loop;
+    for (struct consumer_waiter *w = c->waiters; w != NULL; w = w->next)
+        w->moved = why != CONSUMER_DELETED;
     tell_waiters(c, NULL);
     unwatch(c);
     for (size_t i = 0; i < sizeof c->subs / sizeof c->subs[0]; i++) {

@@ -435,6 +435,7 @@ static void tell_consumer(struct consumer_waiter *waiter, struct hosted_consumer
     struct work *w = (struct work *)((char *)waiter - offsetof(struct work, counted));
     if (c != NULL)
         write_consumer(w, c);
+    w->elsewhere = waiter->moved; /* as if it had asked a moment later: "not found" would be a lie */
     finish_as(w, c != NULL || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
 }
 
