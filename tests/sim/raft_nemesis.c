@@ -391,9 +391,8 @@ static void break_disk(struct world *w, const struct raft_action *a, struct sim_
     sched_after(w->s, a->lasts, disk_works, n);
 }
 
-/* Whoever hears of a new server, by the route to it, expects it, too, as long as it has nothing of the
- * group's log. Else as many empty servers as it expected before would elect it beside a group that is there.
- */
+/* The operator names a new server in the routes of all that have nothing of the group's log yet. Else as many
+ * empty servers as they expected before, cut off from the group, would elect one of themselves. */
 static void expect(struct world *w, struct sim_node *newcomer)
 {
     for (uint32_t i = 0; i < w->plan->nodes; i++) {
