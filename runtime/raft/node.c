@@ -219,14 +219,6 @@ static void do_apply(struct raft_node *n, const struct raft_effect *f)
             return;
         }
     }
-    if (n->keep_commit && f->upto > n->stored_commit) {
-        int rc = raft_files_save_commit(&n->files, f->upto);
-        if (rc == 0)
-            n->stored_commit = f->upto;
-        else
-            n->error = rc;
-        n->later.failed |= rc != 0;
-    }
 }
 
 /* When it cannot be read the entries behind it must not be handed up. */
@@ -306,18 +298,34 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
 
 /* ---- stepping ---- */
 
+/* commit.idx names no term, and is not synced. So it tells only of entries that are durable: a power cut may
+ * bring back those that the others have replaced. */
+static int save_commit(struct raft_node *n)
+{
+    struct raft_status s;
+    raft_get_status(n->raft, &s);
+    uint64_t commit = s.commit < s.durable_index ? s.commit : s.durable_index;
+    if (commit <= n->stored_commit || s.role == RAFT_CLOSED)
+        return 0;
+    int rc = raft_files_save_commit(&n->files, commit);
+    if (rc == 0)
+        n->stored_commit = commit;
+    return rc;
+}
+
 static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     struct raft_update u;
     n->busy = true;
     enum raft_rc rc = raft_step(n->raft, e, &u);
-    for (size_t i = 0; i < u.count; i++) {
-        int error = do_effect(n, &u.effects[i]);
-        if (error != 0) {
-            n->error = error;
-            n->later.failed = true;
-            break;
-        }
+    int error = 0;
+    for (size_t i = 0; i < u.count && error == 0; i++)
+        error = do_effect(n, &u.effects[i]);
+    if (error == 0 && n->keep_commit)
+        error = save_commit(n);
+    if (error != 0) {
+        n->error = error;
+        n->later.failed = true;
     }
     if (index != NULL)
         *index = u.index;

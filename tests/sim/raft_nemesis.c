@@ -638,7 +638,7 @@ static void look_at_damage(struct world *w, struct sim_node *n)
 static void look_at_membership(struct world *w, struct sim_node *leader, struct sim_node *n)
 {
     bool member = node_is_member(w, n);
-    if (member)
+    if (member && n->life == NODE_UP && !node_status(n).forgot)
         n->newcomer = false;
     if (member && n->learner_start && leader->machine.index >= node_status(leader).commit) {
         n->learner_start = false;

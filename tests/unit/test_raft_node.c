@@ -309,7 +309,7 @@ static void a_long_log_is_replayed_entry_by_entry(void)
 }
 
 /* An entry as the leader sends it to all. */
-static void hear(struct host *h, uint64_t pindex, uint64_t commit, struct raft_entry entry)
+static void hear_unsynced(struct host *h, uint64_t pindex, uint64_t commit, struct raft_entry entry)
 {
     struct raft_msg m = {.type = RAFT_MSG_APPEND,
                          .append = {.leader = raft_id_of(leader_id),
@@ -321,9 +321,45 @@ static void hear(struct host *h, uint64_t pindex, uint64_t commit, struct raft_e
                                     .count = 1}};
     uint8_t body[256];
     size_t len = raft_wire_encode(&m, body, sizeof body);
-    CU_ASSERT(raft_node_message(h->node, h->now, SLICE_LIT("$NRG.AE." GROUP), SLICE_LIT("back"),
+    CU_ASSERT(raft_node_message(h->node, h->now, SLICE_LIT("$NRG.AE." GROUP), SLICE_LIT("$NRG.R.abcdefgh"),
                                 slice_make(body, len)));
+}
+
+static void hear(struct host *h, uint64_t pindex, uint64_t commit, struct raft_entry entry)
+{
+    hear_unsynced(h, pindex, commit, entry);
     settle(h);
+}
+
+static uint64_t saved_commit(struct host *h)
+{
+    struct raft_files f;
+    uint64_t commit = 0;
+    bool fresh;
+    CU_ASSERT_EQUAL_FATAL(raft_files_open(&f, sim_disk_base(h->disk), DIR, SLICE_LIT(GROUP), &fresh), 0);
+    CU_ASSERT_EQUAL(raft_files_load_commit(&f, &commit), 0);
+    raft_files_close(&f);
+    return commit;
+}
+
+/* It names no term. If it outlived a power cut that brings back what the entries had replaced, those would be
+ * taken for committed. */
+static void the_commit_index_is_saved_behind_its_entries(void)
+{
+    struct host *h = host_new();
+    h->learner = true;
+    host_start(h, true, false);
+    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
+    raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true}, NULL);
+    settle(h);
+    struct raft_entry e = {RAFT_NORMAL, SLICE_LIT("data")};
+    hear_unsynced(h, 0, 0, e);
+    hear_unsynced(h, 0, 1, e); /* again, and now committed */
+    CU_ASSERT_EQUAL(h->applied, 1);
+    CU_ASSERT_EQUAL(saved_commit(h), 0);
+    settle(h);
+    CU_ASSERT_EQUAL(saved_commit(h), 1);
+    host_free(h);
 }
 
 /* A learner that becomes a member hands up all that it has at once. What stands behind an entry that can not
@@ -521,6 +557,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_forwarded_proposal_is_answered_when_it_is_in_the_log),
     UNIT_TEST(a_group_in_memory_begins_without_a_snapshot),
     UNIT_TEST(a_damaged_snapshot_stays_away),
+    UNIT_TEST(the_commit_index_is_saved_behind_its_entries),
     UNIT_TEST(a_meta_group_applies_again_what_it_knew_as_committed),
     UNIT_TEST(a_long_log_is_replayed_entry_by_entry),
     UNIT_TEST(nothing_is_handed_up_behind_an_entry_that_can_not_be_read),
