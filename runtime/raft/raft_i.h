@@ -102,6 +102,7 @@ struct raft {
     enum raft_role role;
     uint64_t term;
     raft_id vote;
+    struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
     bool own_vote;         /* candidate: our own vote is on the disk */

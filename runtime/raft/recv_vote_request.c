@@ -15,6 +15,13 @@ static bool log_is_enough(const struct raft *r, const struct raft_vote_request *
     return raft_pos_cmp(theirs, raft_end(r)) >= 0;
 }
 
+/* A vote is repeated for the same life of a candidate alone, which its inbox tells. One that has lost its
+ * disk since may have led in this term already. */
+static bool asks_again(const struct raft *r, const struct raft_vote_request *q, struct raft_addr reply)
+{
+    return r->vote == q->candidate && raft_addr_eq(reply, r->voted_to);
+}
+
 static void answer(struct raft *r, struct raft_addr reply, bool granted, bool empty)
 {
     struct raft_msg msg = {
@@ -45,7 +52,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
     }
     if (q->term > 0)
         raft_doubt_heard(r, q->candidate);
-    bool may_vote = r->vote == 0 || r->vote == q->candidate;
+    bool may_vote = r->vote == 0 || asks_again(r, q, reply);
     if (may_vote && r->initializing && !raft_forgot(r))
         empty = false;
     /* A candidate of our own term is no follower any more: it voted for itself, so may_vote is false. */
@@ -54,6 +61,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
             r->vote = q->candidate;
             r->state_dirty = true;
         }
+        r->voted_to = reply;
         raft_reset_election(r);
         answer(r, reply, true, empty);
         return;

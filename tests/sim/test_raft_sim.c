@@ -38,11 +38,12 @@ static void groups_of_any_size_survive_all_faults(void)
 
 static void seeds_that_found_faults(void)
 {
-    run_seeds(2116, 2116, 0);   /* a wiped member caught up from a leader that was replaced */
-    run_seeds(10548, 10548, 0); /* a log was damaged before the entries that added members */
-    run_seeds(10918, 10918, 0); /* a power cut brought a damaged snapshot back */
-    run_seeds(24512, 24512, 0); /* new servers elected one of themselves beside the group */
-    run_seeds(32240, 32240, 0); /* commit.idx outlived the entries that it meant */
+    run_seeds(2116, 2116, 0);     /* a wiped member caught up from a leader that was replaced */
+    run_seeds(10548, 10548, 0);   /* a log was damaged before the entries that added members */
+    run_seeds(10918, 10918, 0);   /* a power cut brought a damaged snapshot back */
+    run_seeds(24512, 24512, 0);   /* new servers elected one of themselves beside the group */
+    run_seeds(32240, 32240, 0);   /* commit.idx outlived the entries that it meant */
+    run_seeds(139478, 139478, 0); /* a wiped leader was elected again in the same term */
 }
 
 /* The whole trace of a seed, to be freed. */

@@ -209,6 +209,24 @@ static void a_new_meta_group_needs_all_its_servers(void)
     probe_free(p);
 }
 
+/* Without its disk it does not know that it has led in this term, and would make other entries for it. */
+static void a_vote_is_not_repeated_for_another_life_of_the_candidate(void)
+{
+    struct probe *p = fresh();
+    struct raft_msg ask = {.type = RAFT_MSG_VOTE_REQUEST,
+                           .vote_request = {.term = 1, .candidate = probe_id('B')}};
+    struct raft_event e = {.type = RAFT_EV_MESSAGE,
+                           .to = {.place = RAFT_TO_VOTE},
+                           .reply = {.place = RAFT_TO_REPLY},
+                           .msg = &ask};
+    for (int asked = 0; asked < 3; asked++) {
+        memset(e.reply.inbox, asked < 2 ? 'a' : 'b', sizeof e.reply.inbox);
+        probe_step(p, e);
+        CU_ASSERT_EQUAL(vote_answer(p)->granted, asked < 2);
+    }
+    probe_free(p);
+}
+
 static void a_group_that_exists_is_not_founded_again(void)
 {
     struct probe *p = probe_new(&(struct probe_setup){.members = "A", .size = 3});
@@ -740,6 +758,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(empty_votes_need_everybody),
     UNIT_TEST(the_log_of_a_leader_that_was_replaced_ends_no_doubt),
     UNIT_TEST(a_new_meta_group_needs_all_its_servers),
+    UNIT_TEST(a_vote_is_not_repeated_for_another_life_of_the_candidate),
     UNIT_TEST(a_group_that_exists_is_not_founded_again),
     UNIT_TEST(a_new_stream_group_needs_a_quorum),
     UNIT_TEST(votes_that_do_not_count),
