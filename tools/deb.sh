@@ -48,7 +48,7 @@ move usr/share/doc/midge/midge.conf etc/midge/midge.conf
 move usr/lib/systemd/system/midge.service lib/systemd/system/midge.service
 move usr/share/zsh/site-functions/_midge usr/share/zsh/vendor-completions/_midge
 move usr/share/doc/midge/examples usr/share/doc/libmidge-codec-dev/examples
-move usr/share/doc/midge/codecs.md usr/share/doc/libmidge-codec-dev/codecs.md
+move usr/share/doc/midge/codec-library.md usr/share/doc/libmidge-codec-dev/codec-library.md
 rm "$doc/midge/LICENSE"
 
 # Packages are stripped; profiles of the running server name its functions by this copy (server/monitor/symbols.h).

@@ -2,7 +2,7 @@
 //
 //     SERVER_UNDER_TEST=build/release/midge node tests/bench/edge.mjs
 //
-// The node is the one of docs/operating.md, "Near the devices": a leaf link, MQTT with TLS, JetStream on disk. Each
+// The node is the one of docs/operations.md, "Near the devices": a leaf link, MQTT with TLS, JetStream on disk. Each
 // device has a session, subscribes to its commands, and publishes once a second with QoS 1. Run it in the project's
 // folder, after `tests/prepare.sh` and `tests/certs.sh build/certs`.
 import { readFileSync } from 'node:fs';

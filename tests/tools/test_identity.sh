@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# test_identity.sh BUILD: docs/identity.md as a reader follows it. Runs the commands of its first two parts as they stand, in
+# test_identity.sh BUILD: docs/security.md as a reader follows it. Runs the commands of its first two parts as they stand, in
 # an empty folder; only the port is a free one.
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
-build=$(realpath "$1") work=$build/identity-test manual=$PWD/docs/identity.md modules=$PWD/build/npm/node_modules
+build=$(realpath "$1") work=$build/identity-test manual=$PWD/docs/security.md modules=$PWD/build/npm/node_modules
 [ -d "$modules/@nats-io/transport-node" ] || skip 'no JavaScript client under build/npm, run tests/prepare.sh'
 rm -rf "$work"
 mkdir -p "$work"

@@ -11,7 +11,7 @@ mkdir -p "$work/c" "$work/cmake"
 
 check 'install' tools/install.sh BUILD="$build" PREFIX=/usr DESTDIR="$work" >"$work/install.log"
 for file in bin/midge bin/midge-decode bin/midge-capture bin/midge-store lib/libmidge-codec.a lib/libmidge-codec.so \
-    lib/pkgconfig/midge-codec.pc lib/cmake/midge-codec/midge-codec-config.cmake share/doc/midge/codecs.md \
+    lib/pkgconfig/midge-codec.pc lib/cmake/midge-codec/midge-codec-config.cmake share/doc/midge/codec-library.md \
     share/doc/midge/examples/publish.c share/man/man1/midge-decode.1 share/man/man1/midge-store.1; do
     check "installed: $file" test -e "$prefix/$file"
 done
