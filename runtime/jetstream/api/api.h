@@ -115,6 +115,7 @@ struct js_task {
     struct stream_config stream_config; /* lent */
     struct consumer_config consumer_config;
     int64_t created;
+    bool unanswered; /* no client waits for the reply: the task replays an entry of the meta group's log */
     union {
         struct js_info_request info;
         struct js_purge_request purge;

@@ -94,23 +94,30 @@ static void adapt_sourcing(const struct js_call *call, const struct meta_stream 
     c->ack_wait = c->max_deliver = c->inactive_threshold = 0;
 }
 
-/* Whoever fills himself from a stream may name the one he means: another one of that name is not it. */
-static bool check_identity(struct js_call *call, const struct meta_stream *s, const struct consumer_config *c)
+/* Makes the reply to a mirror or source carry the stream's identity, a hash of its creation time. */
+static slice identify(struct js_call *call, const struct meta_stream *s)
 {
     char created[64];
     struct codec_out out = codec_out_on(created, sizeof(created));
     struct codec_json_writer w = codec_json_writer_on(&out);
+    js_time_write(&w, js_time_at(s->created));
+    hash_name8(slice_make(created + 1, out.len - 2), call->identity);
+    call->identified = true;
+    return slice_make(call->identity, sizeof(call->identity));
+}
+
+/* A mirror or source may name the identity that it expects. A newer stream of the same name is refused. */
+static bool check_identity(struct js_call *call, const struct meta_stream *s, const struct consumer_config *c)
+{
     slice wanted;
     if (!c->direct && !c->sourcing)
         return true;
-    js_time_write(&w, js_time_at(s->created));
-    hash_name8(slice_make(created + 1, out.len - 2), call->identity);
-    slice identity = slice_make(call->identity, sizeof(call->identity));
-    if (codec_headers_get(call->r.hdr, SLICE_LIT("Nats-Stream-Identity"), &wanted) && wanted.len > 0 &&
-        !slice_eq(wanted, identity))
-        return js_fail_two(&call->failure, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, identity, SLICE_EMPTY);
-    call->identified = true;
-    return true;
+    slice identity = identify(call, s);
+    if (!codec_headers_get(call->r.hdr, SLICE_LIT("Nats-Stream-Identity"), &wanted) || wanted.len == 0 ||
+        slice_eq(wanted, identity))
+        return true;
+    call->identified = false;
+    return js_fail_two(&call->failure, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, identity, SLICE_EMPTY);
 }
 
 /* ---------------------------------------------------------------------------------------------- create */
@@ -232,8 +239,11 @@ void start_consumer_create(struct js_call *call)
 
 void finish_consumer_create(struct js_call *call, const struct js_answer *answer)
 {
+    struct meta_consumer *c = same_consumer(call);
     if (answer->failure != NULL)
-        undo(call, same_consumer(call));
+        undo(call, c);
+    else if (call->told && c != NULL && c->config.sourcing) /* another server has checked the request */
+        identify(call, call_stream(call));
     finish_consumer_info(call, answer);
 }
 

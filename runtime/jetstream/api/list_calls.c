@@ -70,7 +70,8 @@ static void find_streams(struct js_call *call, struct page *p, const struct meta
 static void find_consumers(struct js_call *call, struct page *p, const struct meta_stream *s, size_t limit)
 {
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
-        if (meta_consumer_is_public(s->consumers.items[i].value))
+        const struct meta_consumer *c = s->consumers.items[i].value;
+        if (!c->config.direct)
             count_in(call, p, &s->consumers.items[i], limit);
     }
 }

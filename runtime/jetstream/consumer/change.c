@@ -124,6 +124,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     seq_queue_free(&c->again);
     due_heap_free(&c->due);
     c->last_delivery = c->last_ack = STORE_TIME_NONE;
+    c->flow =
+        (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
     count_anew(c);
     make_ready(c);
     return true;

@@ -150,7 +150,8 @@ static struct order *order_new(enum js_task_kind kind, const struct whose *w)
                                    .subject = bytes_keep(&to, w->subject),
                                    .reply = bytes_keep(&to, w->reply),
                                    .group = bytes_keep(&to, w->group),
-                                   .created = w->created};
+                                   .created = w->created,
+                                   .unanswered = !o->answer};
     }
     free(client.ptr);
     return o;

@@ -439,9 +439,27 @@ static void tell_consumer(struct consumer_waiter *waiter, struct hosted_consumer
     finish_as(w, c != NULL || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
 }
 
-/* It may go meanwhile. */
+/* A mirror or source creates its durable consumer again whenever it has lost track of it. It then expects
+ * delivery to restart after the ack floor, with consumer sequence 1. */
+static bool restarts_sourcing(const struct js_task *t, const struct consumer_config *c)
+{
+    return c->sourcing && !c->direct && !t->unanswered &&
+           (slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.CREATE.")) ||
+            slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.DURABLE.CREATE.")));
+}
+
+/* Replies with the consumer's info after it has counted what is pending. It may be deleted meanwhile. */
 static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
 {
+    if (restarts_sourcing(w->task, consumer_config(c->engine))) {
+        uint64_t first;
+        int64_t now = now_of(w);
+        stream_tell_removals(w->stream->engine, now);
+        if (!consumer_reset(c->engine, 0, now, &first, &w->failure)) {
+            finish_as(w, false);
+            return;
+        }
+    }
     w->counted.fn = tell_consumer;
     hosted_consumer_when_counted(c, &w->counted);
 }
@@ -485,8 +503,12 @@ static bool change_consumer(struct work *w, struct hosted_consumer *c)
     case JS_CONSUMER_UNPIN:
         consumer_unpin(c->engine, now);
         return true;
+    case JS_CONSUMER_INFO:
+    case JS_STEP_DOWN:
+        return true; /* they change nothing here */
     default:
-        return true;
+        return js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "task %d is not one for a consumer",
+                            (int)t->kind);
     }
 }
 
@@ -598,8 +620,10 @@ static uint64_t count_consumers(const struct js_node *n, const struct js_task *t
     const struct meta_account *a = n->cluster == NULL ? NULL : meta_account(n->meta, t->account);
     const struct meta_stream *s = a == NULL ? NULL : meta_stream(a, t->stream);
     uint64_t count = 0;
-    for (size_t i = 0; s != NULL && i < s->consumers.count; i++)
-        count += meta_consumer_is_public(s->consumers.items[i].value);
+    for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
+        const struct meta_consumer *c = s->consumers.items[i].value;
+        count += !c->config.direct;
+    }
     return count;
 }
 

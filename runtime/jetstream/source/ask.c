@@ -301,9 +301,11 @@ static const struct codec_json_table made_table =
     CODEC_JSON_TABLE("server.ConsumerConfig", struct made, made_rows);
 
 struct position {
+    uint64_t consumer_seq;
     uint64_t stream_seq;
 };
 static const struct codec_json_field position_rows[] = {
+    FIELD(struct position, consumer_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct position, stream_seq, CODEC_JSON_T_UINT, KEEP),
 };
 static const struct codec_json_table position_table =
@@ -315,6 +317,7 @@ struct answer {
     struct refusal error;
     struct made config;
     struct position delivered;
+    struct position ack_floor;
     bool has_error;
     bool has_config;
 };
@@ -323,6 +326,7 @@ static const struct codec_json_field answer_rows[] = {
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
     FIELD_FIXED(struct answer, delivered, &position_table),
+    FIELD_FIXED(struct answer, ack_floor, &position_table),
 };
 static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.JSApiConsumerCreateResponse", struct answer, answer_rows);
@@ -419,8 +423,17 @@ static bool note_identity(struct intake *in, slice identity, int64_t now)
     return true;
 }
 
+/* The origin's sequence after which the consumer delivers. What a durable consumer has delivered without an
+ * ack may never have arrived. Skipping it would acknowledge it with the next flow control reply. */
+static uint64_t start_of(const struct answer *a)
+{
+    bool acked = slice_eq_str(a->config.ack_policy, "flow_control");
+    return acked && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
+}
+
 static void run(struct intake *in, const struct answer *a, int64_t now)
 {
+    uint64_t start = start_of(a);
     const struct sourcing_sink *sink = &in->all->options.sink;
     if (!in->config->has_consumer) {
         clear(&in->deliver);
@@ -429,12 +442,12 @@ static void run(struct intake *in, const struct answer *a, int64_t now)
         codec_out_put(&in->consumer, a->name);
     }
     if (!codec_out_ok(&in->deliver) || !codec_out_ok(&in->consumer) || in->deliver.len == 0 ||
-        !follow_start(in, a->delivered.stream_seq, now)) {
+        !follow_start(in, start, now)) {
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
-    if (in->seq < a->delivered.stream_seq)
-        in->seq = a->delivered.stream_seq;
+    if (in->seq < start)
+        in->seq = start;
     in->delivery = 0;
     in->fails = 0;
     in->stalls = 0;

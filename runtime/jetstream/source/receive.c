@@ -122,11 +122,13 @@ static void refused(struct intake *in, const struct js_failure *why, int64_t now
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
-    if (!is_full(why))
+    if (!is_full(why)) {
+        in->error = *why;
         source_log(s, 2, "Error processing inbound %s '%.*s' for '%.*s' > '%.*s': %s",
                    intake_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
                    (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                    (int)stream.len, (const char *)stream.ptr, why->text);
+    }
     intake_retry(in, false, now);
 }
 
@@ -160,8 +162,7 @@ static bool take_message(struct intake *in, const struct codec_ack_reply *r, con
         return true;
     }
     if (!next && !(intake_is_mirror(in) && r->stream_seq == in->seq + 1)) {
-        if (r->consumer_seq > in->delivery)
-            intake_retry(in, false, now); /* something is missing */
+        intake_retry(in, false, now); /* a delivery is missing, or the consumer was reset */
         return true;
     }
     if (intake_is_mirror(in) && !skip_to(in, r->stream_seq, now)) {
