@@ -12,6 +12,7 @@
 /* Without an ack the receiver has stalled. He waits 5 s for the news. */
 #define ACK_WAIT_NS      INT64_C(4990000000)
 #define INTEREST_WAIT_NS INT64_C(2000000000) /* for somebody to subscribe */
+#define FIRST_LOOK_NS    INT64_C(10000000)   /* between checks for that subscription */
 #define LOOK_NS          INT64_C(100000000)  /* how often it is looked whether anybody still does */
 
 #define WHY_MAX (2 * JS_NAME_MAX + 64)
@@ -30,6 +31,7 @@ struct js_snapshot {
     struct net_task run;
     struct net_timer look;
     bool queued, going, whole, fetching;
+    bool exact; /* the receiver has subscribed to the deliver subject itself, not to a wildcard */
     size_t chunk;
     uint64_t slots; /* chunks that may still leave */
     uint64_t index;
@@ -247,11 +249,31 @@ static bool read_ack(struct letterbox *box, const struct letter *l)
 
 /* ---- the receiver ---- */
 
-static bool is_heard(const struct js_snapshot *s)
+static void ignore_interest(void *ctx, bool interest)
 {
-    const struct js_shard *shard = s->stream->shard;
+    (void)ctx;
+    (void)interest;
+}
+
+/* Clients subscribe to the deliver subject after the reply, and that subject often matches the wildcard of
+ * their inbox. So only a subscription to the subject itself shows that the receiver is ready. */
+static bool has_exact_subscriber(const struct js_snapshot *s)
+{
+    struct sublist *list = s->stream->account->sublist;
+    bool there = false;
+    struct sublist_watch *w =
+        sublist_watch_new(list, codec_out_slice(&s->deliver), SLICE_EMPTY, ignore_interest, NULL, &there);
+    if (w != NULL)
+        sublist_watch_free(list, w);
+    return there;
+}
+
+static bool has_receiver(const struct js_snapshot *s)
+{
+    if (s->exact)
+        return has_exact_subscriber(s);
     return sublist_has_interest(s->stream->account->sublist, codec_out_slice(&s->deliver),
-                                shard->delivery->scratch);
+                                s->stream->shard->delivery->scratch);
 }
 
 /* Whoever leads that consumer has not said where it is. */
@@ -273,9 +295,10 @@ static void look(void *ctx)
     struct js_snapshot *s = ctx;
     struct net_loop *l = s->stream->shard->loop;
     int64_t waited = l->now - s->heard;
-    bool heard = is_heard(s);
-    if (!s->going && !heard && waited < INTEREST_WAIT_NS) {
-        net_arm(l, &s->look, l->now + LOOK_NS, look, s);
+    if (!s->going)
+        s->exact = has_exact_subscriber(s);
+    if (!s->going && !s->exact && waited < INTEREST_WAIT_NS) {
+        net_arm(l, &s->look, l->now + FIRST_LOOK_NS, look, s);
     } else if (!s->going) {
         if (misses_state(s))
             return;
@@ -283,7 +306,7 @@ static void look(void *ctx)
         s->heard = l->now;
         queue_run(s);
         net_arm(l, &s->look, l->now + LOOK_NS, look, s);
-    } else if (!heard && s->slots == 0) {
+    } else if (s->slots == 0 && !has_receiver(s)) {
         end(s, "408 No Interest", "no interest");
     } else if (waited >= ACK_WAIT_NS && s->slots == 0) {
         end(s, "408 No Flow Response", "no flow response");
