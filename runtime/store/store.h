@@ -213,6 +213,7 @@ struct store_ops {
                               struct store_cursor *);
     enum store_rc (*sync_deletes)(struct store *, slice blocks);
     enum store_rc (*update)(struct store *, const struct store_limits *, slice meta, int64_t now);
+    void (*enforce_limits)(struct store *, slice subject);
     enum store_rc (*expire)(struct store *, int64_t now, size_t max, int64_t *next_due);
     enum store_rc (*repair)(struct store *, const struct store_msg *);
 
@@ -323,6 +324,12 @@ static inline enum store_rc store_update(struct store *s, const struct store_lim
                                          int64_t now)
 {
     return s->ops->update(s, l, meta, now);
+}
+/* Does what appends with `more` have put off: enforces the limit of one subject or, when `subject` is empty,
+ * max_msgs and max_bytes. A failure is logged, and store_maintain tries again. */
+static inline void store_enforce_limits(struct store *s, slice subject)
+{
+    s->ops->enforce_limits(s, subject);
 }
 /* Remove (or hand up) at most `max` messages whose age or TTL has passed. *next_due: when to call again
  * (STORE_TIME_NONE: not before the next append). */

@@ -109,21 +109,19 @@ static void remove_older(struct stream *s, slice filter, uint64_t seq)
         stream_log(s, 3, "Rollup failed: %s", store_rc_text(rc));
 }
 
-/* What a batch replaces goes when all of it is there; so do those that are too many on their subjects. */
+/* Removes what a complete batch replaces. The stream's own limits come last, when that no longer counts. */
 static void end_batch(struct stream *s)
 {
     struct byte_reader r = byte_reader_of(buf_view(&s->after));
-    int64_t max = s->config.max_msgs_per_subject;
-    uint64_t purged;
     while (reader_left(&r) > 0) {
         uint64_t seq = take_u64(&r);
         enum rollup rollup = (enum rollup)take_u8(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (rollup != ROLLUP_NONE)
             remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
-        else if (max > 0 && store_purge(s->store, subject, 0, (uint64_t)max, &purged) != STORE_OK)
-            stream_log(s, 3, "Limits could not be enforced");
+        store_enforce_limits(s->store, subject);
     }
+    store_enforce_limits(s->store, SLICE_EMPTY);
     buf_free(&s->after);
 }
 
@@ -221,7 +219,7 @@ static enum stream_applied store_it(struct stream *s, struct draft *d, int64_t n
                              .hdr = d->hdr,
                              .data = d->data,
                              .refuse_over_limit = !d->admitted,
-                             .more = d->entry->more,
+                             .more = d->entry->more || d->entry->batch.len > 0,
                              .rollup = header_found(&d->headers, HEADER_ROLLUP)};
     slice copy_to;
     uint64_t last = 0;

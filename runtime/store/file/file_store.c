@@ -353,6 +353,7 @@ static const struct store_ops file_ops = {
     .truncate = fs_truncate,
     .sync_deletes = fs_sync_deletes,
     .update = fs_update,
+    .enforce_limits = fs_enforce_limits,
     .expire = fs_expire,
     .repair = fs_repair,
     .load = fs_ask_load,

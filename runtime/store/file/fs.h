@@ -487,6 +487,7 @@ enum store_rc fs_enforce(struct file_store *); /* messages and bytes */
 enum store_rc fs_enforce_subject(struct file_store *, slice subject);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
 enum store_rc fs_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
+void fs_enforce_limits(struct store *, slice subject);
 enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now);
 
 /* ttl.c */

@@ -88,6 +88,19 @@ enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
     return STORE_OK;
 }
 
+void fs_enforce_limits(struct store *s, slice subject)
+{
+    struct file_store *fs = fs_of(s);
+    if (fs->closed || fs->failed != STORE_OK)
+        return;
+    enum store_rc rc = subject.len > 0 ? fs_enforce_subject(fs, subject) : fs_enforce(fs);
+    if (rc != STORE_OK) {
+        fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
+        fs->over_limits = true;
+    }
+    fs_relieve(fs);
+}
+
 /* What subjects hold too many of, and where that lies. */
 struct excess {
     uint64_t max;

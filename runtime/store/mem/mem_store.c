@@ -106,6 +106,15 @@ static enum store_rc mem_append(struct store *s, const struct store_append *a, i
     return STORE_OK;
 }
 
+static void mem_enforce_limits(struct store *s, slice subject)
+{
+    struct mem_store *ms = mem_of(s);
+    if (subject.len == 0)
+        mem_enforce(ms);
+    else if (ms->limits.max_per_subject > 0)
+        mem_enforce_subject(ms, subject);
+}
+
 static enum store_rc mem_skip(struct store *s, uint64_t first, uint64_t count, bool came, int64_t now)
 {
     struct mem_store *ms = mem_of(s);
@@ -219,6 +228,7 @@ static const struct store_ops mem_ops = {
     .truncate = mem_truncate,
     .sync_deletes = mem_sync_deletes,
     .update = mem_update,
+    .enforce_limits = mem_enforce_limits,
     .expire = mem_expire,
     .repair = mem_repair,
     .load = mem_load,
