@@ -100,11 +100,39 @@ static void test_timeout(void)
     rig_stop(&r);
 }
 
+/* What a batch replaces does not count against max_msgs or max_bytes. */
+static void test_replacing_evicts_nothing(void)
+{
+    PLAY(ANY ",\"max_msgs\":4,\"max_msgs_per_subject\":1", PUT("s.a"), PUT("s.b"), PUT("s.c"), PUT("s.d"),
+         {"s.c", PART("x", 1), "", ""}, {"s.d", LAST("x", 2, "1"), "", DONE(6, "x", 2)}, STATE("4 1 6"),
+         {"s.e", PART("y", 1), "", ""}, {"s.d", LAST("y", 2, "1"), "", DONE(8, "y", 2)}, STATE("4 2 8"));
+}
+
+static void test_quota(void)
+{
+    struct stream_rig r;
+    rig_start(&r, ANY, "memory");
+    r.limit = 200; /* each message takes 73 bytes, and the last one 95 */
+    rig_publish(&r, "s.a", PART("x", 1), "");
+    rig_publish(&r, "s.a", PART("x", 2), "");
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_publish(&r, "s.a", LAST("x", 3, "1"), ""), "10002"));
+    CU_ASSERT_EQUAL(r.used, 0);
+    rig_publish(&r, "s.a", PART("y", 1), "");
+    CU_ASSERT_STRING_EQUAL(rig_publish(&r, "s.a", LAST("y", 2, "1"), ""), DONE(2, "y", 2));
+    rig_stop(&r);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_commit), UNIT_TEST(test_refusals), UNIT_TEST(test_checks),
-        UNIT_TEST(test_limits), UNIT_TEST(test_counters), UNIT_TEST(test_timeout),
+        UNIT_TEST(test_commit),
+        UNIT_TEST(test_refusals),
+        UNIT_TEST(test_checks),
+        UNIT_TEST(test_limits),
+        UNIT_TEST(test_counters),
+        UNIT_TEST(test_timeout),
+        UNIT_TEST(test_replacing_evicts_nothing),
+        UNIT_TEST(test_quota),
     };
     return unit_run("stream_batch", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

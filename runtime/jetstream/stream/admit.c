@@ -142,19 +142,24 @@ enum verdict stream_admit_with(struct draft *d, struct inflight *batch)
                : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_MEMORY));
 }
 
-/* Takes nothing from the account: that is done when the batch is stored. */
-enum verdict batch_check_first(struct draft *d)
+enum verdict admit_quota(struct draft *d, uint64_t bytes)
 {
     const struct stream_quota *q = &d->s->options.quota;
-    int64_t bytes = (int64_t)message_size(d->s->config.storage, d->subject, d->hdr, d->data);
-    enum verdict v = rule_sealed(d);
-    if (v == VERDICT_PASS)
-        v = rule_server_room(d);
+    int64_t needed = (int64_t)(bytes + d->s->inflight.bytes);
+    enum verdict v = rule_server_room(d);
     if (v != VERDICT_PASS)
         return v;
-    enum js_error error = q->reserve(q->ctx, bytes);
+    enum js_error error = q->reserve(q->ctx, needed);
     if (error != JS_OK)
         return refuse(d, error);
-    q->changed(q->ctx, -bytes);
-    return rule_size(d);
+    q->changed(q->ctx, -needed);
+    return VERDICT_PASS;
+}
+
+enum verdict batch_check_first(struct draft *d)
+{
+    enum verdict v = rule_sealed(d);
+    if (v == VERDICT_PASS)
+        v = admit_quota(d, message_size(d->s->config.storage, d->subject, d->hdr, d->data));
+    return v == VERDICT_PASS ? rule_size(d) : v;
 }

@@ -157,6 +157,8 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
         /* Replicas transform the subject when they store it. */
         put_staged(out, &(struct staged){is_replicated(s) ? m.subject : d.subject, d.hdr, d.data});
     }
+    if (v == VERDICT_PASS)
+        v = admit_quota(&(struct draft){.s = s, .now = now, .why = why}, batch.bytes);
     inflight_free(&batch);
     if (v == VERDICT_DUPLICATE)
         js_fail(why, JS_ERR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE);

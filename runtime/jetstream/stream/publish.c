@@ -83,10 +83,15 @@ enum stream_applied stream_take(struct stream *s, const struct stream_entry *e, 
 {
     struct js_failure why = {0};
     struct draft d = {.s = s, .entry = e, .now = now, .why = e->why != NULL ? e->why : &why};
-    if (s->options.log.propose == NULL)
-        return stream_apply(s, e, now, NULL);
     if (!s->leads)
         return STREAM_LATER;
+    /* A mirror skips the stream's rules, but not the quota. */
+    if (e->kind == STREAM_STORE && e->mirrored &&
+        admit_quota(&d, message_size(s->config.storage, e->message.subject, e->message.hdr,
+                                     e->message.data)) != VERDICT_PASS)
+        return STREAM_REFUSED;
+    if (s->options.log.propose == NULL)
+        return stream_apply(s, e, now, NULL);
     if (e->kind == STREAM_STORE)
         return draft_begin(&d) ? take_message(&d) : STREAM_LATER;
     return s->options.log.propose(s->options.log.ctx, e) ? STREAM_APPLIED : STREAM_LATER;

@@ -209,6 +209,9 @@ enum verdict rule_scheduler(struct draft *);
 enum verdict stream_admit(struct draft *);
 /* ... or stored with its batch, behind what that has so far? Then it counts as part of that. */
 enum verdict stream_admit_with(struct draft *, struct inflight *batch);
+/* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
+ * applied. Reserves nothing. */
+enum verdict admit_quota(struct draft *, uint64_t bytes);
 /* What is asked of each message of a batch when it comes. */
 enum verdict batch_check_first(struct draft *);
 
