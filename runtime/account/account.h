@@ -16,6 +16,13 @@
 #define ACCOUNT_GLOBAL "$G"
 #define ACCOUNT_SYSTEM "$SYS"
 
+/* The kinds of connection to other servers whose traffic an account counts apart. */
+enum account_peer { ACCOUNT_ROUTES, ACCOUNT_GATEWAYS, ACCOUNT_LEAFS, ACCOUNT_PEERS };
+
+struct account_peer_cell {
+    _Atomic uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
+};
+
 /* Traffic of one loop: written by it alone (account_count), read by anybody. */
 struct account_cell {
     alignas(64) _Atomic uint64_t in_msgs;
@@ -23,6 +30,7 @@ struct account_cell {
     _Atomic uint64_t out_msgs;
     _Atomic uint64_t out_bytes;
     _Atomic uint64_t slow_consumers;
+    struct account_peer_cell peers[ACCOUNT_PEERS]; /* not included above */
 };
 
 struct account_limits {
@@ -40,6 +48,8 @@ struct account_place {
     char server[]; /* its id */
 };
 
+struct account_link;
+
 struct account {
     struct epoch_node dead; /* private */
     _Atomic int64_t refs;   /* private */
@@ -49,6 +59,7 @@ struct account {
     struct answers answers;              /* that its services owe to others */
     _Atomic(struct sub *) answers_sub;   /* takes them, for `_R_.AAAAAA.>`; the sublist's */
     _Atomic uint64_t abroad;             /* subscriptions that stand for other clusters */
+    _Atomic(struct account_link *) link; /* the fabric's state for it; NULL: none yet */
     struct ledger connections;           /* reserved when a client binds; used / limit */
     struct ledger leafnodes;
     _Atomic int64_t max_connections, max_leafnodes; /* as configured; the ledgers have what is left here */
@@ -114,7 +125,10 @@ static inline void account_add(_Atomic uint64_t *counter, uint64_t n)
 }
 
 struct account_traffic {
-    uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow_consumers;
+    uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow_consumers; /* of clients and peers together */
+    struct account_peer_traffic {
+        uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
+    } peers[ACCOUNT_PEERS];
 };
 
 void account_traffic(const struct account *a, struct account_traffic *out);

@@ -128,8 +128,11 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
 /* Of a table that was never published. */
 void accounts_free(struct accounts *t, struct epoch_reader *r);
 
+struct account_loader; /* loader.h */
+
 struct accounts_ref {
     _Atomic(struct accounts *) now;
+    struct account_loader *loader; /* loads accounts that the table lacks; NULL: nothing does */
 };
 
 /* Publishes `t` (NULL at the end of the process). The table before it, or NULL, is the caller's now, for

@@ -108,6 +108,10 @@ void permissions_note_reply(const struct permissions *p, struct permissions_repl
 bool permissions_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                          int64_t now);
 
+/* [under the connection's lock] Returns what permissions_respond would, and counts nothing. */
+bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
+                               int64_t now);
+
 /* ---- subscribing ---- */
 
 /* [any] May the connection subscribe? queue is empty for a plain subscription; the queue `_sys_` is the

@@ -144,3 +144,12 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
     (*at)->used++;
     return true;
 }
+
+bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
+                               int64_t now)
+{
+    if (!permissions_tracks_replies(p) || r->count == 0)
+        return false;
+    const struct permissions_reply *e = *reply_at(r, subject, hash_bytes(subject, p->seed));
+    return e != NULL && !spent(p, e, now);
+}

@@ -47,6 +47,9 @@ struct client_speech {
     size_t (*bytes)(struct client *c, slice in); /* as net_conn_handler.bytes */
     void (*let_in)(struct client *c);            /* its login has been checked, and it is bound */
     void (*refused)(struct client *c);           /* ... or not: it is closed next */
+    /* Optional. A reload, a JWT update or a new login may have changed its permissions or limits; the
+     * subscriptions in `subs` have been checked already. It may close the client. */
+    void (*reauthorized)(struct client *c);
     void (*last_words)(struct client *c, enum close_reason why); /* it will close: this still goes out */
     void (*leaving)(struct client *c, enum close_reason why);    /* it closes; still bound to its account */
     void (*free)(struct client *c);

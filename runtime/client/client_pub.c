@@ -1,4 +1,4 @@
-#include "client/client_internal.h"
+#include "client/client_principal.h"
 #include "delivery/msg_trace.h"
 
 #include <midge/subject.h>
@@ -71,14 +71,15 @@ static void refuse_reply(struct client *c, slice reply)
 }
 
 /* The permissions, or an answer to a request that was delivered here. */
-static bool permitted(struct client *c, slice subject)
+static bool permitted(struct client *c, slice subject, bool count_response)
 {
     if (permissions_publish(c->perms, &c->publish_cache, subject))
         return true;
     if (!permissions_tracks_replies(c->perms))
         return false;
     outbox_lock(&c->conn.out);
-    bool ok = permissions_respond(c->perms, &c->replies, subject, c->conn.loop->now);
+    bool ok = count_response ? permissions_respond(c->perms, &c->replies, subject, c->conn.loop->now)
+                             : permissions_could_respond(c->perms, &c->replies, subject, c->conn.loop->now);
     outbox_unlock(&c->conn.out);
     return ok;
 }
@@ -131,11 +132,25 @@ static inline bool is_free(const struct client *c, slice subject)
     return c->perms == NULL && subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
 }
 
+static bool is_reserved(const struct client *c, slice subject)
+{
+    return permissions_reserved_publish(subject, c->account->system) ||
+           (c->no_callout && slice_eq_str(subject, CALLOUT_SUBJECT));
+}
+
+bool client_may_publish(struct client *c, slice subject)
+{
+    return !is_reserved(c, subject) && permitted(c, subject, true);
+}
+
+bool client_could_publish(struct client *c, slice subject)
+{
+    return !is_reserved(c, subject) && permitted(c, subject, false);
+}
+
 static __attribute__((noinline)) bool may_publish(struct client *c, slice subject)
 {
-    if (!permissions_reserved_publish(subject, c->account->system) &&
-        (c->perms == NULL || permitted(c, subject)) &&
-        !(c->no_callout && slice_eq_str(subject, CALLOUT_SUBJECT)))
+    if (client_may_publish(c, subject))
         return true;
     client_refuse_subject(c, subject);
     return false;

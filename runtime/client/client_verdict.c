@@ -102,6 +102,10 @@ static void settle_subs(struct client *c)
 {
     client_check_subs(c);
     client_follow_streams(c);
+    if (c->speech != NULL && c->speech->reauthorized != NULL)
+        c->speech->reauthorized(c);
+    if (c->conn.closing)
+        return;
     if (c->max_subs == 0 || c->subs.count <= c->max_subs ||
         !accounts_auth_required(accounts_now(&c->host->accounts)))
         return;

@@ -1,0 +1,52 @@
+/* client_principal.h: what a client's login allows, for code that speaks another protocol on a client
+ * connection (MQTT). Such code asks here and never reads the client's permissions, limits or login.
+ *
+ * Owner thread: the client's loop, except where a function says otherwise. */
+#ifndef CLIENT_CLIENT_PRINCIPAL_H
+#define CLIENT_CLIENT_PRINCIPAL_H
+
+#include "client/client_internal.h"
+
+/* The account that the client is bound to; NULL after it has closed. */
+static inline struct account *client_account(const struct client *c)
+{
+    return c->account;
+}
+
+/* The largest message in bytes that the server, the account and the user allow; UINT32_MAX: no limit. */
+static inline uint32_t client_max_payload(const struct client *c)
+{
+    return c->max_payload;
+}
+
+/* Returns whether the client may publish to the (mapped) subject, by the same rules as client_admit: reserved
+ * subjects, the publish lists and allow_responses. A true result uses up one allowed response. Logs nothing.
+ */
+bool client_may_publish(struct client *c, slice subject);
+
+/* The same, but uses up no response: for a check ahead of the publish. */
+bool client_could_publish(struct client *c, slice subject);
+
+/* [its loop, or any loop under the outbox lock] Returns whether the allow and deny lists admit this
+ * subscription. `queue` is empty for a plain one. */
+static inline bool client_may_subscribe(const struct client *c, slice subject, slice queue)
+{
+    return permissions_subscribe(c->perms, subject, queue);
+}
+
+/* [its loop, or any loop under the outbox lock] Returns whether the deny list lets a message on `subject`
+ * reach a subscription in that queue group (empty: none). */
+static inline bool client_may_receive(const struct client *c, slice subject, slice queue)
+{
+    return c->perms == NULL || permissions_deliver(c->perms, subject, queue);
+}
+
+/* [any loop, under the outbox lock] Records that a message with this reply subject was delivered, so that
+ * allow_responses lets the client respond. `now` is monotonic. */
+static inline void client_note_reply(struct client *c, slice reply, int64_t now)
+{
+    if (reply.len > 0 && c->perms != NULL && permissions_tracks_replies(c->perms))
+        permissions_note_reply(c->perms, &c->replies, reply, now);
+}
+
+#endif
