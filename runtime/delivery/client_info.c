@@ -38,7 +38,7 @@ bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_I
 {
     slice value;
     struct codec_arena arena = codec_arena_on(room, CLIENT_INFO_ROOM);
-    struct codec_json_options options = {.arena = &arena};
+    struct codec_json_options options = {.arena = &arena, .borrow = true};
     struct codec_json_error error;
     *info = (struct client_info){.rtt = 0};
     return codec_headers_get(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value) &&

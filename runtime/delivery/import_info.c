@@ -1,8 +1,8 @@
-/* Nats-Request-Info: who asks. */
+/* The Nats-Request-Info header, which names the requester to the exporter of a service. JetStream and the
+ * system services act on it, so a request never crosses an import with a header that its publisher wrote. */
 #include "delivery/import_internal.h"
 
-#include <midge/headers.h>
-#include <stdlib.h>
+#include <string.h>
 
 void import_tell(const struct delivery *d, const struct origin_client *c, bool detailed,
                  struct client_info *out)
@@ -24,28 +24,68 @@ static bool is_leaf(const struct origin *from)
     return from->from == FROM_LEAF || from->from == FROM_SPOKE;
 }
 
-/* What the first import tells goes on through the others; a leaf node is itself, whatever it says. */
+/* Describes the publisher. A message that the server publishes for a user (a republished copy, a consumer's
+ * delivery, a will) has no client and is attributed to the account that it was published in. */
+static void describe(const struct delivery *d, const struct origin *from, const struct service_import *im,
+                     bool detailed, struct client_info *info)
+{
+    if (from->client != NULL)
+        import_tell(d, from->client, detailed, info);
+    else
+        *info = (struct client_info){.account = im->importer->account->name,
+                                     .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};
+}
+
+/* In a chain of imports the header of the first one is carried on. A leaf node is always named itself. */
 static void gather(const struct delivery *d, const struct origin *from, const struct service_import *im,
                    const struct message *m, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
 {
-    const struct service_import *before = import_before(d);
+    const struct service_import *before = from->imported ? import_before(d) : NULL;
     bool shared = before != NULL ? before->share : im->share;
     bool known = before != NULL && client_info_read(m->hdr, info, room);
     slice reply = known ? info->reply : SLICE_EMPTY;
     if (!known || is_leaf(from)) {
-        import_tell(d, from->client, shared, info);
+        describe(d, from, im, shared, info);
         info->reply = reply;
         if (reply.len == 0 && m->reply.len >= 4 &&
             slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI"))
             info->reply = m->reply; /* batches that are acknowledged on the way need it */
     }
-    if (known)
+    if (before != NULL)
         info->service = im->importer->name;
     if (!shared && (im->exporter->account->system || (known && im->share))) {
         struct client_info all = {.rtt = 0};
-        from->client->tell(from->client, &all);
+        if (from->client != NULL)
+            from->client->tell(from->client, &all);
         info->server = d->host->imports->server_name;
         info->cluster = all.cluster;
+    }
+}
+
+/* Takes the next line off `rest`, without its end. A bare LF ends a line, as it does for client libraries. */
+static slice next_line(slice *rest)
+{
+    const uint8_t *lf = rest->len == 0 ? NULL : memchr(rest->ptr, '\n', rest->len);
+    slice line = lf == NULL ? *rest : slice_first(*rest, (size_t)(lf - rest->ptr));
+    *rest = slice_from(*rest, line.len + 1);
+    if (line.len > 0 && line.ptr[line.len - 1] == '\r')
+        line.len--;
+    return line;
+}
+
+/* Copies the block without any Nats-Request-Info line and without its empty line. Every line that is copied
+ * ends in CR LF whatever the publisher sent, so that the header appended next starts a line of its own. */
+static void put_other_headers(struct codec_out *out, slice block)
+{
+    slice version = next_line(&block);
+    codec_out_put(out, slice_starts(version, SLICE_LIT("NATS/1.0")) ? version : SLICE_LIT("NATS/1.0"));
+    codec_out_put(out, SLICE_LIT("\r\n"));
+    while (block.len > 0) {
+        slice line = next_line(&block);
+        if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")))
+            continue;
+        codec_out_put(out, line);
+        codec_out_put(out, SLICE_LIT("\r\n"));
     }
 }
 
@@ -54,19 +94,12 @@ slice import_info(struct delivery *d, const struct origin *from, const struct se
 {
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
-    if (from->client == NULL)
-        return m->hdr;
     gather(d, from, im, m, &info, room);
-    struct codec_out json = {.grow = delivery_text_grow};
-    struct codec_json_writer w = codec_json_writer_on(&json);
-    codec_json_write(&w, &client_info_table, &info);
     out->len = 0;
-    /* Whatever the requester says of itself goes, however often it does. */
-    struct codec_out rest = {.grow = delivery_text_grow};
-    codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
-    codec_headers_set(out, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER), codec_out_slice(&json));
-    bool ok = codec_out_ok(&json) && codec_out_ok(&rest) && codec_out_ok(out);
-    free(rest.ptr);
-    free(json.ptr);
-    return ok ? codec_out_slice(out) : m->hdr;
+    put_other_headers(out, m->hdr);
+    codec_out_put(out, SLICE_LIT(CLIENT_INFO_HEADER ": "));
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_write(&w, &client_info_table, &info);
+    codec_out_put(out, SLICE_LIT("\r\n\r\n"));
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }

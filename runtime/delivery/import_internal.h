@@ -31,8 +31,8 @@ static inline const struct service_import *import_before(const struct delivery *
     return d->steps == NULL ? NULL : d->steps->import;
 }
 
-/* import_info.c: the header that says who asks, set into `hdr`. The result stands in `out`, or is `hdr`
- * itself when there is nothing to say. */
+/* import_info.c: the message's headers with exactly one Nats-Request-Info, the server's own. The result lies
+ * in `out`; it is empty on allocation failure, and the request must then not cross. */
 slice import_info(struct delivery *d, const struct origin *from, const struct service_import *im,
                   const struct message *m, struct codec_out *out);
 /* What a client says of itself: all, or only its account and round-trip time. */

@@ -77,7 +77,9 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     char text[REPLY_MEASURED_LEN];
     struct delivery_level *level = &d->levels[d->depth + 1];
     struct answer *answer = NULL;
-    slice reply = m->reply;
+    slice reply = m->reply, hdr = import_info(d, from, im, m, &level->hdr);
+    if (hdr.len == 0)
+        return DELIVERY_NO;
     struct latency *l = latency_begin(d, from, im, m);
     if (m->reply.len == 0)
         latency_end(d, l, 400);
@@ -87,7 +89,7 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
         return DELIVERY_NO;
     struct message there = {.subject = subject_there(im, m->subject, &level->subject),
                             .reply = reply,
-                            .hdr = import_info(d, from, im, m, &level->hdr),
+                            .hdr = hdr,
                             .data = m->data};
     struct import_step step = {im, im->export, d->steps};
     d->steps = &step; /* cppcheck-suppress autoVariables; until the end of this call */

@@ -121,9 +121,13 @@ static void read_request(struct js_clustered *c, const struct letter *l)
                                .reply_in = c->system->name,
                                .hdr = l->hdr,
                                .data = l->data};
-    if (client_info_read(l->hdr, &info, room)) {
+    if (codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client)) {
+        if (!client_info_read(l->hdr, &info, room)) { /* it must not pass for a system account request */
+            log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT(CLIENT_INFO_HEADER),
+                            "JetStream request dropped: its " CLIENT_INFO_HEADER " header cannot be read");
+            return;
+        }
         r.account = client_info_owner(&info);
-        codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client);
     } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
