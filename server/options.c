@@ -11,8 +11,6 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#define SECONDS(n) ((n)*INT64_C(1000000000))
-
 /* ---- the digest -------------------------------------------------------------------------------------------
  */
 
@@ -121,12 +119,6 @@ int opt_port(int64_t n)
 /* ---- defaults ---------------------------------------------------------------------------------------------
  */
 
-static void default_number(int64_t *n, int64_t value)
-{
-    if (*n == 0)
-        *n = value;
-}
-
 static void set_tls_defaults(struct opt_reader *r)
 {
     if (r->o->tls == NULL)
@@ -147,27 +139,11 @@ static void set_defaults(struct opt_reader *r)
     struct options *o = r->o;
     opt_end_cluster(r);
     opt_end_gateway(r);
-    if (o->leafnodes.host.len == 0)
-        o->leafnodes.host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
-    if (o->host.len == 0)
-        o->host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
-    o->port = o->port == 0 ? 4222 : o->port;
+    opt_store_defaults(o, false);
     if (o->http_host.len == 0)
         o->http_host = o->host;
-    default_number(&o->max_closed_clients, 10000);
-    default_number(&o->connect_reports, 3600);
-    default_number(&o->reconnect_reports, 1);
-    default_number(&o->max_connections, 65536);
     o->max_connections_given = o->max_connections;
     o->max_connections = o->max_connections < 0 ? 0 : o->max_connections;
-    default_number(&o->max_pending, INT64_C(64) << 20);
-    o->max_control_line = o->max_control_line == 0 ? 4096 : o->max_control_line;
-    o->max_payload = o->max_payload == 0 ? 1 << 20 : o->max_payload;
-    default_number(&o->ping_interval_ns, SECONDS(120));
-    default_number(&o->ping_max, 2);
-    default_number(&o->write_deadline_ns, SECONDS(10));
-    default_number(&o->lame_duck_duration_ns, SECONDS(120));
-    default_number(&o->lame_duck_grace_ns, SECONDS(10));
     if (o->websocket.l.port != 0 && o->websocket.l.host.len == 0)
         o->websocket.l.host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
     if (o->mqtt.l.port != 0 && o->mqtt.l.host.len == 0)
@@ -218,8 +194,7 @@ struct options *options_load(const struct flags *flags, const struct cfg_source 
         return NULL;
     }
     o->arena = arena;
-    o->logtime = true;
-    o->jetstream.strict = true;
+    opt_store_defaults(o, true);
     o->ocsp_cache = (struct opt_ocsp_cache){.dir = SLICE_LIT("_rc_"), .save_s = 300};
     struct opt_reader r = {.o = o, .arena = arena, .src = src, .report = report};
     bool ok = load(&r, flags);

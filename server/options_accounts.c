@@ -49,28 +49,29 @@ static bool set_callout(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-#define ROW(name, member) OPT_KEY(name, OPT_STRING, struct authorization, member)
-
+#define OPT_OWNER struct authorization
 static const struct opt_key authorization_keys[] = {
-    ROW("user", user),
-    ROW("username", user),
-    ROW("pass", password),
-    ROW("password", password),
-    ROW("token", token),
-    OPT_KEY_SET("timeout", set_timeout),
-    OPT_KEY_SET("users", set_users),
-    OPT_KEY_SET("default_permission", set_defaults),
-    OPT_KEY_SET("default_permissions", set_defaults),
-    OPT_KEY_SET("permissions", set_defaults),
-    OPT_KEY_SET("auth_callout", set_callout),
-    OPT_KEY_SET("auth_hook", set_callout),
-    OPT_KEY("proxy_required", OPT_BOOL, struct authorization, proxy_required),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_LIVE,
+            "The single user name of all clients. Excludes `token` and `users`."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_LIVE,
+            "That user's password, in plain text or as a bcrypt hash."),
+    OPT_KEY("token", OPT_FIELD(OPT_SECRET, token), OPT_NONE, OPT_LIVE,
+            "The single token of all clients, in plain text or as a bcrypt hash."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"), OPT_LIVE,
+            "Time in which a client must authenticate."),
+    OPT_KEY("users", OPT_BLOCK("list of blocks", set_users, opt_user_block), OPT_NONE, OPT_LIVE,
+            "Users of the default account."),
+    OPT_KEY("default_permissions default_permission permissions",
+            OPT_BLOCK("block", set_defaults, opt_permission_block), OPT_NONE, OPT_LIVE,
+            "Permissions of the users that have none of their own."),
+    OPT_KEY("auth_callout auth_hook", OPT_BLOCK("block", set_callout, opt_callout_block), OPT_NONE,
+            OPT_RESTART_CUSTOM, "Delegates logins to a service."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Accept the single user or token only through a trusted proxy."),
 };
-static const struct opt_block authorization_block = {.keys = authorization_keys,
-                                                     .count = sizeof authorization_keys /
-                                                              sizeof authorization_keys[0],
-                                                     .unknown_before = "unknown field ",
-                                                     .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_authorization_block = {OPT_KEYS("authorization", authorization_keys),
+                                                  .unknown_before = "unknown field ", .unknown_after = ""};
 
 /* What may not stand together, in the block or with users of accounts that were read before. */
 static const char *authorization_conflict(const struct opt_reader *r, const struct authorization *a)
@@ -89,7 +90,7 @@ bool opt_read_login(struct opt_reader *r, const struct cfg_value *v, struct opt_
 {
     struct authorization a = {.timeout_s = 0};
     const struct cfg_map *map;
-    if (!opt_map(r, v, &map) || !opt_read_block(r, &authorization_block, &a, map, NULL))
+    if (!opt_map(r, v, &map) || !opt_read_block(r, &opt_authorization_block, &a, map, NULL))
         return false;
     *out = (struct opt_login){.user = a.user,
                               .password = a.password,
@@ -105,7 +106,7 @@ bool opt_read_authorization(struct opt_reader *r, void *into, const struct cfg_e
     struct options *o = into;
     struct authorization a = {.timeout_s = 0};
     const struct cfg_map *map;
-    if (!opt_map(r, e->value, &map) || !opt_read_block(r, &authorization_block, &a, map, NULL))
+    if (!opt_map(r, e->value, &map) || !opt_read_block(r, &opt_authorization_block, &a, map, NULL))
         return true; /* it has been told why */
     o->authorization = true;
     o->blank_login = a.user.len + a.password.len + a.token.len == 0 &&
@@ -175,20 +176,19 @@ static bool set_account_mappings(struct opt_reader *r, void *into, const struct 
     return true;
 }
 
-#define LIMIT(name, member) OPT_KEY(name, OPT_INTEGER, struct account_limits, member)
-
+#define OPT_OWNER struct account_limits
 static const struct opt_key limit_keys[] = {
-    LIMIT("max_connections", connections),
-    LIMIT("max_conn", connections),
-    LIMIT("max_subscriptions", subscriptions),
-    LIMIT("max_subs", subscriptions),
-    LIMIT("max_payload", payload),
-    LIMIT("max_pay", payload),
-    LIMIT("max_leafnodes", leafnodes),
-    LIMIT("max_leafs", leafnodes),
+    OPT_KEY("max_connections max_conn", OPT_FIELD(OPT_INTEGER, connections), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Client connections of the account."),
+    OPT_KEY("max_subscriptions max_subs", OPT_FIELD(OPT_INTEGER, subscriptions), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Subscriptions of each of its connections."),
+    OPT_KEY("max_payload max_pay", OPT_FIELD(OPT_SIZE, payload), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Largest message that its clients may publish."),
+    OPT_KEY("max_leafnodes max_leafs", OPT_FIELD(OPT_INTEGER, leafnodes), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Leaf node connections of the account."),
 };
-static const struct opt_block limit_block = {.keys = limit_keys,
-                                             .count = sizeof limit_keys / sizeof limit_keys[0],
+#undef OPT_OWNER
+static const struct opt_block limit_block = {OPT_KEYS("accounts.NAME.limits", limit_keys),
                                              .unknown_before = "Unknown field ",
                                              .unknown_after = " parsing account limits"};
 
@@ -214,22 +214,26 @@ static bool set_msg_trace(struct opt_reader *r, void *into, const struct cfg_ent
 }
 
 static const struct opt_key account_keys[] = {
-    OPT_KEY_SET("nkey", set_account_nkey),
-    OPT_KEY_SET("users", set_account_users),
-    OPT_KEY_SET("default_permissions", set_account_defaults),
-    OPT_KEY_SET("limits", set_limits),
-    OPT_KEY_SET("exports", set_exports),
-    OPT_KEY_SET("imports", set_imports),
-    OPT_KEY_SET("mappings", set_account_mappings),
-    OPT_KEY_SET("maps", set_account_mappings),
-    OPT_KEY_SET("jetstream", set_jetstream),
-    OPT_KEY_SET("msg_trace", set_msg_trace),
-    OPT_KEY_SET("trace_dest", set_msg_trace),
+    OPT_KEY("nkey", OPT_SET("string", set_account_nkey), OPT_NONE, OPT_LIVE, "The account's public nkey."),
+    OPT_KEY("users", OPT_BLOCK("list of blocks", set_account_users, opt_user_block), OPT_NONE, OPT_LIVE,
+            "The account's users. User names are unique across all accounts."),
+    OPT_KEY("default_permissions", OPT_BLOCK("block", set_account_defaults, opt_permission_block), OPT_NONE,
+            OPT_LIVE, "Permissions of the users that have none of their own."),
+    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
+            "Limits on connections and messages."),
+    OPT_KEY("exports", OPT_BLOCK("list of blocks", set_exports, opt_export_block), OPT_NONE, OPT_LIVE,
+            "Subjects that other accounts may import."),
+    OPT_KEY("imports", OPT_BLOCK("list of blocks", set_imports, opt_import_block), OPT_NONE, OPT_LIVE,
+            "Subjects taken from other accounts."),
+    OPT_KEY("mappings maps", OPT_BLOCK("map", set_account_mappings, opt_destination_block), OPT_NONE,
+            OPT_LIVE, "Subject mappings, as at the top level."),
+    OPT_KEY("jetstream", OPT_BLOCK("boolean or block", set_jetstream, opt_account_jetstream_block),
+            OPT_UNSET("`false`"), OPT_LIVE, "Lets the account use JetStream. A block sets its limits."),
+    OPT_KEY("msg_trace trace_dest", OPT_BLOCK("subject or block", set_msg_trace, opt_msg_trace_block),
+            OPT_NONE, OPT_LIVE, "Where traces go for messages that have a W3C `traceparent` header."),
 };
-static const struct opt_block account_block = {.keys = account_keys,
-                                               .count = sizeof account_keys / sizeof account_keys[0],
-                                               .unknown_before = "unknown field ",
-                                               .unknown_after = ""};
+const struct opt_block opt_account_block = {OPT_KEYS("accounts.NAME", account_keys),
+                                            .unknown_before = "unknown field ", .unknown_after = ""};
 
 static void add_account(struct opt_reader *r, const struct account_config *config)
 {
@@ -272,7 +276,7 @@ static bool read_account(struct opt_reader *r, const struct cfg_entry *e)
     }
     struct account_block a = new_account(r, e->key);
     const struct cfg_value *last = e->value;
-    if (!opt_read_block(r, &account_block, &a, e->value->map, &last))
+    if (!opt_read_block(r, &opt_account_block, &a, e->value->map, &last))
         return false;
     add_account(r, &a.config);
     if (a.users.count > 0 && o->user.len > 0)

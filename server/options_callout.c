@@ -69,20 +69,23 @@ static bool set_accounts(struct opt_reader *r, void *into, const struct cfg_entr
     return read_names(r, into, e->value, "allowed accounts", &c->accounts, &c->account_count);
 }
 
+#define OPT_OWNER struct callout_config
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("issuer", set_issuer),
-    OPT_KEY("account", OPT_STRING, struct callout_config, account),
-    OPT_KEY("acc", OPT_STRING, struct callout_config, account),
-    OPT_KEY_SET("auth_users", set_users),
-    OPT_KEY_SET("users", set_users),
-    OPT_KEY_SET("xkey", set_xkey),
-    OPT_KEY_SET("key", set_xkey),
-    OPT_KEY_SET("allowed_accounts", set_accounts),
+    OPT_KEY("issuer", OPT_SET("string", set_issuer), OPT_UNSET("required"), OPT_AS_PARENT,
+            "Public account nkey with which the service signs its responses."),
+    OPT_KEY("auth_users users", OPT_SET("list", set_users), OPT_UNSET("required"), OPT_AS_PARENT,
+            "Users that bypass the callout: those of the service itself."),
+    OPT_KEY("account acc", OPT_FIELD(OPT_STRING, account), OPT_UNSET("`$G`"), OPT_AS_PARENT,
+            "Account in which the service receives the requests."),
+    OPT_KEY("xkey key", OPT_SET("string", set_xkey), OPT_NONE, OPT_AS_PARENT,
+            "Public curve key to which requests are encrypted."),
+    OPT_KEY("allowed_accounts", OPT_SET("list", set_accounts), OPT_UNSET("all"), OPT_AS_PARENT,
+            "Accounts whose logins are delegated."),
 };
-static const struct opt_block block = {.keys = keys,
-                                       .count = sizeof keys / sizeof keys[0],
-                                       .unknown_before = "Unknown field ",
-                                       .unknown_after = " parsing authorization callout"};
+#undef OPT_OWNER
+const struct opt_block opt_callout_block = {OPT_KEYS("authorization.auth_callout", keys),
+                                            .unknown_before = "Unknown field ",
+                                            .unknown_after = " parsing authorization callout"};
 
 const struct callout_config *opt_read_callout(struct opt_reader *r, const struct cfg_value *v)
 {
@@ -93,7 +96,7 @@ const struct callout_config *opt_read_callout(struct opt_reader *r, const struct
         opt_error(r, v, "Expected authorization callout to be a map/struct, got %s", opt_show(r, v));
         return NULL;
     }
-    if (b == NULL || !opt_read_block(r, &block, b, v->map, &last) || b->broken)
+    if (b == NULL || !opt_read_block(r, &opt_callout_block, b, v->map, &last) || b->broken)
         return NULL;
     if (c->issuer.len == 0)
         opt_error(r, last, "Authorization callouts require an issuer to be specified");

@@ -167,8 +167,6 @@ static bool set_ping_interval(struct opt_reader *r, void *into, const struct cfg
     return true;
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_cluster, member)
-
 static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct permissions_config *p = opt_read_permissions(r, e->value);
@@ -198,20 +196,22 @@ static bool set_nothing(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
+#define OPT_OWNER struct opt_cluster
 static const struct opt_key auth_keys[] = {
-    ROW("user", OPT_STRING, user),
-    ROW("username", OPT_STRING, user),
-    ROW("pass", OPT_STRING, password),
-    ROW("password", OPT_STRING, password),
-    OPT_KEY_SET("timeout", set_timeout),
-    OPT_KEY_SET("users", set_nothing),
-    OPT_KEY_SET("token", set_nothing),
-    OPT_KEY_SET("auth_callout", set_nothing),
-    OPT_KEY_SET("permissions", set_old_permissions),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_AS_PARENT,
+            "User name that other servers must give in their URLs."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_AS_PARENT,
+            "Its password, in plain text or as a bcrypt hash."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"), OPT_AS_PARENT,
+            "Time in which another server must authenticate."),
+    OPT_KEY("permissions", OPT_BLOCK("block", set_old_permissions, opt_permission_block), OPT_NONE,
+            OPT_AS_PARENT, "Deprecated: use `permissions` in the `cluster` block."),
+    OPT_KEY("users token auth_callout", OPT_SET("any", set_nothing), OPT_NONE, OPT_AS_PARENT,
+            "Not supported for routes; setting one is an error."),
 };
-static const struct opt_block auth_block = {.keys = auth_keys,
-                                            .count = sizeof auth_keys / sizeof auth_keys[0],
-                                            .unknown_before = "unknown field ",
+#undef OPT_OWNER
+static const struct opt_block auth_block = {OPT_KEYS("cluster.authorization", auth_keys),
+                                            OPT_IN_OPTIONS(cluster), .unknown_before = "unknown field ",
                                             .unknown_after = ""};
 
 static bool set_authorization(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -255,39 +255,56 @@ static bool set_accounts(struct opt_reader *r, void *into, const struct cfg_entr
     return true;
 }
 
+#define OPT_OWNER struct opt_cluster
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("name", set_name),
-    OPT_KEY_SET("listen", set_listen),
-    ROW("port", OPT_PORT, port),
-    ROW("host", OPT_STRING, host),
-    ROW("net", OPT_STRING, host),
-    OPT_KEY_SET("authorization", set_authorization),
-    OPT_KEY_SET("permissions", set_permissions),
-    OPT_KEY_SET("routes", set_routes),
-    OPT_KEY_SET("tls", set_tls),
-    ROW("cluster_advertise", OPT_STRING, advertise),
-    ROW("advertise", OPT_STRING, advertise),
-    ROW("no_advertise", OPT_BOOL, no_advertise),
-    ROW("connect_retries", OPT_INTEGER, connect_retries),
-    ROW("connect_backoff", OPT_BOOL, connect_backoff),
-    ROW("pool_size", OPT_INTEGER, pool_size),
-    OPT_KEY_SET("accounts", set_accounts),
-    OPT_KEY_SET("compression", set_compression),
-    OPT_KEY_SET("ping_interval", set_ping_interval),
-    ROW("ping_max", OPT_INTEGER, ping_max),
-    ROW("write_deadline", OPT_DURATION, write_deadline_ns),
-    ROW("write_timeout", OPT_LATENESS, write_timeout),
+    OPT_KEY("name", OPT_SET("string", set_name), OPT_UNSET("the gateway's name, or a generated one"),
+            OPT_LIVE, "Name of the cluster, the same on all its servers. JetStream requires it."),
+    OPT_KEY("listen", OPT_SET("address", set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Address for routes. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, host), OPT_DEFAULT_TEXT("0.0.0.0"), OPT_RESTART("cluster host"),
+            "Interface for routes."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, port), OPT_UNSET("off"), OPT_RESTART("cluster port"),
+            "Port for routes, by convention 6222. -1 picks a free port."),
+    OPT_KEY("routes", OPT_SET("list of URLs", set_routes), OPT_NONE, OPT_LIVE,
+            "Servers to connect to. The other members are discovered through them."),
+    OPT_KEY("authorization", OPT_BLOCK("block", set_authorization, auth_block), OPT_NONE, OPT_LIVE,
+            "Credentials that other servers must present."),
+    OPT_KEY("permissions", OPT_BLOCK("block", set_permissions, opt_permission_block), OPT_NONE, OPT_LIVE,
+            "Subjects that this server imports from and exports to its routes."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_tls, opt_tls_block), OPT_NONE, OPT_LIVE,
+            "TLS for routes. Both ends always present and verify certificates."),
+    OPT_KEY("advertise cluster_advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE, OPT_LIVE,
+            "`host[:port]` that other servers are told to use."),
+    OPT_KEY("no_advertise", OPT_FIELD(OPT_BOOL, no_advertise), OPT_NONE, OPT_LIVE,
+            "Do not tell clients the addresses of the cluster's servers."),
+    OPT_KEY("connect_retries", OPT_FIELD(OPT_INTEGER, connect_retries), OPT_UNSET("0"), OPT_LIVE,
+            "Retries for a discovered route. Configured routes are retried for ever."),
+    OPT_KEY("connect_backoff", OPT_FIELD(OPT_BOOL, connect_backoff), OPT_NONE, OPT_LIVE,
+            "Wait exponentially longer between retries, up to 30 seconds."),
+    OPT_KEY("pool_size", OPT_FIELD(OPT_INTEGER, pool_size), OPT_UNSET("3"), OPT_LIVE,
+            "Connections to each server, over which accounts are spread. -1 turns pooling off."),
+    OPT_KEY("accounts", OPT_SET("string or list", set_accounts), OPT_UNSET("the system account"), OPT_LIVE,
+            "Accounts that get a route connection of their own."),
+    OPT_KEY("compression", OPT_BLOCK("boolean, mode or block", set_compression, opt_compression_block),
+            OPT_UNSET("`accept`"), OPT_LIVE, "Compression of routes. `true` means `s2_fast`."),
+    OPT_KEY("ping_interval", OPT_FIELD_SET(OPT_DURATION, ping_interval_ns, set_ping_interval),
+            OPT_UNSET("the server's"), OPT_LIVE, "Time between PINGs on a route, at most 30 seconds."),
+    OPT_KEY("ping_max", OPT_FIELD(OPT_INTEGER, ping_max), OPT_UNSET("the server's"), OPT_LIVE,
+            "Unanswered PINGs after which a route is closed."),
+    OPT_KEY("write_deadline", OPT_FIELD(OPT_DURATION, write_deadline_ns), OPT_UNSET("the server's"), OPT_LIVE,
+            "How long a write to a route may stay blocked."),
+    OPT_KEY("write_timeout", OPT_FIELD(OPT_WRITE_TIMEOUT, write_timeout), OPT_UNSET("the server's"), OPT_LIVE,
+            "What happens after `write_deadline`."),
 };
-static const struct opt_block cluster_block = {.keys = keys,
-                                               .count = sizeof keys / sizeof keys[0],
-                                               .unknown_before = "unknown field ",
-                                               .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_cluster_block = {OPT_KEYS("cluster", keys), OPT_IN_OPTIONS(cluster),
+                                            .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_cluster(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct opt_cluster *c = &((struct options *)into)->cluster;
     if (e->value->type == CFG_MAP)
-        return opt_read_block(r, &cluster_block, c, e->value->map, NULL);
+        return opt_read_block(r, &opt_cluster_block, c, e->value->map, NULL);
     opt_error(r, e->value, "Expected map to define cluster, got %s", cfg_type_name(e->value->type));
     return true;
 }
@@ -296,8 +313,6 @@ void opt_end_cluster(struct opt_reader *r)
 {
     struct opt_cluster *c = &r->o->cluster;
     slice system = r->o->system_account.len > 0 ? r->o->system_account : SLICE_LIT(OPTIONS_SYSTEM_ACCOUNT);
-    if (c->host.len == 0)
-        c->host = arena_copy(r->arena, SLICE_LIT("0.0.0.0"));
     if (c->pool_size < 0 || (r->o->no_system_account && r->o->system_account.len == 0))
         return;
     for (size_t i = 0; i < c->accounts.count; i++) {

@@ -31,14 +31,16 @@ static bool set_rtt(struct opt_reader *r, void *into, const struct cfg_entry *e)
 }
 
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("mode", set_mode),      OPT_KEY_SET("rtt_thresholds", set_rtt),
-    OPT_KEY_SET("thresholds", set_rtt), OPT_KEY_SET("rtts", set_rtt),
-    OPT_KEY_SET("rtt", set_rtt),
+    OPT_KEY("mode", OPT_SET("string", set_mode), OPT_NONE, OPT_AS_PARENT,
+            "`off`, `accept` (only if the peer asks), `s2_uncompressed`, `s2_fast`, `s2_better`, `s2_best` "
+            "or `s2_auto`. midge compresses `s2_better` and `s2_best` like `s2_fast`."),
+    OPT_KEY(
+        "rtt_thresholds thresholds rtts rtt", OPT_SET("list of durations", set_rtt),
+        OPT_UNSET("10ms, 50ms, 100ms"), OPT_AS_PARENT,
+        "Round-trip times at which `s2_auto` moves to the next mode. Below the first it does not compress."),
 };
-static const struct opt_block block = {.keys = keys,
-                                       .count = sizeof keys / sizeof keys[0],
-                                       .unknown_before = "unknown field ",
-                                       .unknown_after = ""};
+const struct opt_block opt_compression_block = {OPT_KEYS("Compression", keys),
+                                                .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struct opt_compression *out)
 {
@@ -49,7 +51,7 @@ bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struc
     if (v->type == CFG_BOOL)
         out->mode = v->boolean ? SLICE_LIT("on") : SLICE_LIT("off");
     else if (v->type == CFG_MAP)
-        return opt_read_block(r, &block, out, v->map, NULL);
+        return opt_read_block(r, &opt_compression_block, out, v->map, NULL);
     else
         opt_error(r, v, "field \"compression\" should be a boolean or a structure, got %s",
                   cfg_type_name(v->type));

@@ -8,6 +8,7 @@
 #include "server/options_gateway.h"
 #include "server/options_listener.h"
 #include "base/float_text.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <midge/duration.h>
 #include <stdlib.h>
@@ -86,6 +87,22 @@ static void fixed_duration(struct compare *c, const char *name, int64_t before, 
               slice_make(y, codec_duration_text(after, y)));
 }
 
+/* Checks the rows of these top-level keys now. Of several refused changes the Go server names the first in
+ * its own order, and the calls keep that order. compare_rows checks every row in the end. */
+static void fixed_rows(struct compare *c, const char *names)
+{
+    const struct opt_key list = {.names = names};
+    slice name;
+    for (size_t i = 0; (name = opt_key_name(&list, i)).len > 0; i++) {
+        int at = opt_key_index(&opt_server_block, name);
+        assert(at >= 0);
+        const char *error =
+            opt_changed_field(&opt_server_block, &opt_server_block.keys[at], c->a, c->b, c->arena);
+        if (error != NULL)
+            fail(c, slice_str(error));
+    }
+}
+
 /* A random port stays what it is. */
 static void fixed_port(struct compare *c)
 {
@@ -161,13 +178,6 @@ static void fixed_trust(struct compare *c)
     if (!same_callout(c->a->callout, c->b->callout))
         fixed(c, "AuthCallout", c->a->callout == NULL ? SLICE_LIT("<nil>") : c->a->callout->issuer,
               c->b->callout == NULL ? SLICE_LIT("<nil>") : c->b->callout->issuer);
-}
-
-static slice write_timeout_name(enum opt_write_timeout t)
-{
-    return t == OPT_WRITE_CLOSE   ? SLICE_LIT("close")
-           : t == OPT_WRITE_RETRY ? SLICE_LIT("retry")
-                                  : SLICE_LIT("");
 }
 
 /* ---- options that may -------------------------------------------------------------------------------------
@@ -380,7 +390,6 @@ static void compare_tls(struct compare *c)
         changed(c, OPTIONS_AREA_TLS, "Reloaded: OCSP");
     if (x->none != y->none || x->keeps != y->keeps || x->save_s != y->save_s || !slice_eq(x->dir, y->dir))
         changed(c, OPTIONS_AREA_TLS, "Reloaded OCSP peer cache");
-    fixed_bool(c, "AllowNonTLS", c->a->allow_non_tls, c->b->allow_non_tls);
 }
 
 /* All but the certificates, which may change. */
@@ -451,7 +460,8 @@ static void check_own_accounts(struct compare *c)
 /* What the block says of each connection. */
 static bool same_care(const struct opt_cluster *a, const struct opt_cluster *b)
 {
-    return a->write_timeout == b->write_timeout && a->write_deadline_ns == b->write_deadline_ns &&
+    return !(a->auth_timeout_s < b->auth_timeout_s || a->auth_timeout_s > b->auth_timeout_s) &&
+           a->write_timeout == b->write_timeout && a->write_deadline_ns == b->write_deadline_ns &&
            a->ping_interval_ns == b->ping_interval_ns && a->ping_max == b->ping_max &&
            a->connect_retries == b->connect_retries && a->connect_backoff == b->connect_backoff;
 }
@@ -486,12 +496,6 @@ static void compare_cluster(struct compare *c)
 {
     const struct opt_cluster *a = &c->a->cluster, *b = &c->b->cluster;
     check_own_accounts(c);
-    if (!slice_eq(a->host, b->host))
-        fail(c, arena_printf(c->arena, "config reload not supported for cluster host: old=%.*s, new=%.*s",
-                             S(a->host), S(b->host)));
-    if (a->port != b->port)
-        fail(c, arena_printf(c->arena, "config reload not supported for cluster port: old=%d, new=%d",
-                             a->port, b->port));
     check_advertise(c);
     compare_routes(c, a, b);
     if (!slice_eq(a->user, b->user) || !slice_eq(a->password, b->password) ||
@@ -667,23 +671,25 @@ static void compare_maximum(struct compare *c, const char *key, bool had, int64_
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream %s = %.*s", key, S(size_text(c, after)));
 }
 
-/* It starts and stops, takes other limits and may grow. All else stays as it was opened. */
+/* JetStream keeps the settings with which it was first opened, even while a reload has turned it off. */
+static bool is_jetstream_open(const struct compare *c)
+{
+    return c->a->jetstream.enabled || c->bound.jetstream;
+}
+
+/* A reload may start and stop JetStream, change its limits and raise its maxima. */
 static void compare_jetstream(struct compare *c)
 {
     const struct opt_jetstream *a = &c->a->jetstream, *b = &c->b->jetstream;
-    const struct {
-        const char *name;
-        int64_t before, after;
-    } numbers[] = {
-        {"JetStreamMaxCatchup", a->max_catchup, b->max_catchup},
-        {"StreamMaxBufferedSize", a->max_buffered_size, b->max_buffered_size},
-        {"StreamMaxBufferedMsgs", a->max_buffered_msgs, b->max_buffered_msgs},
-        {"JetStreamRequestQueueLimit", a->request_queue, b->request_queue},
-        {"JetStreamInfoQueueLimit", a->info_queue, b->info_queue},
-        {"JetStreamConcurrentIOs", a->max_concurrent_io, b->max_concurrent_io},
-    };
     if (a->enabled != b->enabled)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream");
+    if (is_jetstream_open(c)) {
+        fixed_text(c, "JetStreamCipher", slice_str(a->aes ? "AES-GCM" : "ChaCha20-Poly1305"),
+                   slice_str(b->aes ? "AES-GCM" : "ChaCha20-Poly1305"));
+        fixed_bool(c, "NoJetStreamStrict", !a->strict, !b->strict);
+        fixed_bool(c, "SyncAlways", a->sync == OPT_SYNC_ALWAYS, b->sync == OPT_SYNC_ALWAYS);
+        fixed_duration(c, "SyncInterval", a->sync_interval_ns, b->sync_interval_ns);
+    }
     if (!a->enabled || !b->enabled)
         return;
     if (!slice_eq(a->store_dir, b->store_dir))
@@ -695,16 +701,6 @@ static void compare_jetstream(struct compare *c)
                     b->max_storage);
     if (memcmp(&a->limits, &b->limits, sizeof a->limits) != 0) /* numbers of one size alone */
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream limits");
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        fixed_number(c, numbers[i].name, numbers[i].before, numbers[i].after);
-    fixed_text(c, "JetStreamDomain", a->domain, b->domain);
-    fixed_text(c, "JetStreamExtHint", a->extension_hint, b->extension_hint);
-    fixed_text(c, "JetStreamUniqueTag", a->unique_tag, b->unique_tag);
-    fixed_bool(c, "NoJetStreamStrict", !a->strict, !b->strict);
-    fixed_bool(c, "SyncAlways", a->sync == OPT_SYNC_ALWAYS, b->sync == OPT_SYNC_ALWAYS);
-    fixed_duration(c, "SyncInterval", a->sync_interval_ns, b->sync_interval_ns);
-    if (!slice_eq(a->key, b->key) || !slice_eq(a->prev_key, b->prev_key) || a->aes != b->aes)
-        fixed(c, "JetStreamKey", SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
 }
 
 /* ---- all, in Go's order -----------------------------------------------------------------------------------
@@ -713,23 +709,18 @@ static void compare_jetstream(struct compare *c)
 static void compare_first(struct compare *c)
 {
     const struct options *a = c->a, *b = c->b;
-    fixed_text(c, "ServerName", a->server_name, b->server_name);
-    fixed_text(c, "Host", a->host, b->host);
+    fixed_rows(c, "server_name host");
     fixed_port(c);
     free_advertise(c);
+    fixed_rows(c, "no_sublist_cache proxy_protocol no_header_support max_subs max_sub_tokens");
     free_bool(c, OPTIONS_AREA_LOG, "trace", a->trace, b->trace);
     free_bool(c, OPTIONS_AREA_LOG, "debug", a->debug, b->debug);
     free_bool(c, OPTIONS_AREA_LOG, "trace_verbose", a->trace_verbose, b->trace_verbose);
     free_bool(c, OPTIONS_AREA_LOG, "trace_headers", a->trace_headers, b->trace_headers);
-    fixed_bool(c, "NoSublistCache", a->no_sublist_cache, b->no_sublist_cache);
-    fixed_bool(c, "ProxyProtocol", a->proxy_protocol, b->proxy_protocol);
-    fixed_bool(c, "NoHeaderSupport", a->no_header_support, b->no_header_support);
     free_bool(c, OPTIONS_AREA_LOG, "logtime", a->logtime, b->logtime);
     free_bool(c, OPTIONS_AREA_LOG, "logtime_utc", a->logtime_utc, b->logtime_utc);
     free_number(c, OPTIONS_AREA_CONNECTIONS, "max_connections", a->max_connections_given,
                 b->max_connections_given);
-    fixed_number(c, "MaxSubs", a->max_subscriptions, b->max_subscriptions);
-    fixed_number(c, "MaxSubTokens", a->max_sub_tokens, b->max_sub_tokens);
 }
 
 static void compare_who(struct compare *c)
@@ -741,8 +732,10 @@ static void compare_who(struct compare *c)
     fixed_no_auth_user(c);
     fixed_bool(c, "ProxyRequired", c->a->proxy_required, c->b->proxy_required);
     fixed_system_account(c);
+    if (!slice_eq(a->operator.sentinel, b->operator.sentinel))
+        changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: default_sentinel = %.*s", S(b->operator.sentinel));
     fixed_trust(c);
-    fixed_bool(c, "NoSystemAccount", a->no_system_account, b->no_system_account);
+    fixed_rows(c, "no_system_account");
     free_secret(c, "username", a->user, b->user);
     free_secret(c, "password", a->password, b->password);
     free_secret(c, "token", a->token, b->token);
@@ -754,14 +747,10 @@ static void compare_limits(struct compare *c)
     free_duration(c, OPTIONS_AREA_CLIENTS, "ping_interval", " = ", a->ping_interval_ns, b->ping_interval_ns);
     free_number(c, OPTIONS_AREA_CLIENTS, "ping_max", a->ping_max, b->ping_max);
     fixed_text(c, "HTTPHost", a->http_host, b->http_host);
-    fixed_number(c, "HTTPPort", a->http_port, b->http_port);
-    fixed_text(c, "HTTPBasePath", a->http_base_path, b->http_base_path);
-    fixed_number(c, "HTTPSPort", a->https_port, b->https_port);
-    fixed_number(c, "ProfPort", a->prof_port, b->prof_port);
+    fixed_rows(c, "http_port http_base_path https_port prof_port max_pending log_size_limit log_max_num");
     free_seconds(c, OPTIONS_AREA_CLIENTS, "authorization timeout", a->auth_timeout_s, b->auth_timeout_s);
     free_number(c, OPTIONS_AREA_CLIENTS, "max_control_line", a->max_control_line, b->max_control_line);
     free_number(c, OPTIONS_AREA_CLIENTS, "max_payload", a->max_payload, b->max_payload);
-    fixed_number(c, "MaxPending", a->max_pending, b->max_pending);
     if (a->no_fast_producer_stall != b->no_fast_producer_stall)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: fast producers will %sbe stalled",
                 b->no_fast_producer_stall ? "not " : "");
@@ -774,8 +763,6 @@ static void compare_files(struct compare *c)
         free_text(c, OPTIONS_AREA_PID_FILE, "pid_file", a->pid_file, b->pid_file);
     free_text(c, OPTIONS_AREA_PORTS_FILE, "ports_file_dir", a->ports_file_dir, b->ports_file_dir);
     free_text(c, OPTIONS_AREA_LOG, "log_file", a->log_file, b->log_file);
-    fixed_number(c, "LogSizeLimit", a->log_size_limit, b->log_size_limit);
-    fixed_number(c, "LogMaxFiles", a->log_max_files, b->log_max_files);
     free_bool(c, OPTIONS_AREA_LOG, "syslog", a->syslog, b->syslog);
     free_text(c, OPTIONS_AREA_LOG, "remote_syslog", a->remote_syslog, b->remote_syslog);
 }
@@ -812,14 +799,20 @@ static void compare_last(struct compare *c)
     const struct options *a = c->a, *b = c->b;
     free_duration(c, OPTIONS_AREA_CLIENTS, "write_deadline", " = ", a->write_deadline_ns,
                   b->write_deadline_ns);
-    fixed_text(c, "WriteTimeout", write_timeout_name(a->write_timeout), write_timeout_name(b->write_timeout));
-    fixed_number(c, "MaxClosedClients", a->max_closed_clients, b->max_closed_clients);
+    fixed_rows(c, "allow_non_tls write_timeout max_closed_clients lame_duck_duration lame_duck_grace_period");
     free_number(c, OPTIONS_AREA_CLIENTS, "max_traced_msg_len", a->max_traced_msg_len, b->max_traced_msg_len);
-    fixed_duration(c, "LameDuckDuration", a->lame_duck_duration_ns, b->lame_duck_duration_ns);
-    fixed_duration(c, "LameDuckGracePeriod", a->lame_duck_grace_ns, b->lame_duck_grace_ns);
     free_number(c, OPTIONS_AREA_CLIENTS, "connect_error_reports", a->connect_reports, b->connect_reports);
     free_number(c, OPTIONS_AREA_CLIENTS, "reconnect_error_reports", a->reconnect_reports,
                 b->reconnect_reports);
+}
+
+/* Refuses a change to any other key whose row says OPT_RESTART. */
+static void compare_rows(struct compare *c)
+{
+    const struct opt_block *skip = is_jetstream_open(c) ? NULL : &opt_jetstream_block;
+    const char *error = opt_changed_key(&opt_server_block, skip, c->a, c->b, c->arena);
+    if (error != NULL)
+        fail(c, slice_str(error));
 }
 
 void options_compare(const struct options *before, const struct options *after, struct options_bound bound,
@@ -841,4 +834,5 @@ void options_compare(const struct options *before, const struct options *after, 
     compare_jetstream(&c);
     compare_last(&c);
     compare_labels(&c);
+    compare_rows(&c);
 }

@@ -1,8 +1,8 @@
 /* options_diff.h: what a reload changes.
  *
- * Two sets of options are compared key by key, in the order of Go's option structure. The first change that
- * cannot be made while the server runs is an error, and then nothing may be applied. Otherwise the caller
- * applies the areas that changed and logs the lines, in order.
+ * The rows of the option tables (options_key.h) say which keys need a restart. A change to one of them is an
+ * error, and then nothing may be applied. Otherwise the caller applies the areas that changed and logs the
+ * lines, which are those of the Go server, in its order.
  *
  * Pure; any thread. Facts: docs/spec/config.md section 25. */
 #ifndef SERVER_OPTIONS_DIFF_H
@@ -39,9 +39,10 @@ struct options_diff {
     unsigned areas; /* of all changes */
 };
 
-/* Where it listens: a new port of -1 means that one. */
+/* The state of the running server. A new port of -1 means the port on which it listens. */
 struct options_bound {
     int port, websocket, mqtt;
+    bool jetstream; /* JetStream has been started in this process */
 };
 
 /* Texts lie in the arena. */

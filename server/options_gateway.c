@@ -85,18 +85,19 @@ static bool set_remote_tls(struct opt_reader *r, void *into, const struct cfg_en
     return true;
 }
 
-#define REMOTE(name, kind, member) OPT_KEY(name, kind, struct gateway_remote, member)
-
+#define OPT_OWNER struct gateway_remote
 static const struct opt_key remote_keys[] = {
-    REMOTE("name", OPT_STRING, name),
-    OPT_KEY_SET("tls", set_remote_tls),
-    OPT_KEY_SET("url", set_url),
-    OPT_KEY_SET("urls", set_urls),
+    OPT_KEY("name", OPT_FIELD(OPT_STRING, name), OPT_UNSET("required"), OPT_RESTART_CUSTOM,
+            "Name of the remote cluster."),
+    OPT_KEY("url", OPT_SET("URL", set_url), OPT_NONE, OPT_RESTART_CUSTOM, "Address of one of its gateways."),
+    OPT_KEY("urls", OPT_SET("list of URLs", set_urls), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Addresses of several of them."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_remote_tls, opt_tls_block), OPT_UNSET("that of `gateway`"),
+            OPT_PARTLY, "TLS for connections to this cluster. A reload reads the certificates again."),
 };
-static const struct opt_block remote_block = {.keys = remote_keys,
-                                              .count = sizeof remote_keys / sizeof remote_keys[0],
-                                              .unknown_before = "unknown field ",
-                                              .unknown_after = ""};
+#undef OPT_OWNER
+static const struct opt_block remote_block = {OPT_KEYS("gateway.gateways", remote_keys),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 static bool set_gateways(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -150,34 +151,43 @@ static bool set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_gateway, member)
-
+#define OPT_OWNER struct opt_gateway
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("name", set_name),
-    OPT_KEY_SET("listen", set_listen),
-    ROW("port", OPT_PORT, port),
-    ROW("host", OPT_STRING, host),
-    ROW("net", OPT_STRING, host),
-    OPT_KEY_SET("authorization", set_authorization),
-    OPT_KEY_SET("tls", set_tls),
-    ROW("advertise", OPT_STRING, advertise),
-    ROW("connect_retries", OPT_INTEGER, connect_retries),
-    ROW("connect_backoff", OPT_BOOL, connect_backoff),
-    OPT_KEY_SET("gateways", set_gateways),
-    ROW("reject_unknown", OPT_BOOL, reject_unknown),
-    ROW("reject_unknown_cluster", OPT_BOOL, reject_unknown),
-    ROW("write_deadline", OPT_DURATION, write_deadline_ns),
-    ROW("write_timeout", OPT_LATENESS, write_timeout),
+    OPT_KEY("name", OPT_FIELD_SET(OPT_STRING, name, set_name), OPT_UNSET("required"), OPT_RESTART("Gateway"),
+            "Name of this cluster. It must equal the `cluster` block's name."),
+    OPT_KEY("listen", OPT_SET("address", set_listen), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Address for gateways. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, host), OPT_UNSET("`0.0.0.0`"), OPT_RESTART("Gateway"),
+            "Interface for gateways."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, port), OPT_UNSET("required"), OPT_RESTART("Gateway"),
+            "Port for gateways, by convention 7222. -1 picks a free port."),
+    OPT_KEY("gateways", OPT_BLOCK("list of blocks", set_gateways, remote_block), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Clusters to connect to. Others are discovered through them."),
+    OPT_KEY("authorization", OPT_BLOCK("block", set_authorization, opt_login_block), OPT_NONE,
+            OPT_RESTART_CUSTOM, "User and password that other gateways must present. A token is an error."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS for gateways. Both ends always present and verify certificates. A reload reads them again."),
+    OPT_KEY("advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE, OPT_RESTART("Gateway"),
+            "`host[:port]` that other clusters are told to use."),
+    OPT_KEY("connect_retries", OPT_FIELD(OPT_INTEGER, connect_retries), OPT_UNSET("0"),
+            OPT_RESTART("Gateway"), "Retries for a discovered gateway."),
+    OPT_KEY("connect_backoff", OPT_FIELD(OPT_BOOL, connect_backoff), OPT_NONE, OPT_RESTART("Gateway"),
+            "Wait exponentially longer between retries."),
+    OPT_KEY("reject_unknown reject_unknown_cluster", OPT_FIELD(OPT_BOOL, reject_unknown), OPT_NONE,
+            OPT_RESTART("Gateway"), "Refuse clusters that `gateways` does not list."),
+    OPT_KEY("write_deadline", OPT_FIELD(OPT_DURATION, write_deadline_ns), OPT_UNSET("the server's"),
+            OPT_RESTART("Gateway"), "How long a write to a gateway may stay blocked."),
+    OPT_KEY("write_timeout", OPT_FIELD(OPT_WRITE_TIMEOUT, write_timeout), OPT_UNSET("the server's"),
+            OPT_RESTART("Gateway"), "What happens after `write_deadline`."),
 };
-static const struct opt_block gateway_block = {.keys = keys,
-                                               .count = sizeof keys / sizeof keys[0],
-                                               .unknown_before = "unknown field ",
-                                               .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_gateway_block = {OPT_KEYS("gateway", keys), OPT_IN_OPTIONS(gateway),
+                                            .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_gateway(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     if (e->value->type == CFG_MAP)
-        return opt_read_block(r, &gateway_block, &((struct options *)into)->gateway, e->value->map, NULL);
+        return opt_read_block(r, &opt_gateway_block, &((struct options *)into)->gateway, e->value->map, NULL);
     opt_error(r, e->value, "Expected gateway to be a map, got %s", cfg_type_name(e->value->type));
     return true;
 }

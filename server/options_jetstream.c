@@ -213,17 +213,20 @@ static bool set_batch_timeout(struct opt_reader *r, void *into, const struct cfg
     return set_duration_of(r, e, &js_of(into)->limits.batch_timeout_ns);
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_jetstream, member)
-
+#define OPT_OWNER struct opt_jetstream
 static const struct opt_key batch_keys[] = {
-    ROW("max_inflight_per_stream", OPT_INTEGER, limits.batch_per_stream),
-    ROW("max_inflight_total", OPT_INTEGER, limits.batch_total),
-    ROW("max_msgs", OPT_INTEGER, limits.batch_msgs),
-    OPT_KEY_SET("timeout", set_batch_timeout),
+    OPT_KEY("max_inflight_per_stream", OPT_FIELD(OPT_INTEGER, limits.batch_per_stream),
+            OPT_UNSET("50 atomic, 1000 fast"), OPT_LIVE, "Open batches of one stream."),
+    OPT_KEY("max_inflight_total", OPT_FIELD(OPT_INTEGER, limits.batch_total),
+            OPT_UNSET("1000 atomic, 50000 fast"), OPT_LIVE, "Open batches of the server."),
+    OPT_KEY("max_msgs", OPT_FIELD(OPT_INTEGER, limits.batch_msgs), OPT_UNSET("1000"), OPT_LIVE,
+            "Messages in one atomic batch."),
+    OPT_KEY("timeout", OPT_FIELD_SET(OPT_DURATION, limits.batch_timeout_ns, set_batch_timeout),
+            OPT_UNSET("10s"), OPT_LIVE, "Idle time after which a batch is abandoned."),
 };
-static const struct opt_block batch_block = {.keys = batch_keys,
-                                             .count = sizeof batch_keys / sizeof batch_keys[0],
-                                             .unknown_before = "unknown field ",
+#undef OPT_OWNER
+static const struct opt_block batch_block = {OPT_KEYS("jetstream.limits.batch", batch_keys),
+                                             OPT_IN_OPTIONS(jetstream), .unknown_before = "unknown field ",
                                              .unknown_after = ""};
 
 static bool set_batch(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -234,17 +237,24 @@ static bool set_batch(struct opt_reader *r, void *into, const struct cfg_entry *
     return true;
 }
 
+#define OPT_OWNER struct opt_jetstream
 static const struct opt_key limit_keys[] = {
-    ROW("max_ack_pending", OPT_INTEGER, limits.max_ack_pending),
-    ROW("max_ha_assets", OPT_INTEGER, limits.max_ha_assets),
-    ROW("max_request_batch", OPT_INTEGER, limits.max_request_batch),
-    OPT_KEY_SET("duplicate_window", set_duplicate_window),
-    ROW("default_max_consumers", OPT_INTEGER, limits.default_max_consumers),
-    OPT_KEY_SET("batch", set_batch),
+    OPT_KEY("max_ack_pending", OPT_FIELD(OPT_INTEGER, limits.max_ack_pending), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Highest `max_ack_pending` that a consumer may set."),
+    OPT_KEY("max_ha_assets", OPT_FIELD(OPT_INTEGER, limits.max_ha_assets), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Replicated streams and consumers that this server accepts."),
+    OPT_KEY("max_request_batch", OPT_FIELD(OPT_INTEGER, limits.max_request_batch), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Highest `max_batch` that a consumer may set."),
+    OPT_KEY("duplicate_window", OPT_FIELD_SET(OPT_DURATION, limits.duplicate_window_ns, set_duplicate_window),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Longest duplicate window that a stream may set."),
+    OPT_KEY("default_max_consumers", OPT_FIELD(OPT_INTEGER, limits.default_max_consumers), OPT_UNSET("1000"),
+            OPT_LIVE, "Consumers of a stream that sets no limit itself. -1 means unlimited."),
+    OPT_KEY("batch", OPT_BLOCK("block", set_batch, batch_block), OPT_NONE, OPT_LIVE,
+            "Limits on batch publishing."),
 };
-static const struct opt_block limit_block = {.keys = limit_keys,
-                                             .count = sizeof limit_keys / sizeof limit_keys[0],
-                                             .unknown_before = "unknown field ",
+#undef OPT_OWNER
+static const struct opt_block limit_block = {OPT_KEYS("jetstream.limits", limit_keys),
+                                             OPT_IN_OPTIONS(jetstream), .unknown_before = "unknown field ",
                                              .unknown_after = ""};
 
 static bool set_limits(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -257,17 +267,21 @@ static bool set_limits(struct opt_reader *r, void *into, const struct cfg_entry 
 
 /* ---- tpm ---- */
 
+#define OPT_OWNER struct opt_jetstream
 static const struct opt_key tpm_keys[] = {
-    ROW("keys_file", OPT_STRING, tpm.keys_file),
-    ROW("encryption_password", OPT_STRING, tpm.encryption_password),
-    ROW("srk_password", OPT_STRING, tpm.srk_password),
-    ROW("pcr", OPT_INTEGER, tpm.pcr),
-    OPT_KEY_SET("cipher", set_cipher),
+    OPT_KEY("keys_file", OPT_FIELD(OPT_STRING, tpm.keys_file), OPT_NONE, OPT_RESTART("JetStreamTpm"),
+            "File of sealed keys. If it is set, JetStream refuses to start."),
+    OPT_KEY("encryption_password", OPT_FIELD(OPT_SECRET, tpm.encryption_password), OPT_NONE,
+            OPT_RESTART("JetStreamTpm"), "No effect."),
+    OPT_KEY("srk_password", OPT_FIELD(OPT_SECRET, tpm.srk_password), OPT_NONE, OPT_RESTART("JetStreamTpm"),
+            "No effect."),
+    OPT_KEY("pcr", OPT_FIELD(OPT_INTEGER, tpm.pcr), OPT_NONE, OPT_RESTART("JetStreamTpm"), "No effect."),
+    OPT_KEY("cipher", OPT_SET("string", set_cipher), OPT_NONE, OPT_RESTART_CUSTOM,
+            "The same as `cipher` in the `jetstream` block."),
 };
-static const struct opt_block tpm_block = {.keys = tpm_keys,
-                                           .count = sizeof tpm_keys / sizeof tpm_keys[0],
-                                           .unknown_before = "unknown field ",
-                                           .unknown_after = ""};
+#undef OPT_OWNER
+static const struct opt_block tpm_block = {OPT_KEYS("jetstream.tpm", tpm_keys), OPT_IN_OPTIONS(jetstream),
+                                           .unknown_before = "unknown field ", .unknown_after = ""};
 
 static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -279,46 +293,67 @@ static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
 
 /* ---- the table ---- */
 
+#define OPT_OWNER struct opt_jetstream
 static const struct opt_key keys[] = {
-    ROW("enabled", OPT_BOOL, enabled),
-    ROW("enable", OPT_BOOL, enabled),
-    OPT_KEY_SET("store_dir", opt_set_store_dir),
-    OPT_KEY_SET("store", opt_set_store_dir),
-    OPT_KEY_SET("storedir", opt_set_store_dir),
-    OPT_KEY_SET("max_memory_store", set_max_memory),
-    OPT_KEY_SET("max_mem_store", set_max_memory),
-    OPT_KEY_SET("max_mem", set_max_memory),
-    OPT_KEY_SET("max_file_store", set_max_storage),
-    OPT_KEY_SET("max_file", set_max_storage),
-    ROW("domain", OPT_STRING, domain),
-    ROW("strict", OPT_BOOL, strict),
-    OPT_KEY_SET("sync_interval", set_sync),
-    OPT_KEY_SET("sync", set_sync),
-    ROW("key", OPT_STRING, key),
-    ROW("ek", OPT_STRING, key),
-    ROW("encryption_key", OPT_STRING, key),
-    ROW("prev_key", OPT_STRING, prev_key),
-    ROW("prev_ek", OPT_STRING, prev_key),
-    ROW("prev_encryption_key", OPT_STRING, prev_key),
-    OPT_KEY_SET("cipher", set_cipher),
-    OPT_KEY_SET("tpm", set_tpm),
-    ROW("extension_hint", OPT_STRING, extension_hint),
-    OPT_KEY_SET("unique_tag", set_unique_tag),
-    OPT_KEY_SET("limits", set_limits),
-    OPT_KEY_SET("max_outstanding_catchup", set_max_catchup),
-    OPT_KEY_SET("max_buffered_size", set_max_buffered_size),
-    OPT_KEY_SET("max_buffered_msgs", set_max_buffered_msgs),
-    OPT_KEY_SET("request_queue_limit", set_request_queue),
-    OPT_KEY_SET("info_queue_limit", set_info_queue),
-    OPT_KEY_SET("max_concurrent_io", set_concurrent_io),
-    OPT_KEY_SET("meta_compact", set_meta_compact),
-    OPT_KEY_SET("meta_compact_size", set_meta_compact_size),
-    ROW("meta_compact_sync", OPT_BOOL, meta_compact_sync),
+    OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"), OPT_LIVE,
+            "`false` turns JetStream off although the block is present."),
+    OPT_KEY("store_dir store storedir", OPT_SET("string", opt_set_store_dir),
+            OPT_UNSET("a temporary directory"), OPT_RESTART_CUSTOM,
+            "Directory under which the data is kept, in `jetstream/`. Always set it in production."),
+    OPT_KEY("max_memory_store max_mem_store max_mem", OPT_SET("size", set_max_memory),
+            OPT_UNSET("75% of the memory"), OPT_PARTLY,
+            "Limit on all memory streams together. A reload may only raise a limit that was set."),
+    OPT_KEY("max_file_store max_file", OPT_SET("size", set_max_storage), OPT_UNSET("the free disk space"),
+            OPT_PARTLY, "Limit on all file streams together. A reload may only raise a limit that was set."),
+    OPT_KEY("sync_interval sync", OPT_SET("`always` or duration", set_sync), OPT_UNSET("`always`"),
+            OPT_RESTART_CUSTOM,
+            "With `always`, a message is fsynced before it is acknowledged. With a duration it is "
+            "acknowledged first, and a power failure can lose that much. The Go server's default is `2m`."),
+    OPT_KEY("domain", OPT_FIELD(OPT_STRING, domain), OPT_NONE, OPT_RESTART("JetStreamDomain"),
+            "JetStream domain. The API is then also served under `$JS.DOMAIN.API`."),
+    OPT_KEY("extension_hint", OPT_FIELD(OPT_STRING, extension_hint), OPT_NONE,
+            OPT_RESTART("JetStreamExtHint"),
+            "`will_extend` or `no_extend`: whether a leaf node joins its hub's JetStream cluster."),
+    OPT_KEY("unique_tag", OPT_FIELD_SET(OPT_STRING, unique_tag, set_unique_tag), OPT_NONE,
+            OPT_RESTART("JetStreamUniqueTag"),
+            "Tag prefix, such as `az:`, in which the servers of a stream's replicas must differ."),
+    OPT_KEY("strict", OPT_FIELD(OPT_BOOL, strict), OPT_DEFAULT(true), OPT_RESTART_CUSTOM,
+            "Refuse API requests that have unknown fields."),
+    OPT_KEY("key ek encryption_key", OPT_FIELD(OPT_SECRET, key), OPT_NONE, OPT_RESTART("JetStreamKey"),
+            "Key for encryption at rest."),
+    OPT_KEY("prev_key prev_ek prev_encryption_key", OPT_FIELD(OPT_SECRET, prev_key), OPT_NONE,
+            OPT_RESTART("JetStreamOldKey"), "The previous key, while the store changes to a new `key`."),
+    OPT_KEY("cipher", OPT_SET("string", set_cipher), OPT_UNSET("`chacha`"), OPT_RESTART_CUSTOM,
+            "`chacha` (or `chachapoly`) or `aes`."),
+    OPT_KEY("tpm", OPT_BLOCK("block", set_tpm, tpm_block), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Keys in a TPM. Not supported, as in the Go server on Linux."),
+    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
+            "Server-wide limits on streams and consumers."),
+    OPT_KEY("max_buffered_msgs", OPT_FIELD_SET(OPT_INTEGER, max_buffered_msgs, set_max_buffered_msgs),
+            OPT_DEFAULT(100000), OPT_RESTART("StreamMaxBufferedMsgs"),
+            "Published messages that may wait for one stream."),
+    OPT_KEY("max_buffered_size", OPT_FIELD_SET(OPT_SIZE, max_buffered_size, set_max_buffered_size),
+            OPT_DEFAULT(128 << 20), OPT_RESTART("StreamMaxBufferedSize"),
+            "Bytes of published messages that may wait for one stream."),
+    OPT_KEY("request_queue_limit", OPT_FIELD_SET(OPT_INTEGER, request_queue, set_request_queue),
+            OPT_DEFAULT(10000), OPT_RESTART("JetStreamRequestQueueLimit"), "API requests that may wait."),
+    OPT_KEY("info_queue_limit", OPT_FIELD_SET(OPT_INTEGER, info_queue, set_info_queue),
+            OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
+            "Info and list requests that may wait."),
+    OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
+            "Take the periodic snapshot of the meta group only when its log has more entries than this."),
+    OPT_KEY("meta_compact_size", OPT_FIELD_SET(OPT_SIZE, meta_compact_size, set_meta_compact_size), OPT_NONE,
+            OPT_LIVE, "The same limit in bytes."),
+    OPT_KEY("meta_compact_sync", OPT_FIELD(OPT_BOOL, meta_compact_sync), OPT_NONE, OPT_LIVE,
+            "Accepted for compatibility; no effect."),
+    OPT_KEY("max_outstanding_catchup", OPT_FIELD_SET(OPT_SIZE, max_catchup, set_max_catchup), OPT_NONE,
+            OPT_RESTART("JetStreamMaxCatchup"), "Accepted for compatibility; no effect."),
+    OPT_KEY("max_concurrent_io", OPT_FIELD_SET(OPT_INTEGER, max_concurrent_io, set_concurrent_io), OPT_NONE,
+            OPT_RESTART("JetStreamConcurrentIOs"), "Accepted for compatibility (4 to 8192); no effect."),
 };
-static const struct opt_block js_block = {.keys = keys,
-                                          .count = sizeof keys / sizeof keys[0],
-                                          .unknown_before = "unknown field ",
-                                          .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_jetstream_block = {OPT_KEYS("jetstream", keys), OPT_IN_OPTIONS(jetstream),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_jetstream(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -332,7 +367,7 @@ bool opt_read_jetstream(struct opt_reader *r, void *into, const struct cfg_entry
         return true;
     case CFG_MAP:
         js->enabled = true;
-        return opt_read_block(r, &js_block, js, e->value->map, NULL);
+        return opt_read_block(r, &opt_jetstream_block, js, e->value->map, NULL);
     default:
         opt_error(r, e->value, "Expected map, bool or string to define JetStream, got %s",
                   cfg_type_name(e->value->type));
@@ -393,33 +428,29 @@ static bool account_traffic_of(struct opt_reader *r, void *into, const struct cf
 }
 
 static const struct opt_key account_keys[] = {
-    OPT_KEY_SET("max_memory", account_max_memory),
-    OPT_KEY_SET("max_mem", account_max_memory),
-    OPT_KEY_SET("mem", account_max_memory),
-    OPT_KEY_SET("memory", account_max_memory),
-    OPT_KEY_SET("max_store", account_max_storage),
-    OPT_KEY_SET("max_file", account_max_storage),
-    OPT_KEY_SET("max_disk", account_max_storage),
-    OPT_KEY_SET("store", account_max_storage),
-    OPT_KEY_SET("disk", account_max_storage),
-    OPT_KEY_SET("max_streams", account_max_streams),
-    OPT_KEY_SET("streams", account_max_streams),
-    OPT_KEY_SET("max_consumers", account_max_consumers),
-    OPT_KEY_SET("consumers", account_max_consumers),
-    OPT_KEY_SET("max_ack_pending", account_max_ack_pending),
-    OPT_KEY_SET("mem_max_stream_bytes", account_memory_max_stream_bytes),
-    OPT_KEY_SET("memory_max_stream_bytes", account_memory_max_stream_bytes),
-    OPT_KEY_SET("disk_max_stream_bytes", account_storage_max_stream_bytes),
-    OPT_KEY_SET("store_max_stream_bytes", account_storage_max_stream_bytes),
-    OPT_KEY_SET("max_bytes_required", account_bytes_required),
-    OPT_KEY_SET("max_stream_bytes", account_bytes_required),
-    OPT_KEY_SET("max_bytes", account_bytes_required),
-    OPT_KEY_SET("cluster_traffic", account_traffic_of),
+    OPT_KEY("max_memory max_mem mem memory", OPT_SET("size", account_max_memory), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Bytes in the account's memory streams."),
+    OPT_KEY("max_store max_file max_disk store disk", OPT_SET("size", account_max_storage),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Bytes in its file streams."),
+    OPT_KEY("max_streams streams", OPT_SET("integer", account_max_streams), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Number of streams."),
+    OPT_KEY("max_consumers consumers", OPT_SET("integer", account_max_consumers), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Consumers of each stream."),
+    OPT_KEY("max_ack_pending", OPT_SET("integer", account_max_ack_pending), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Highest `max_ack_pending` that a consumer may set."),
+    OPT_KEY("mem_max_stream_bytes memory_max_stream_bytes", OPT_SET("size", account_memory_max_stream_bytes),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a memory stream."),
+    OPT_KEY("disk_max_stream_bytes store_max_stream_bytes", OPT_SET("size", account_storage_max_stream_bytes),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a file stream."),
+    OPT_KEY("max_bytes_required max_stream_bytes max_bytes", OPT_SET("boolean", account_bytes_required),
+            OPT_UNSET("`false`"), OPT_LIVE, "Every stream must set `max_bytes`."),
+    OPT_KEY("cluster_traffic", OPT_SET("string", account_traffic_of), OPT_UNSET("`system`"), OPT_LIVE,
+            "`owner` carries the Raft traffic of the account's streams in the account instead of the system "
+            "account."),
 };
-static const struct opt_block account_block = {.keys = account_keys,
-                                               .count = sizeof account_keys / sizeof account_keys[0],
-                                               .unknown_before = "unknown field ",
-                                               .unknown_after = ""};
+const struct opt_block opt_account_jetstream_block = {OPT_KEYS("accounts.NAME.jetstream", account_keys),
+                                                      .unknown_before = "unknown field ",
+                                                      .unknown_after = ""};
 
 bool opt_read_account_jetstream(struct opt_reader *r, const struct cfg_entry *e,
                                 struct account_jetstream *out)
@@ -434,7 +465,7 @@ bool opt_read_account_jetstream(struct opt_reader *r, const struct cfg_entry *e,
         return true;
     case CFG_MAP:
         out->enabled = true;
-        return opt_read_block(r, &account_block, out, e->value->map, NULL);
+        return opt_read_block(r, &opt_account_jetstream_block, out, e->value->map, NULL);
     default:
         opt_error(r, e->value, "Expected map, bool or string to define JetStream, got %s",
                   cfg_type_name(e->value->type));

@@ -36,17 +36,19 @@ struct auth {
     bool has_users;
 };
 
-#define LOGIN(name, kind, member) OPT_KEY(name, kind, struct leaf_login, member)
-
+#define OPT_OWNER struct leaf_login
 static const struct opt_key user_keys[] = {
-    LOGIN("user", OPT_STRING, user),       LOGIN("username", OPT_STRING, user),
-    LOGIN("pass", OPT_STRING, password),   LOGIN("password", OPT_STRING, password),
-    LOGIN("account", OPT_STRING, account), LOGIN("proxy_required", OPT_BOOL, proxy_required),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_AS_PARENT, "User name."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_AS_PARENT,
+            "Its password, in plain text or as a bcrypt hash."),
+    OPT_KEY("account", OPT_FIELD(OPT_STRING, account), OPT_UNSET("`$G`"), OPT_AS_PARENT,
+            "Local account to which the leaf node is bound."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_AS_PARENT,
+            "Accept this user only through a trusted proxy."),
 };
-static const struct opt_block user_block = {.keys = user_keys,
-                                            .count = sizeof user_keys / sizeof user_keys[0],
-                                            .unknown_before = "unknown field ",
-                                            .unknown_after = "",
+#undef OPT_OWNER
+static const struct opt_block user_block = {OPT_KEYS("leafnodes.authorization.users", user_keys),
+                                            .unknown_before = "unknown field ", .unknown_after = "",
                                             .unknown_if_used = false};
 
 static bool set_users(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -91,23 +93,26 @@ static bool set_timeout(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-#define AUTH(name, kind, member) OPT_KEY(name, kind, struct auth, single.member)
-
+#define OPT_OWNER struct auth
 static const struct opt_key auth_keys[] = {
-    AUTH("user", OPT_STRING, user),
-    AUTH("username", OPT_STRING, user),
-    AUTH("pass", OPT_STRING, password),
-    AUTH("password", OPT_STRING, password),
-    OPT_KEY_SET("nkey", set_nkey),
-    AUTH("account", OPT_STRING, account),
-    OPT_KEY_SET("timeout", set_timeout),
-    OPT_KEY_SET("users", set_users),
-    AUTH("proxy_required", OPT_BOOL, proxy_required),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, single.user), OPT_NONE, OPT_AS_PARENT,
+            "The single user name of all leaf nodes."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, single.password), OPT_NONE, OPT_AS_PARENT,
+            "Its password, in plain text or as a bcrypt hash."),
+    OPT_KEY("nkey", OPT_SET("string", set_nkey), OPT_NONE, OPT_AS_PARENT,
+            "Public user nkey, instead of a user and password."),
+    OPT_KEY("account", OPT_FIELD(OPT_STRING, single.account), OPT_UNSET("`$G`"), OPT_AS_PARENT,
+            "Local account to which leaf nodes are bound."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"), OPT_AS_PARENT,
+            "Time in which a leaf node must authenticate."),
+    OPT_KEY("users", OPT_BLOCK("list of blocks", set_users, user_block), OPT_NONE, OPT_AS_PARENT,
+            "Several logins, each with its account."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, single.proxy_required), OPT_NONE, OPT_AS_PARENT,
+            "Accept leaf nodes only through a trusted proxy."),
 };
-static const struct opt_block auth_block = {.keys = auth_keys,
-                                            .count = sizeof auth_keys / sizeof auth_keys[0],
-                                            .unknown_before = "unknown field ",
-                                            .unknown_after = ""};
+#undef OPT_OWNER
+static const struct opt_block auth_block = {OPT_KEYS("leafnodes.authorization", auth_keys),
+                                            .unknown_before = "unknown field ", .unknown_after = ""};
 
 static bool set_authorization(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -258,17 +263,21 @@ static bool set_proxy_tls(struct opt_reader *r, void *into, const struct cfg_ent
     return remote->proxy_tls_block != NULL;
 }
 
+#define OPT_OWNER struct leaf_remote
 static const struct opt_key proxy_keys[] = {
-    OPT_KEY_SET("url", set_proxy_url),
-    OPT_KEY("username", OPT_STRING, struct leaf_remote, proxy_user),
-    OPT_KEY("password", OPT_STRING, struct leaf_remote, proxy_password),
-    OPT_KEY("timeout", OPT_DURATION, struct leaf_remote, proxy_timeout),
-    OPT_KEY_SET("tls", set_proxy_tls),
+    OPT_KEY("url", OPT_SET("URL", set_proxy_url), OPT_UNSET("required"), OPT_RESTART_CUSTOM,
+            "`http://` or `https://` address of the proxy."),
+    OPT_KEY("username", OPT_FIELD(OPT_STRING, proxy_user), OPT_NONE, OPT_RESTART_CUSTOM,
+            "User name at the proxy."),
+    OPT_KEY("password", OPT_FIELD(OPT_SECRET, proxy_password), OPT_NONE, OPT_RESTART_CUSTOM, "Its password."),
+    OPT_KEY("timeout", OPT_FIELD(OPT_DURATION, proxy_timeout), OPT_UNSET("the dial timeout"),
+            OPT_RESTART_CUSTOM, "Time in which the proxy must open the tunnel."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_proxy_tls, opt_tls_block), OPT_NONE, OPT_LIVE,
+            "TLS to an `https://` proxy."),
 };
-static const struct opt_block proxy_block = {.keys = proxy_keys,
-                                             .count = sizeof proxy_keys / sizeof proxy_keys[0],
-                                             .unknown_before = "unknown field ",
-                                             .unknown_after = ""};
+#undef OPT_OWNER
+static const struct opt_block proxy_block = {OPT_KEYS("leafnodes.remotes.proxy", proxy_keys),
+                                             .unknown_before = "unknown field ", .unknown_after = ""};
 
 static bool set_proxy(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -304,6 +313,14 @@ static slice check_proxy(struct opt_reader *r, const struct leaf_remote *remote)
     return SLICE_EMPTY;
 }
 
+enum { MIGRATION_DELAY };
+static const struct opt_key migration_keys[] = {
+    [MIGRATION_DELAY] = OPT_KEY("leader_migrate_delay", OPT_BY_CALLER("duration"), OPT_UNSET("0"),
+                                OPT_AS_PARENT, "How long the connection must be down first."),
+};
+static const struct opt_block migration_block = {
+    OPT_KEYS("leafnodes.remotes.jetstream_cluster_migrate", migration_keys), .exact_case = true};
+
 /* A flag, or a map that may name a delay. */
 static bool set_migration(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -316,52 +333,60 @@ static bool set_migration(struct opt_reader *r, void *into, const struct cfg_ent
                   cfg_type_name(v->type));
         return true;
     }
-    const struct cfg_value *delay = cfg_get(v->map, SLICE_LIT("leader_migrate_delay"));
+    const struct cfg_value *delay = opt_get(v->map, &migration_keys[MIGRATION_DELAY]);
     remote->migrate = true;
     return delay == NULL || opt_duration(r, delay, "leader_migrate_delay", &remote->migrate_delay);
 }
 
-#define REMOTE(name, kind, member) OPT_KEY(name, kind, struct leaf_remote, member)
-
+#define OPT_OWNER struct leaf_remote
 static const struct opt_key remote_keys[] = {
-    OPT_KEY_SET("url", set_urls),
-    OPT_KEY_SET("urls", set_urls),
-    REMOTE("account", OPT_STRING, account),
-    REMOTE("local", OPT_STRING, account),
-    OPT_KEY_SET("creds", set_creds),
-    OPT_KEY_SET("credentials", set_creds),
-    OPT_KEY_SET("nkey", set_seed),
-    OPT_KEY_SET("seed", set_seed),
-    OPT_KEY_SET("tls", set_remote_tls),
-    REMOTE("hub", OPT_BOOL, hub),
-    OPT_KEY_SET("deny_imports", set_deny_imports),
-    OPT_KEY_SET("deny_import", set_deny_imports),
-    OPT_KEY_SET("deny_exports", set_deny_exports),
-    OPT_KEY_SET("deny_export", set_deny_exports),
-    REMOTE("no_randomize", OPT_BOOL, no_randomize),
-    REMOTE("dont_randomize", OPT_BOOL, no_randomize),
-    REMOTE("ws_compress", OPT_BOOL, ws_compression),
-    REMOTE("ws_compression", OPT_BOOL, ws_compression),
-    REMOTE("websocket_compress", OPT_BOOL, ws_compression),
-    REMOTE("websocket_compression", OPT_BOOL, ws_compression),
-    REMOTE("ws_no_masking", OPT_BOOL, ws_no_masking),
-    REMOTE("websocket_no_masking", OPT_BOOL, ws_no_masking),
-    OPT_KEY_SET("jetstream_cluster_migrate", set_migration),
-    OPT_KEY_SET("js_cluster_migrate", set_migration),
-    REMOTE("isolate_leafnode_interest", OPT_BOOL, isolate),
-    REMOTE("isolate", OPT_BOOL, isolate),
-    REMOTE("request_isolation", OPT_BOOL, request_isolation),
-    OPT_KEY_SET("compression", set_remote_compression),
-    REMOTE("first_info_timeout", OPT_DURATION, first_info_timeout),
-    REMOTE("dial_timeout", OPT_DURATION, dial_timeout),
-    REMOTE("disabled", OPT_BOOL, disabled),
-    REMOTE("ignore_discovered_servers", OPT_BOOL, ignore_discovered),
-    OPT_KEY_SET("proxy", set_proxy),
+    OPT_KEY("url urls", OPT_SET("URL or list", set_urls), OPT_UNSET("required"), OPT_LIVE,
+            "Addresses of the hub: `nats-leaf://`, `tls://`, `ws://` or `wss://`. The port defaults to 7422. "
+            "Changing the URLs, account or credentials replaces the remote."),
+    OPT_KEY("account local", OPT_FIELD(OPT_STRING, account), OPT_UNSET("`$G`"), OPT_LIVE,
+            "Local account that the connection binds."),
+    OPT_KEY("credentials creds", OPT_SET("string", set_creds), OPT_NONE, OPT_LIVE,
+            "Credentials file for a hub in operator mode. `~` and `$NAME` are expanded."),
+    OPT_KEY("nkey seed", OPT_SET("string", set_seed), OPT_NONE, OPT_LIVE, "User nkey seed to log in with."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_remote_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS to the hub. A reload may change all but `timeout`."),
+    OPT_KEY("hub", OPT_FIELD(OPT_BOOL, hub), OPT_NONE, OPT_RESTART_CUSTOM,
+            "This server is the hub, although it solicits the connection."),
+    OPT_KEY("deny_imports deny_import", OPT_SET("string or list", set_deny_imports), OPT_NONE,
+            OPT_RESTART_CUSTOM, "Subjects that are not received from the hub."),
+    OPT_KEY("deny_exports deny_export", OPT_SET("string or list", set_deny_exports), OPT_NONE,
+            OPT_RESTART_CUSTOM, "Subjects that are not sent to the hub."),
+    OPT_KEY("no_randomize dont_randomize", OPT_FIELD(OPT_BOOL, no_randomize), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Try the URLs in the order given."),
+    OPT_KEY("ignore_discovered_servers", OPT_FIELD(OPT_BOOL, ignore_discovered), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Use only the configured URLs, not those that the hub advertises."),
+    OPT_KEY("compression", OPT_BLOCK("boolean, mode or block", set_remote_compression, opt_compression_block),
+            OPT_UNSET("`s2_auto`"), OPT_LIVE, "Compression of the connection."),
+    OPT_KEY("ws_compression ws_compress websocket_compress websocket_compression",
+            OPT_FIELD(OPT_BOOL, ws_compression), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Request permessage-deflate on a WebSocket connection."),
+    OPT_KEY("ws_no_masking websocket_no_masking", OPT_FIELD(OPT_BOOL, ws_no_masking), OPT_NONE,
+            OPT_RESTART_CUSTOM, "Ask the hub to accept unmasked WebSocket frames."),
+    OPT_KEY("jetstream_cluster_migrate js_cluster_migrate",
+            OPT_BLOCK("boolean or block", set_migration, migration_block), OPT_UNSET("`false`"),
+            OPT_RESTART_CUSTOM,
+            "Give up the leadership of this account's streams and consumers while the connection is down."),
+    OPT_KEY("isolate_leafnode_interest isolate", OPT_FIELD(OPT_BOOL, isolate), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Do not pass other leaf nodes' subscriptions over this connection."),
+    OPT_KEY("request_isolation", OPT_FIELD(OPT_BOOL, request_isolation), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Ask the hub not to send other leaf nodes' subscriptions."),
+    OPT_KEY("first_info_timeout", OPT_FIELD(OPT_DURATION, first_info_timeout), OPT_UNSET("1s"),
+            OPT_RESTART_CUSTOM, "Time in which the hub must send its INFO."),
+    OPT_KEY("dial_timeout", OPT_FIELD(OPT_DURATION, dial_timeout), OPT_UNSET("that of `leafnodes`"),
+            OPT_RESTART_CUSTOM, "Time in which the TCP connection must be established."),
+    OPT_KEY("disabled", OPT_FIELD(OPT_BOOL, disabled), OPT_NONE, OPT_LIVE,
+            "Keep the remote in the file, but do not connect."),
+    OPT_KEY("proxy", OPT_BLOCK("block", set_proxy, proxy_block), OPT_NONE, OPT_PARTLY,
+            "HTTP proxy for `ws://` and `wss://` URLs."),
 };
-static const struct opt_block remote_block = {.keys = remote_keys,
-                                              .count = sizeof remote_keys / sizeof remote_keys[0],
-                                              .unknown_before = "unknown field ",
-                                              .unknown_after = ""};
+#undef OPT_OWNER
+static const struct opt_block remote_block = {OPT_KEYS("leafnodes.remotes", remote_keys),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 /* Among those before it. */
 static bool is_known_remote(const struct opt_leafnodes *b, const struct leaf_remote *remote)
@@ -434,40 +459,50 @@ static bool set_min_version(struct opt_reader *r, void *into, const struct cfg_e
     return true;
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_leafnodes, member)
-
+#define OPT_OWNER struct opt_leafnodes
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("listen", set_listen),
-    ROW("port", OPT_PORT, port),
-    ROW("host", OPT_STRING, host),
-    ROW("net", OPT_STRING, host),
-    OPT_KEY_SET("authorization", set_authorization),
-    OPT_KEY_SET("remotes", set_remotes),
-    ROW("reconnect", OPT_DURATION, reconnect_ns),
-    ROW("reconnect_delay", OPT_DURATION, reconnect_ns),
-    ROW("reconnect_interval", OPT_DURATION, reconnect_ns),
-    ROW("dial_timeout", OPT_DURATION, dial_timeout_ns),
-    OPT_KEY_SET("tls", set_tls),
-    ROW("leafnode_advertise", OPT_STRING, advertise),
-    ROW("advertise", OPT_STRING, advertise),
-    ROW("no_advertise", OPT_BOOL, no_advertise),
-    OPT_KEY_SET("min_version", set_min_version),
-    OPT_KEY_SET("minimum_version", set_min_version),
-    OPT_KEY_SET("compression", set_compression),
-    ROW("isolate_leafnode_interest", OPT_BOOL, isolate),
-    ROW("isolate", OPT_BOOL, isolate),
-    ROW("write_deadline", OPT_DURATION, write_deadline_ns),
-    ROW("write_timeout", OPT_LATENESS, write_timeout),
+    OPT_KEY("listen", OPT_SET("address", set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Address on which leaf nodes are accepted. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, host), OPT_DEFAULT_TEXT("0.0.0.0"), OPT_RESTART("LeafNode"),
+            "Interface for leaf nodes."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, port), OPT_UNSET("off"), OPT_RESTART("LeafNode"),
+            "Port for leaf nodes, by convention 7422. -1 picks a free port."),
+    OPT_KEY("remotes", OPT_BLOCK("list of blocks", set_remotes, remote_block), OPT_NONE, OPT_PARTLY,
+            "Hubs to connect to. A reload may add and remove entries."),
+    OPT_KEY("authorization", OPT_BLOCK("block", set_authorization, auth_block), OPT_UNSET("that of clients"),
+            OPT_RESTART_CUSTOM, "Credentials that leaf nodes must present."),
+    OPT_KEY("tls", OPT_BLOCK("block", set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS for accepted leaf nodes. A reload may change all but `timeout`, `verify_and_map` and "
+            "`pinned_certs`."),
+    OPT_KEY("advertise leafnode_advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE,
+            OPT_RESTART("LeafNode"), "`host[:port]` that leaf nodes are told to use."),
+    OPT_KEY("no_advertise", OPT_FIELD(OPT_BOOL, no_advertise), OPT_NONE, OPT_RESTART("LeafNode"),
+            "Do not tell leaf nodes the addresses of the cluster's other servers."),
+    OPT_KEY("reconnect reconnect_delay reconnect_interval", OPT_FIELD(OPT_DURATION, reconnect_ns),
+            OPT_UNSET("1s"), OPT_RESTART_CUSTOM, "Pause between attempts to connect to a hub."),
+    OPT_KEY("dial_timeout", OPT_FIELD(OPT_DURATION, dial_timeout_ns), OPT_UNSET("1s"), OPT_RESTART_CUSTOM,
+            "Time in which a TCP connection to a hub must be established."),
+    OPT_KEY("min_version minimum_version", OPT_FIELD_SET(OPT_STRING, min_version, set_min_version), OPT_NONE,
+            OPT_RESTART("LeafNode"),
+            "Oldest server version that is accepted as a leaf node, at least 2.8.0."),
+    OPT_KEY("compression", OPT_BLOCK("boolean, mode or block", set_compression, opt_compression_block),
+            OPT_UNSET("`s2_auto`"), OPT_LIVE, "Compression of accepted connections."),
+    OPT_KEY("isolate_leafnode_interest isolate", OPT_FIELD(OPT_BOOL, isolate), OPT_NONE,
+            OPT_RESTART("LeafNode"), "Do not pass one leaf node's subscriptions to the others."),
+    OPT_KEY("write_deadline", OPT_FIELD(OPT_DURATION, write_deadline_ns), OPT_UNSET("the server's"),
+            OPT_RESTART_CUSTOM, "How long a write to a leaf node may stay blocked."),
+    OPT_KEY("write_timeout", OPT_FIELD(OPT_WRITE_TIMEOUT, write_timeout), OPT_UNSET("the server's"),
+            OPT_RESTART("LeafNode"), "What happens after `write_deadline`."),
 };
-static const struct opt_block leaf_block = {.keys = keys,
-                                            .count = sizeof keys / sizeof keys[0],
-                                            .unknown_before = "unknown field ",
-                                            .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_leafnodes_block = {OPT_KEYS("leafnodes", keys), OPT_IN_OPTIONS(leafnodes),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_leafnodes(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     if (e->value->type == CFG_MAP)
-        return opt_read_block(r, &leaf_block, &((struct options *)into)->leafnodes, e->value->map, NULL);
+        return opt_read_block(r, &opt_leafnodes_block, &((struct options *)into)->leafnodes, e->value->map,
+                              NULL);
     opt_error(r, e->value, "Expected map to define a leafnode, got %s", cfg_type_name(e->value->type));
     return true;
 }

@@ -33,22 +33,27 @@ static bool set_timeout(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-#define ROW(name, member) OPT_KEY(name, OPT_STRING, struct opt_listener, member)
-
+#define OPT_OWNER struct opt_listener
 static const struct opt_key login_keys[] = {
-    ROW("user", user),         ROW("username", user), ROW("pass", password),
-    ROW("password", password), ROW("token", token),   OPT_KEY_SET("timeout", set_timeout),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_AS_PARENT,
+            "The single user name for this listener."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_AS_PARENT,
+            "Its password, in plain text or as a bcrypt hash."),
+    OPT_KEY("token", OPT_FIELD(OPT_SECRET, token), OPT_NONE, OPT_AS_PARENT,
+            "The single token for this listener."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("the server's"), OPT_AS_PARENT,
+            "Time in which a connection must authenticate. Write a number: `websocket` and `mqtt` take "
+            "anything else as 1."),
 };
-static const struct opt_block login_block = {.keys = login_keys,
-                                             .count = sizeof login_keys / sizeof login_keys[0],
-                                             .unknown_before = "unknown field ",
-                                             .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_login_block = {OPT_KEYS("Listener credentials", login_keys),
+                                          .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_set_login(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct cfg_map *map;
     if (opt_map(r, e->value, &map))
-        opt_read_block(r, &login_block, into, map, NULL);
+        opt_read_block(r, &opt_login_block, into, map, NULL);
     return true;
 }
 

@@ -4,14 +4,7 @@
 
 #include "server/options_read.h"
 
-/* Rows of a block whose struct begins with a struct opt_listener. */
-#define OPT_LISTENER_KEYS                                                                          \
-    OPT_KEY_SET("listen", opt_set_listen), OPT_KEY("host", OPT_STRING, struct opt_listener, host), \
-        OPT_KEY("net", OPT_STRING, struct opt_listener, host),                                     \
-        OPT_KEY("port", OPT_PORT, struct opt_listener, port), OPT_KEY_SET("tls", opt_set_tls),     \
-        OPT_KEY_SET("authorization", opt_set_login), OPT_KEY_SET("authentication", opt_set_login), \
-        OPT_KEY("no_auth_user", OPT_STRING, struct opt_listener, no_auth_user)
-
+/* Setters for a block whose struct begins with a struct opt_listener. */
 bool opt_set_listen(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_set_login(struct opt_reader *r, void *into, const struct cfg_entry *e);

@@ -59,19 +59,20 @@ static bool set_weight(struct opt_reader *r, void *into, const struct cfg_entry 
     return true;
 }
 
+#define OPT_OWNER struct destination
 static const struct opt_key destination_keys[] = {
-    OPT_KEY("dest", OPT_STRING, struct destination, config.subject),
-    OPT_KEY("destination", OPT_STRING, struct destination, config.subject),
-    OPT_KEY_SET("weight", set_weight),
-    OPT_KEY("cluster", OPT_STRING, struct destination, config.cluster),
+    OPT_KEY("destination dest", OPT_FIELD(OPT_STRING, config.subject), OPT_UNSET("required"), OPT_LIVE,
+            "Subject to map to. It may use `$1` or functions such as `{{wildcard(1)}}` and "
+            "`{{partition(3,1)}}`."),
+    OPT_KEY("weight", OPT_SET("percentage", set_weight), OPT_UNSET("required"), OPT_LIVE,
+            "Share of the messages, 0 to 100. What is left of 100 keeps its subject."),
+    OPT_KEY("cluster", OPT_FIELD(OPT_STRING, config.cluster), OPT_UNSET("all"), OPT_LIVE,
+            "Apply this destination only in the cluster of that name."),
 };
-static const struct opt_block destination_block = {.keys = destination_keys,
-                                                   .count =
-                                                       sizeof destination_keys / sizeof destination_keys[0],
-                                                   .unknown_before = "Unknown field ",
-                                                   .unknown_after = " for mapping destination",
-                                                   .unknown_if_used = true,
-                                                   .unknown_ends = true};
+#undef OPT_OWNER
+const struct opt_block opt_destination_block = {
+    OPT_KEYS("Mapping destinations", destination_keys), .unknown_before = "Unknown field ",
+    .unknown_after = " for mapping destination", .unknown_if_used = true, .unknown_ends = true};
 
 /* false: it does not count. */
 static bool read_destination(struct opt_reader *r, const struct cfg_value *v, struct mapping_destination *out)
@@ -81,7 +82,7 @@ static bool read_destination(struct opt_reader *r, const struct cfg_value *v, st
         opt_error(r, v, "Expected an entry for the mapping destination");
         return false;
     }
-    if (!opt_read_block(r, &destination_block, &d, v->map, NULL))
+    if (!opt_read_block(r, &opt_destination_block, &d, v->map, NULL))
         return false;
     if (!d.weighted)
         opt_error(r, v, "Missing weight for mapping destination %s", opt_quote(r, d.config.subject));

@@ -69,36 +69,55 @@ static bool set_server_reference(struct opt_reader *r, void *into, const struct 
     return true;
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_mqtt, member)
-
+#define OPT_OWNER struct opt_mqtt
 static const struct opt_key keys[] = {
-    OPT_LISTENER_KEYS,
-    OPT_KEY_SET("ack_wait", set_ack_wait),
-    OPT_KEY_SET("ackwait", set_ack_wait),
-    OPT_KEY_SET("js_api_timeout", set_api_timeout),
-    OPT_KEY_SET("api_timeout", set_api_timeout),
-    OPT_KEY_SET("max_ack_pending", set_max_ack_pending),
-    OPT_KEY_SET("max_pending", set_max_ack_pending),
-    OPT_KEY_SET("max_inflight", set_max_ack_pending),
-    ROW("js_domain", OPT_STRING, js_domain),
-    ROW("stream_replicas", OPT_INTEGER, stream_replicas),
-    OPT_KEY_SET("version", set_version),
-    OPT_KEY_SET("server_reference", set_server_reference),
-    OPT_KEY_SET("consumer_replicas", set_consumer_replicas),
-    ROW("consumer_memory_storage", OPT_BOOL, consumer_memory_storage),
-    OPT_KEY_SET("consumer_inactive_threshold", set_inactive),
-    OPT_KEY_SET("consumer_auto_cleanup", set_inactive),
-    ROW("reject_qos2_publish", OPT_BOOL, reject_qos2_publish),
-    ROW("downgrade_qos2_subscribe", OPT_BOOL, downgrade_qos2_subscribe),
+    OPT_KEY("listen", OPT_SET("address", opt_set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Address for MQTT clients. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, l.host), OPT_UNSET("`0.0.0.0`"), OPT_RESTART("MQTT"),
+            "Interface for MQTT clients."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, l.port), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Port for MQTT clients, by convention 1883, or 8883 with TLS. -1 picks a free port."),
+    OPT_KEY("tls", OPT_BLOCK("block", opt_set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS for MQTT clients. A reload reads the certificates again, but cannot turn TLS on or off."),
+    OPT_KEY("authorization authentication", OPT_BLOCK("block", opt_set_login, opt_login_block),
+            OPT_UNSET("that of clients"), OPT_RESTART_CUSTOM, "Credentials for this listener."),
+    OPT_KEY("no_auth_user", OPT_FIELD(OPT_STRING, l.no_auth_user), OPT_UNSET("the server's"),
+            OPT_RESTART("MQTT"), "User as which MQTT clients without credentials log in."),
+    OPT_KEY("version", OPT_FIELD_SET(OPT_INTEGER, version, set_version), OPT_UNSET("5"), OPT_RESTART("MQTT"),
+            "midge only. 5 accepts MQTT 3.1.1 and 5; 3 accepts only 3.1.1, like the Go server."),
+    OPT_KEY("server_reference", OPT_FIELD_SET(OPT_STRING, server_reference, set_server_reference), OPT_NONE,
+            OPT_RESTART("MQTT"),
+            "midge only. The server to which MQTT 5 clients are referred when this one shuts down."),
+    OPT_KEY("ack_wait ackwait", OPT_FIELD_SET(OPT_DURATION, ack_wait_ns, set_ack_wait), OPT_UNSET("30s"),
+            OPT_LIVE, "Time after which an unacknowledged QoS 1 or 2 message is redelivered."),
+    OPT_KEY("max_ack_pending max_pending max_inflight",
+            OPT_FIELD_SET(OPT_INTEGER, max_ack_pending, set_max_ack_pending), OPT_UNSET("1024"), OPT_LIVE,
+            "Unacknowledged QoS 1 and 2 messages of a subscription, at most 65535."),
+    OPT_KEY("js_domain", OPT_FIELD(OPT_STRING, js_domain), OPT_UNSET("the server's"), OPT_RESTART("MQTT"),
+            "JetStream domain that stores sessions and messages."),
+    OPT_KEY("js_api_timeout api_timeout", OPT_FIELD_SET(OPT_DURATION, api_timeout_ns, set_api_timeout),
+            OPT_UNSET("5s"), OPT_RESTART("MQTT"), "Timeout of the JetStream requests made for MQTT clients."),
+    OPT_KEY("stream_replicas", OPT_FIELD(OPT_INTEGER, stream_replicas), OPT_UNSET("by cluster size, up to 3"),
+            OPT_LIVE, "Replicas of the MQTT streams when they are created."),
+    OPT_KEY("consumer_replicas", OPT_SET("any", set_consumer_replicas), OPT_NONE, OPT_LIVE,
+            "Ignored, with a warning."),
+    OPT_KEY("consumer_memory_storage", OPT_FIELD(OPT_BOOL, consumer_memory_storage), OPT_NONE, OPT_LIVE,
+            "Keep the state of subscriptions' consumers in memory."),
+    OPT_KEY("consumer_inactive_threshold consumer_auto_cleanup",
+            OPT_FIELD_SET(OPT_DURATION, consumer_inactive_ns, set_inactive), OPT_UNSET("never"), OPT_LIVE,
+            "Idle time after which a subscription's consumer is deleted."),
+    OPT_KEY("reject_qos2_publish", OPT_FIELD(OPT_BOOL, reject_qos2_publish), OPT_NONE, OPT_RESTART("MQTT"),
+            "Close connections that publish with QoS 2."),
+    OPT_KEY("downgrade_qos2_subscribe", OPT_FIELD(OPT_BOOL, downgrade_qos2_subscribe), OPT_NONE,
+            OPT_RESTART("MQTT"), "Grant QoS 1 to subscriptions that request QoS 2."),
 };
-static const struct opt_block block = {.keys = keys,
-                                       .count = sizeof keys / sizeof keys[0],
-                                       .unknown_before = "unknown field ",
-                                       .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_mqtt_block = {OPT_KEYS("mqtt", keys), OPT_IN_OPTIONS(mqtt),
+                                         .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_mqtt(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    opt_read_named(r, "mqtt", &block, &((struct options *)into)->mqtt, e->value);
+    opt_read_named(r, "mqtt", &opt_mqtt_block, &((struct options *)into)->mqtt, e->value);
     return true;
 }
 

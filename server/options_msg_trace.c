@@ -37,15 +37,24 @@ static bool read_sampling(struct opt_reader *r, slice key, const struct cfg_valu
     return true;
 }
 
-/* The first fault ends it. */
+enum { KEY_DEST, KEY_SAMPLING };
+static const struct opt_key keys[] = {
+    [KEY_DEST] = OPT_KEY("dest", OPT_BY_CALLER("subject"), OPT_NONE, OPT_LIVE,
+                         "Subject to which trace events are published."),
+    [KEY_SAMPLING] = OPT_KEY("sampling", OPT_BY_CALLER("percentage"), OPT_UNSET("100"), OPT_LIVE,
+                             "Share of the messages that are traced, 1 to 100."),
+};
+const struct opt_block opt_msg_trace_block = {OPT_KEYS("accounts.NAME.msg_trace", keys)};
+
+/* Stops at the first error. */
 static bool read_map(struct opt_reader *r, const struct cfg_entry *e, struct account_config *out)
 {
     for (const struct cfg_entry *in = e->value->map->first; in != NULL; in = in->next) {
-        slice name = opt_lower(r, in->key);
+        int key = opt_key_index(&opt_msg_trace_block, in->key);
         bool ok = true;
-        if (slice_eq_str(name, "dest"))
+        if (key == KEY_DEST)
             ok = read_dest(r, in->key, in->value, out);
-        else if (slice_eq_str(name, "sampling"))
+        else if (key == KEY_SAMPLING)
             ok = read_sampling(r, in->key, in->value, out);
         else if (!in->value->used) {
             opt_error(r, in->value, "Unknown field %s parsing account message trace map/struct %s",

@@ -41,18 +41,19 @@ static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
     return row[a_len % 3][b_len];
 }
 
-const char *opt_nearest(const struct opt_block *block, slice key)
+slice opt_nearest(const struct opt_block *block, slice key)
 {
     char asked[KEY_MAX], known[KEY_MAX];
     size_t asked_len = fold(key, asked);
     size_t best = asked_len < 4 ? 0 : asked_len < 8 ? 1 : 2; /* slips that are forgiven */
-    const char *found = NULL;
+    slice found = SLICE_EMPTY, name;
     for (size_t i = 0; i < block->count && asked_len > 0; i++) {
-        size_t len = fold(slice_str(block->keys[i].name), known);
-        size_t d = distance(asked, asked_len, known, len);
-        if (d < best || (d == best && found == NULL)) {
-            best = d;
-            found = block->keys[i].name;
+        for (size_t k = 0; (name = opt_key_name(&block->keys[i], k)).len > 0; k++) {
+            size_t len = fold(name, known), d = distance(asked, asked_len, known, len);
+            if (d < best || (d == best && found.len == 0)) {
+                best = d;
+                found = name;
+            }
         }
     }
     return found;

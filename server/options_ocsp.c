@@ -35,6 +35,19 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
     return true;
 }
 
+enum { STAPLE_MODE, STAPLE_URL, STAPLE_URLS };
+static const struct opt_key staple_keys[] = {
+    [STAPLE_MODE] = OPT_KEY(
+        "mode", OPT_BY_CALLER("string"), OPT_UNSET("`auto`"), OPT_LIVE,
+        "`auto` staples if the certificate demands it. `must` also stops the server when that certificate is "
+        "revoked. `always` does both for every certificate. `never` turns stapling off."),
+    [STAPLE_URL] =
+        OPT_KEY("url", OPT_BY_CALLER("URL"), OPT_UNSET("the certificate's"), OPT_LIVE, "The OCSP responder."),
+    [STAPLE_URLS] = OPT_KEY("urls", OPT_BY_CALLER("any"), OPT_NONE, OPT_LIVE,
+                            "Always an error, as in the Go server. Use `url`."),
+};
+const struct opt_block opt_ocsp_block = {OPT_KEYS("ocsp", staple_keys), .exact_case = true};
+
 bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct options *o = into;
@@ -49,15 +62,16 @@ bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
     }
     o->ocsp = OPT_OCSP_AUTO;
     for (const struct cfg_entry *k = v->map->first; k != NULL; k = k->next) {
+        int key = opt_key_index(&opt_ocsp_block, k->key);
         bool ok = true;
         struct cfg_value here = *k->value; /* wrong types are told at the place of the block */
         here.line = v->line;
         here.col = v->col;
-        if (slice_eq_str(k->key, "mode")) {
+        if (key == STAPLE_MODE) {
             ok = read_mode(r, k->value->type == CFG_STRING ? k->value : &here, &o->ocsp);
-        } else if (slice_eq_str(k->key, "url")) {
+        } else if (key == STAPLE_URL) {
             ok = opt_string(r, &here, &o->ocsp_url);
-        } else if (slice_eq_str(k->key, "urls")) { /* Go takes no list there, nor anything else */
+        } else if (key == STAPLE_URLS) { /* Go takes no list there, nor anything else */
             opt_error(r, v, "interface conversion: interface {} is %s, not []string",
                       cfg_type_name(k->value->type));
             ok = false;
@@ -113,6 +127,26 @@ static bool peer_seconds(const struct place *p, const struct cfg_entry *k, bool 
     return true;
 }
 
+enum { PEER_VERIFY, PEER_WARN_ONLY, PEER_UNKNOWN, PEER_UNREACHABLE, PEER_TIMEOUT, PEER_SKEW, PEER_TTL };
+static const struct opt_key peer_keys[] = {
+    [PEER_VERIFY] = OPT_KEY("verify", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+                            "Turns the check on. For clients it needs `verify` in the `tls` block."),
+    [PEER_WARN_ONLY] = OPT_KEY("warn_only", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+                               "Log a failed check, but accept the peer."),
+    [PEER_UNKNOWN] = OPT_KEY("unknown_is_good", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+                             "Accept a certificate that the responder does not know."),
+    [PEER_UNREACHABLE] = OPT_KEY(
+        "allow_when_ca_unreachable", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+        "Accept the peer when the responder does not reply, unless the certificate is known to be revoked."),
+    [PEER_TIMEOUT] = OPT_KEY("ca_timeout", OPT_BY_CALLER("seconds"), OPT_UNSET("2"), OPT_AS_PARENT,
+                             "Time in which the responder must reply."),
+    [PEER_SKEW] = OPT_KEY("allowed_clockskew", OPT_BY_CALLER("seconds"), OPT_UNSET("30"), OPT_AS_PARENT,
+                          "Tolerance on the validity period of a response."),
+    [PEER_TTL] = OPT_KEY("cache_ttl_when_next_update_unset", OPT_BY_CALLER("seconds"), OPT_UNSET("3600"),
+                         OPT_AS_PARENT, "Lifetime of a response that states none."),
+};
+const struct opt_block opt_ocsp_peer_block = {OPT_KEYS("tls.ocsp_peer", peer_keys)};
+
 bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct opt_ocsp_peer *out)
 {
     const struct place p = {r, e->value};
@@ -127,20 +161,21 @@ bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct 
         return false;
     }
     for (const struct cfg_entry *k = v->map->first; k != NULL; k = k->next) {
+        int key = opt_key_index(&opt_ocsp_peer_block, k->key);
         bool ok;
-        if (is_word(k->key, "verify"))
+        if (key == PEER_VERIFY)
             ok = peer_switch(&p, k, &out->verify);
-        else if (is_word(k->key, "warn_only"))
+        else if (key == PEER_WARN_ONLY)
             ok = peer_switch(&p, k, &out->warn_only);
-        else if (is_word(k->key, "unknown_is_good"))
+        else if (key == PEER_UNKNOWN)
             ok = peer_switch(&p, k, &out->unknown_is_good);
-        else if (is_word(k->key, "allow_when_ca_unreachable"))
+        else if (key == PEER_UNREACHABLE)
             ok = peer_switch(&p, k, &out->allow_unreachable);
-        else if (is_word(k->key, "ca_timeout"))
+        else if (key == PEER_TIMEOUT)
             ok = peer_seconds(&p, k, false, &out->timeout_s);
-        else if (is_word(k->key, "allowed_clockskew"))
+        else if (key == PEER_SKEW)
             ok = peer_seconds(&p, k, true, &out->skew_s);
-        else if (is_word(k->key, "cache_ttl_when_next_update_unset"))
+        else if (key == PEER_TTL)
             ok = peer_seconds(&p, k, false, &out->ttl_s);
         else
             ok = fail(&p, k->value, IN_PEER "unknown field [%s]", opt_quote(r, k->key));
@@ -173,6 +208,19 @@ static bool cache_interval(struct opt_reader *r, const struct cfg_value *v, stru
     return error == NULL;
 }
 
+enum { CACHE_TYPE, CACHE_STORE, CACHE_PRESERVE, CACHE_INTERVAL };
+static const struct opt_key cache_keys[] = {
+    [CACHE_TYPE] =
+        OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("`local`"), OPT_LIVE, "`local` or `none`."),
+    [CACHE_STORE] = OPT_KEY("local_store", OPT_BY_CALLER("string"), OPT_UNSET("`_rc_`"), OPT_LIVE,
+                            "Directory in which the cache is saved."),
+    [CACHE_PRESERVE] = OPT_KEY("preserve_revoked", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_LIVE,
+                               "Never drop a response that says a certificate is revoked."),
+    [CACHE_INTERVAL] = OPT_KEY("save_interval", OPT_BY_CALLER("seconds"), OPT_UNSET("300"), OPT_LIVE,
+                               "Time between saves, at least 1."),
+};
+const struct opt_block opt_ocsp_cache_block = {OPT_KEYS("ocsp_cache", cache_keys)};
+
 bool opt_read_ocsp_cache(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct opt_ocsp_cache *out = &((struct options *)into)->ocsp_cache;
@@ -186,14 +234,15 @@ bool opt_read_ocsp_cache(struct opt_reader *r, void *into, const struct cfg_entr
         return true;
     }
     for (const struct cfg_entry *k = v->map->first; k != NULL; k = k->next) {
+        int key = opt_key_index(&opt_ocsp_cache_block, k->key);
         bool text = k->value->type == CFG_STRING, ok = true;
-        if (is_word(k->key, "type") && text) {
+        if (key == CACHE_TYPE && text) {
             ok = cache_type(r, k->value, out);
-        } else if (is_word(k->key, "local_store") && text) {
+        } else if (key == CACHE_STORE && text) {
             out->dir = arena_copy(r->arena, k->value->string);
-        } else if (is_word(k->key, "preserve_revoked") && k->value->type == CFG_BOOL) {
+        } else if (key == CACHE_PRESERVE && k->value->type == CFG_BOOL) {
             out->keeps = k->value->boolean;
-        } else if (is_word(k->key, "save_interval")) {
+        } else if (key == CACHE_INTERVAL) {
             ok = cache_interval(r, k->value, out);
         } else {
             opt_error(r, k->value, IN_CACHE "unknown field [%s]", opt_quote(r, k->key));

@@ -109,11 +109,14 @@ static bool set_deny(struct opt_reader *r, void *into, const struct cfg_entry *e
     return set_list(r, rules, &rules->to->deny, e);
 }
 
-static const struct opt_key rule_keys[] = {OPT_KEY_SET("allow", set_allow), OPT_KEY_SET("deny", set_deny)};
+static const struct opt_key rule_keys[] = {
+    OPT_KEY("allow", OPT_SET("subject or list", set_allow), OPT_UNSET("everything"), OPT_AS_PARENT,
+            "Subjects that are allowed. For `subscribe`, an entry may be `\"SUBJECT QUEUE\"`."),
+    OPT_KEY("deny", OPT_SET("subject or list", set_deny), OPT_NONE, OPT_AS_PARENT,
+            "Subjects that are denied, even if `allow` matches."),
+};
 static const struct opt_block rule_block = {
-    .keys = rule_keys,
-    .count = 2,
-    .unknown_before = "Unknown field name ",
+    OPT_KEYS("Allow and deny lists", rule_keys), .unknown_before = "Unknown field name ",
     .unknown_after = " parsing subject permissions, only 'allow' or 'deny' are permitted"};
 
 /* A map, or in short what is allowed. Errors of the short form have no place, as in Go. */
@@ -156,19 +159,15 @@ static bool set_expires(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-#define RESPONSE(name) OPT_KEY(name, OPT_INTEGER, struct permissions_config, max_responses)
-
+#define OPT_OWNER struct permissions_config
 static const struct opt_key response_keys[] = {
-    RESPONSE("max"),
-    RESPONSE("max_msgs"),
-    RESPONSE("max_messages"),
-    RESPONSE("max_responses"),
-    OPT_KEY_SET("expires", set_expires),
-    OPT_KEY_SET("expiration", set_expires),
-    OPT_KEY_SET("ttl", set_expires),
+    OPT_KEY("max max_msgs max_messages max_responses", OPT_FIELD(OPT_INTEGER, max_responses), OPT_UNSET("1"),
+            OPT_AS_PARENT, "Replies to each request. A negative number means unlimited."),
+    OPT_KEY("expires expiration ttl", OPT_SET("duration", set_expires), OPT_UNSET("2m"), OPT_AS_PARENT,
+            "Time in which the replies must be sent. A negative duration means unlimited."),
 };
-static const struct opt_block response_block = {.keys = response_keys,
-                                                .count = sizeof response_keys / sizeof response_keys[0],
+#undef OPT_OWNER
+static const struct opt_block response_block = {OPT_KEYS("Response permissions", response_keys),
                                                 .unknown_before = "Unknown field ",
                                                 .unknown_after = " parsing permissions"};
 
@@ -192,19 +191,19 @@ static bool set_responses(struct opt_reader *r, void *into, const struct cfg_ent
  */
 
 static const struct opt_key permission_keys[] = {
-    OPT_KEY_SET("publish", set_publish),
-    OPT_KEY_SET("pub", set_publish),
-    OPT_KEY_SET("import", set_publish),
-    OPT_KEY_SET("subscribe", set_subscribe),
-    OPT_KEY_SET("sub", set_subscribe),
-    OPT_KEY_SET("export", set_subscribe),
-    OPT_KEY_SET("allow_responses", set_responses),
-    OPT_KEY_SET("publish_allow_responses", set_responses),
+    OPT_KEY("publish pub import", OPT_BLOCK("subject, list or block", set_publish, rule_block),
+            OPT_UNSET("everything"), OPT_AS_PARENT,
+            "Subjects that may be published to. A subject or a list is an `allow` list."),
+    OPT_KEY("subscribe sub export", OPT_BLOCK("subject, list or block", set_subscribe, rule_block),
+            OPT_UNSET("everything"), OPT_AS_PARENT, "Subjects that may be subscribed to."),
+    OPT_KEY("allow_responses publish_allow_responses",
+            OPT_BLOCK("boolean or block", set_responses, response_block), OPT_UNSET("`false`"), OPT_AS_PARENT,
+            "Allow replies to received requests. Without a `publish` allow list, all other publishing is "
+            "then denied."),
 };
-static const struct opt_block permission_block = {.keys = permission_keys,
-                                                  .count = sizeof permission_keys / sizeof permission_keys[0],
-                                                  .unknown_before = "Unknown field ",
-                                                  .unknown_after = " parsing permissions"};
+const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permission_keys),
+                                               .unknown_before = "Unknown field ",
+                                               .unknown_after = " parsing permissions"};
 
 /* Whoever may answer and has no list of what to publish may publish nothing else. */
 struct permissions_config *opt_read_permissions(struct opt_reader *r, const struct cfg_value *v)
@@ -214,7 +213,7 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         return NULL;
     }
     struct permissions_config *p = arena_alloc(r->arena, sizeof *p);
-    if (p == NULL || !opt_read_block(r, &permission_block, p, v->map, NULL))
+    if (p == NULL || !opt_read_block(r, &opt_permission_block, p, v->map, NULL))
         return NULL;
     if (p->responses && p->publish.allow.count == 0)
         p->publish.restricted = true;

@@ -14,9 +14,12 @@ static bool set_key(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-static const struct opt_key entry_keys[] = {OPT_KEY_SET("key", set_key), OPT_KEY_SET("public_key", set_key)};
-static const struct opt_block entry_block = {
-    .keys = entry_keys, .count = 2, .unknown_before = "unknown field ", .unknown_after = ""};
+static const struct opt_key entry_keys[] = {
+    OPT_KEY("key public_key", OPT_SET("string", set_key), OPT_UNSET("required"), OPT_LIVE,
+            "The proxy's public nkey."),
+};
+static const struct opt_block entry_block = {OPT_KEYS("proxies.trusted", entry_keys),
+                                             .unknown_before = "unknown field ", .unknown_after = ""};
 
 static bool set_trusted(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -39,9 +42,12 @@ static bool set_trusted(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-static const struct opt_key keys[] = {OPT_KEY_SET("trusted", set_trusted)};
-static const struct opt_block proxies_block = {
-    .keys = keys, .count = 1, .unknown_before = "unknown field ", .unknown_after = ""};
+static const struct opt_key keys[] = {
+    OPT_KEY("trusted", OPT_BLOCK("list of blocks", set_trusted, entry_block), OPT_NONE, OPT_LIVE,
+            "The trusted proxies. Removing one closes the connections that came through it."),
+};
+const struct opt_block opt_proxies_block = {OPT_KEYS("proxies", keys), .unknown_before = "unknown field ",
+                                            .unknown_after = ""};
 
 bool opt_read_proxies(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -49,6 +55,6 @@ bool opt_read_proxies(struct opt_reader *r, void *into, const struct cfg_entry *
     if (e->value->type != CFG_MAP)
         opt_error(r, e->value, "expected proxies to be a map/struct, got %s", cfg_type_name(e->value->type));
     else
-        opt_read_block(r, &proxies_block, &o->proxies, e->value->map, NULL);
+        opt_read_block(r, &opt_proxies_block, &o->proxies, e->value->map, NULL);
     return true;
 }

@@ -1,5 +1,6 @@
 #include "server/options_read.h"
 #include "base/float_text.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <midge/duration.h>
 #include <midge/quote.h>
@@ -263,29 +264,6 @@ slice opt_lower(struct opt_reader *r, slice s)
     return copy;
 }
 
-/* key is compared without regard to case, as ASCII. */
-static bool key_is(slice key, const char *name)
-{
-    if (key.len != strlen(name))
-        return false;
-    for (size_t i = 0; i < key.len; i++) {
-        uint8_t c = key.ptr[i];
-        if (c >= 'A' && c <= 'Z')
-            c = (uint8_t)(c + ('a' - 'A'));
-        if (c != (uint8_t)name[i])
-            return false;
-    }
-    return true;
-}
-
-static const struct opt_key *find_key(const struct opt_block *block, slice key)
-{
-    for (size_t i = 0; i < block->count; i++)
-        if (key_is(key, block->keys[i].name))
-            return &block->keys[i];
-    return NULL;
-}
-
 static bool read_port(struct opt_reader *r, const struct cfg_value *v, int *port)
 {
     int64_t n;
@@ -295,7 +273,7 @@ static bool read_port(struct opt_reader *r, const struct cfg_value *v, int *port
     return true;
 }
 
-static bool read_lateness(struct opt_reader *r, const struct cfg_value *v, enum opt_write_timeout *out)
+static bool read_write_timeout(struct opt_reader *r, const struct cfg_value *v, enum opt_write_timeout *out)
 {
     slice s;
     if (!opt_string(r, v, &s))
@@ -311,43 +289,57 @@ static bool read_lateness(struct opt_reader *r, const struct cfg_value *v, enum 
     return true;
 }
 
+static bool read_duration(struct opt_reader *r, const struct opt_key *key, const struct cfg_value *v,
+                          int64_t *ns)
+{
+    slice name = arena_copy(r->report->arena, opt_key_name(key, 0));
+    return name.len > 0 && opt_duration(r, v, (const char *)name.ptr, ns);
+}
+
 static bool set_key(struct opt_reader *r, const struct opt_key *key, void *into, const struct cfg_entry *e)
 {
     void *member = (char *)into + key->offset;
+    if (key->set != NULL)
+        return key->set(r, into, e);
     switch (key->kind) {
     case OPT_STRING:
+    case OPT_SECRET:
         return opt_string(r, e->value, member);
     case OPT_BOOL:
         return opt_bool(r, e->value, member);
     case OPT_INTEGER:
+    case OPT_SIZE:
         return opt_integer(r, e->value, member);
     case OPT_DURATION:
-        return opt_duration(r, e->value, key->name, member);
-    case OPT_PORT:
+        return read_duration(r, key, e->value, member);
+    case OPT_INT:
         return read_port(r, e->value, member);
-    case OPT_LATENESS:
-        return read_lateness(r, e->value, member);
-    case OPT_CUSTOM:
-        return key->set(r, into, e);
+    case OPT_WRITE_TIMEOUT:
+        return read_write_timeout(r, e->value, member);
+    case OPT_PAIRS:
+    case OPT_NO_FIELD:
+        break;
     }
-    return true;
+    assert(!"this row needs a setter");
+    return false;
 }
 
 bool opt_read_block(struct opt_reader *r, const struct opt_block *block, void *into,
                     const struct cfg_map *map, const struct cfg_value **last)
 {
     for (const struct cfg_entry *e = map->first; e != NULL; e = e->next) {
-        const struct opt_key *key = find_key(block, e->key);
+        int key = opt_key_index(block, e->key);
         if (last != NULL)
             *last = e->value;
-        if (key != NULL) {
-            if (!set_key(r, key, into, e))
+        if (key >= 0) {
+            if (!set_key(r, &block->keys[key], into, e))
                 return false;
         } else if (!e->value->used || block->unknown_if_used) {
-            const char *near = opt_nearest(block, e->key);
-            opt_error(r, e->value, "%s%s%s%s%s%s", block->unknown_before, opt_quote(r, e->key),
-                      block->unknown_after, near != NULL ? " (" : "", near != NULL ? near : "",
-                      near != NULL ? " is meant?)" : "");
+            slice near = opt_nearest(block, e->key);
+            if (near.len > 0)
+                near = arena_printf(r->report->arena, " (did you mean %.*s?)", OPT_S(near));
+            opt_error(r, e->value, "%s%s%s%.*s", block->unknown_before, opt_quote(r, e->key),
+                      block->unknown_after, (int)near.len, (const char *)slice_ptr(near));
             if (block->unknown_ends)
                 return false;
         }

@@ -1,8 +1,6 @@
 /* options_read.h: how the setters of options_*.c read a configuration tree. Private to them.
  *
- * A block of the file is described by a table: a row for each key that Go knows, with the kind of its value
- * and where it goes, or a setter of its own, or "later" for what this server cannot do yet (it is refused by
- * name).
+ * A table of rows (options_key.h) describes each block of the file.
  *
  * Go converts types by assertions that panic; a recovered panic ends the block at work. So readers return
  * false after such an error and the block stops, while all other errors are collected and the block goes on.
@@ -12,7 +10,7 @@
 
 #include "base/arena.h"
 #include "base/config_tree.h"
-#include "server/options.h"
+#include "server/options_key.h"
 #include "server/options_report.h"
 
 struct opt_reader {
@@ -73,50 +71,9 @@ int opt_port(int64_t n);
 
 /* ---- blocks ---- */
 
-enum opt_kind {
-    OPT_STRING,   /* slice */
-    OPT_BOOL,     /* bool */
-    OPT_INTEGER,  /* int64_t */
-    OPT_DURATION, /* int64_t, nanoseconds */
-    OPT_PORT,     /* int, as opt_port has it */
-    OPT_LATENESS, /* enum opt_write_timeout: "default", "close" or "retry" */
-    OPT_CUSTOM,   /* set */
-};
-
-/* `into` is what the block's table describes. false: the block ends. */
-typedef bool (*opt_setter)(struct opt_reader *r, void *into, const struct cfg_entry *e);
-
-struct opt_key {
-    const char *name; /* in small letters */
-    enum opt_kind kind;
-    size_t offset; /* of the member in `into` */
-    opt_setter set;
-};
-
-#define OPT_KEY(name, kind, type, member)         \
-    {                                             \
-        (name), (kind), offsetof(type, member), 0 \
-    }
-#define OPT_KEY_SET(name, fn)       \
-    {                               \
-        (name), OPT_CUSTOM, 0, (fn) \
-    }
-
-struct opt_block {
-    const struct opt_key *keys;
-    size_t count;
-    const char *unknown_before; /* an unknown key NAME reports: unknown_before "NAME" unknown_after */
-    const char *unknown_after;
-    bool unknown_if_used; /* also when a variable named it */
-    bool unknown_ends;    /* the block ends there */
-};
-
 /* Reads all entries of a map. *last (may be NULL) gets the value read last. false: a conversion ended it. */
 bool opt_read_block(struct opt_reader *r, const struct opt_block *block, void *into,
                     const struct cfg_map *map, const struct cfg_value **last);
-
-/* The key of the block that an unknown one looks like; NULL: none. */
-const char *opt_nearest(const struct opt_block *block, slice key);
 
 /* The lower-case form of a key (ASCII), in the arena. */
 slice opt_lower(struct opt_reader *r, slice s);

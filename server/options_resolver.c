@@ -81,30 +81,52 @@ struct folder {
     struct opt_resolver *to;
 };
 
-/* Keys are as they are spelled; others are passed over. */
+enum { KEY_TYPE, KEY_DIR, KEY_ALLOW_DELETE, KEY_HARD_DELETE, KEY_LIMIT, KEY_TTL, KEY_INTERVAL, KEY_TIMEOUT };
+static const struct opt_key keys[] = {
+    [KEY_TYPE] = OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+                         "`full` stores every account and synchronises with the other servers. `cache` "
+                         "stores those in use and requests the rest. `memory` uses `resolver_preload`."),
+    [KEY_DIR] = OPT_KEY("dir", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+                        "Directory for the JWTs, one file for each account."),
+    [KEY_ALLOW_DELETE] = OPT_KEY("allow_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                                 OPT_AS_PARENT, "`full` only: accept requests to delete accounts."),
+    [KEY_HARD_DELETE] = OPT_KEY("hard_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+                                "`full` only: remove a deleted account's file instead of renaming it."),
+    [KEY_LIMIT] = OPT_KEY("limit", OPT_BY_CALLER("integer"), OPT_UNSET("unlimited; 1000 for `cache`"),
+                          OPT_AS_PARENT, "Number of JWTs to store."),
+    [KEY_TTL] = OPT_KEY("ttl", OPT_BY_CALLER("duration"), OPT_NONE, OPT_AS_PARENT,
+                        "`cache` only: time after which a JWT is dropped."),
+    [KEY_INTERVAL] = OPT_KEY("interval", OPT_BY_CALLER("duration"), OPT_UNSET("1m"), OPT_AS_PARENT,
+                             "`full` only: time between synchronisations."),
+    [KEY_TIMEOUT] = OPT_KEY("timeout", OPT_BY_CALLER("duration"), OPT_UNSET("1.9s"), OPT_AS_PARENT,
+                            "Timeout of a request to other servers for an account."),
+};
+const struct opt_block opt_resolver_block = {OPT_KEYS("resolver", keys), .exact_case = true};
+
+/* Keys are compared with case, and unknown keys are ignored, as in the Go server. */
 static bool read_members(struct opt_reader *r, const struct cfg_map *map, struct folder *f)
 {
     static const struct {
-        const char *key;
+        int key;
         size_t at;
-    } times[] = {{"ttl", offsetof(struct opt_resolver, ttl_ns)},
-                 {"interval", offsetof(struct opt_resolver, interval_ns)},
-                 {"timeout", offsetof(struct opt_resolver, timeout_ns)}};
+    } times[] = {{KEY_TTL, offsetof(struct opt_resolver, ttl_ns)},
+                 {KEY_INTERVAL, offsetof(struct opt_resolver, interval_ns)},
+                 {KEY_TIMEOUT, offsetof(struct opt_resolver, timeout_ns)}};
     const struct cfg_value *v;
-    if ((v = cfg_get(map, SLICE_LIT("dir"))) != NULL && !opt_string(r, v, &f->to->dir))
+    if ((v = opt_get(map, &keys[KEY_DIR])) != NULL && !opt_string(r, v, &f->to->dir))
         return false;
-    if ((v = cfg_get(map, SLICE_LIT("type"))) != NULL && !opt_string(r, v, &f->type))
+    if ((v = opt_get(map, &keys[KEY_TYPE])) != NULL && !opt_string(r, v, &f->type))
         return false;
-    if ((v = cfg_get(map, SLICE_LIT("allow_delete"))) != NULL && !opt_bool(r, v, &f->to->allow_delete))
+    if ((v = opt_get(map, &keys[KEY_ALLOW_DELETE])) != NULL && !opt_bool(r, v, &f->to->allow_delete))
         return false;
-    if ((v = cfg_get(map, SLICE_LIT("hard_delete"))) != NULL && !opt_bool(r, v, &f->to->hard_delete))
+    if ((v = opt_get(map, &keys[KEY_HARD_DELETE])) != NULL && !opt_bool(r, v, &f->to->hard_delete))
         return false;
     f->hard_set = v != NULL;
-    if ((v = cfg_get(map, SLICE_LIT("limit"))) != NULL && !opt_integer(r, v, &f->to->limit))
+    if ((v = opt_get(map, &keys[KEY_LIMIT])) != NULL && !opt_integer(r, v, &f->to->limit))
         return false;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         slice text;
-        if ((v = cfg_get(map, slice_str(times[i].key))) == NULL)
+        if ((v = opt_get(map, &keys[times[i].key])) == NULL)
             continue;
         if (!opt_string(r, v, &text))
             return false;

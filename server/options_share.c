@@ -156,6 +156,17 @@ static bool read_sampling(struct opt_reader *r, const struct cfg_value *v, int *
     return n >= 1 && n <= 100;
 }
 
+enum { LATENCY_SUBJECT, LATENCY_SAMPLING };
+static const struct opt_key latency_keys[] = {
+    [LATENCY_SUBJECT] = OPT_KEY("subject", OPT_BY_CALLER("subject"), OPT_UNSET("required"), OPT_LIVE,
+                                "Subject to which measurements are published."),
+    [LATENCY_SAMPLING] =
+        OPT_KEY("sampling", OPT_BY_CALLER("percentage or `headers`"), OPT_UNSET("100"), OPT_LIVE,
+                "Share of the requests that are measured. `headers` measures those with tracing headers."),
+};
+static const struct opt_block latency_block = {OPT_KEYS("accounts.NAME.exports.latency", latency_keys),
+                                               .exact_case = true};
+
 static bool read_latency(struct opt_reader *r, const struct cfg_value *v, struct export_config *c)
 {
     c->latency_sampling = 100;
@@ -168,8 +179,8 @@ static bool read_latency(struct opt_reader *r, const struct cfg_value *v, struct
                   cfg_type_name(v->type));
         return false;
     }
-    const struct cfg_value *sampling = cfg_get(v->map, SLICE_LIT("sampling"));
-    const struct cfg_value *subject = cfg_get(v->map, SLICE_LIT("subject"));
+    const struct cfg_value *sampling = opt_get(v->map, &latency_keys[LATENCY_SAMPLING]);
+    const struct cfg_value *subject = opt_get(v->map, &latency_keys[LATENCY_SUBJECT]);
     if (sampling != NULL && !read_sampling(r, sampling, &c->latency_sampling))
         return false;
     if (subject == NULL)
@@ -202,24 +213,29 @@ static bool set_export_trace(struct opt_reader *r, void *into, const struct cfg_
     return true;
 }
 
+#define OPT_OWNER struct export_item
 static const struct opt_key export_keys[] = {
-    OPT_KEY_SET("stream", set_export_stream),
-    OPT_KEY_SET("service", set_export_service),
-    OPT_KEY_SET("response", set_response),
-    OPT_KEY_SET("response_type", set_response),
-    OPT_KEY_SET("threshold", set_threshold),
-    OPT_KEY_SET("response_threshold", set_threshold),
-    OPT_KEY_SET("response_max_time", set_threshold),
-    OPT_KEY_SET("response_time", set_threshold),
-    OPT_KEY_SET("accounts", set_export_accounts),
-    OPT_KEY_SET("latency", set_latency),
-    OPT_KEY("account_token_position", OPT_INTEGER, struct export_item, config.token_position),
-    OPT_KEY_SET("allow_trace", set_export_trace),
+    OPT_KEY("stream", OPT_SET("subject", set_export_stream), OPT_NONE, OPT_LIVE,
+            "Messages that other accounts may receive. Set either this or `service`."),
+    OPT_KEY("service", OPT_SET("subject", set_export_service), OPT_NONE, OPT_LIVE,
+            "Requests that other accounts may send."),
+    OPT_KEY("accounts", OPT_SET("list", set_export_accounts), OPT_UNSET("all"), OPT_LIVE,
+            "Accounts that may import it."),
+    OPT_KEY("account_token_position", OPT_FIELD(OPT_INTEGER, config.token_position), OPT_NONE, OPT_LIVE,
+            "Position of a wildcard token that must be the importing account's name."),
+    OPT_KEY("response_type response", OPT_SET("string", set_response), OPT_UNSET("`singleton`"), OPT_LIVE,
+            "Replies of a service to one request: `singleton`, `stream` or `chunked`."),
+    OPT_KEY("response_threshold threshold response_max_time response_time",
+            OPT_SET("duration", set_threshold), OPT_UNSET("2m"), OPT_LIVE,
+            "Time after which a service's reply is no longer forwarded."),
+    OPT_KEY("latency", OPT_BLOCK("subject or block", set_latency, latency_block), OPT_NONE, OPT_LIVE,
+            "Publish latency measurements of a service."),
+    OPT_KEY("allow_trace", OPT_SET("boolean", set_export_trace), OPT_UNSET("`false`"), OPT_LIVE,
+            "Let message traces continue into this service."),
 };
-static const struct opt_block export_block = {.keys = export_keys,
-                                              .count = sizeof export_keys / sizeof export_keys[0],
-                                              .unknown_before = "unknown field ",
-                                              .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_export_block = {OPT_KEYS("accounts.NAME.exports", export_keys),
+                                           .unknown_before = "unknown field ", .unknown_after = ""};
 
 /* An array of maps, or NULL after the error. */
 static const struct cfg_list *read_items(struct opt_reader *r, const struct cfg_value *v, const char *what)
@@ -248,7 +264,7 @@ void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct ac
     for (size_t n = 0; n < list->count; n++) {
         struct export_item item = {.kind = ITEM_NONE};
         if (is_item(r, list->items[n], "Export") &&
-            opt_read_block(r, &export_block, &item, list->items[n]->map, NULL) && item.kind != ITEM_NONE)
+            opt_read_block(r, &opt_export_block, &item, list->items[n]->map, NULL) && item.kind != ITEM_NONE)
             exports[account->export_count++] = item.config;
     }
 }
@@ -262,13 +278,16 @@ struct import_item {
     const struct cfg_value *trace_at;
 };
 
-#define ORIGIN(name, member) OPT_KEY(name, OPT_STRING, struct import_config, member)
-
-static const struct opt_key origin_keys[] = {ORIGIN("account", account), ORIGIN("subject", subject)};
-static const struct opt_block origin_block = {.keys = origin_keys,
-                                              .count = sizeof origin_keys / sizeof origin_keys[0],
-                                              .unknown_before = "unknown field ",
-                                              .unknown_after = ""};
+#define OPT_OWNER struct import_config
+static const struct opt_key origin_keys[] = {
+    OPT_KEY("account", OPT_FIELD(OPT_STRING, account), OPT_UNSET("required"), OPT_LIVE,
+            "The exporting account."),
+    OPT_KEY("subject", OPT_FIELD(OPT_STRING, subject), OPT_UNSET("required"), OPT_LIVE,
+            "The subject in that account."),
+};
+#undef OPT_OWNER
+static const struct opt_block origin_block = {OPT_KEYS("Import sources", origin_keys),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 static void set_origin(struct opt_reader *r, struct import_item *i, const struct cfg_value *v,
                        enum item_kind kind)
@@ -346,18 +365,24 @@ static bool set_import_trace(struct opt_reader *r, void *into, const struct cfg_
     return opt_bool(r, e->value, &i->config.allow_trace);
 }
 
+#define OPT_OWNER struct import_item
 static const struct opt_key import_keys[] = {
-    OPT_KEY_SET("stream", set_import_stream),
-    OPT_KEY_SET("service", set_import_service),
-    OPT_KEY_SET("prefix", set_prefix),
-    OPT_KEY_SET("to", set_to),
-    OPT_KEY("share", OPT_BOOL, struct import_item, config.share),
-    OPT_KEY_SET("allow_trace", set_import_trace),
+    OPT_KEY("stream", OPT_BLOCK("block", set_import_stream, origin_block), OPT_NONE, OPT_LIVE,
+            "The stream export to import. Set either this or `service`."),
+    OPT_KEY("service", OPT_BLOCK("block", set_import_service, origin_block), OPT_NONE, OPT_LIVE,
+            "The service export to import."),
+    OPT_KEY("to", OPT_SET("subject", set_to), OPT_UNSET("the same subject"), OPT_LIVE,
+            "The subject in this account."),
+    OPT_KEY("prefix", OPT_SET("subject", set_prefix), OPT_NONE, OPT_LIVE,
+            "Prefix for the subjects of an imported stream, instead of `to`."),
+    OPT_KEY("share", OPT_FIELD(OPT_BOOL, config.share), OPT_NONE, OPT_LIVE,
+            "Give the service details of the requesting client."),
+    OPT_KEY("allow_trace", OPT_SET("boolean", set_import_trace), OPT_UNSET("`false`"), OPT_LIVE,
+            "Let message traces continue through this stream import."),
 };
-static const struct opt_block import_block = {.keys = import_keys,
-                                              .count = sizeof import_keys / sizeof import_keys[0],
-                                              .unknown_before = "unknown field ",
-                                              .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_import_block = {OPT_KEYS("accounts.NAME.imports", import_keys),
+                                           .unknown_before = "unknown field ", .unknown_after = ""};
 
 static slice local_subject(const struct import_config *c)
 {
@@ -392,8 +417,8 @@ void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct ac
     for (size_t n = 0; n < list->count; n++) {
         struct import_item item = {.kind = ITEM_NONE};
         if (is_item(r, list->items[n], "Import") &&
-            opt_read_block(r, &import_block, &item, list->items[n]->map, NULL) && item.kind != ITEM_NONE &&
-            is_new_service(r, account, &item.config, list->items[n]))
+            opt_read_block(r, &opt_import_block, &item, list->items[n]->map, NULL) &&
+            item.kind != ITEM_NONE && is_new_service(r, account, &item.config, list->items[n]))
             imports[account->import_count++] = item.config;
     }
 }

@@ -99,7 +99,16 @@ static bool read_pair_file(struct opt_reader *r, const struct cfg_entry *e, slic
     return true;
 }
 
-/* One of certs; its keys are read with case. */
+enum { PAIR_CERT, PAIR_KEY };
+static const struct opt_key pair_keys[] = {
+    [PAIR_CERT] = OPT_KEY("cert_file", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+                          "Certificate chain, in PEM."),
+    [PAIR_KEY] = OPT_KEY("key_file", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+                         "Its private key, in PEM."),
+};
+static const struct opt_block pair_block = {OPT_KEYS("tls.certs", pair_keys), .exact_case = true};
+
+/* Reads one entry of certs. */
 static bool read_pair(struct opt_reader *r, const struct cfg_value *v, struct opt_tls_cert *out)
 {
     if (v->type != CFG_MAP) {
@@ -108,11 +117,12 @@ static bool read_pair(struct opt_reader *r, const struct cfg_value *v, struct op
     }
     const struct cfg_value *last = v;
     for (const struct cfg_entry *e = v->map->first; e != NULL; e = e->next) {
+        int key = opt_key_index(&pair_block, e->key);
         last = e->value;
-        if (slice_eq_str(e->key, "cert_file")) {
+        if (key == PAIR_CERT) {
             if (!read_pair_file(r, e, &out->cert_file))
                 return false;
-        } else if (slice_eq_str(e->key, "key_file")) {
+        } else if (key == PAIR_KEY) {
             if (!read_pair_file(r, e, &out->key_file))
                 return false;
         } else {
@@ -387,38 +397,57 @@ static bool set_match_skip(struct opt_reader *r, void *into, const struct cfg_en
  */
 
 static const struct opt_key keys[] = {
-    OPT_KEY_SET("cert_file", set_cert_file),
-    OPT_KEY_SET("key_file", set_key_file),
-    OPT_KEY_SET("ca_file", set_ca_file),
-    OPT_KEY_SET("certs", set_certs),
-    OPT_KEY_SET("certificates", set_certs),
-    OPT_KEY_SET("verify", set_verify),
-    OPT_KEY_SET("verify_and_map", set_verify_and_map),
-    OPT_KEY_SET("verify_cert_and_check_known_urls", set_known_urls),
-    OPT_KEY_SET("insecure", set_insecure),
-    OPT_KEY_SET("cipher_suites", set_cipher_suites),
-    OPT_KEY_SET("curve_preferences", set_curves),
-    OPT_KEY_SET("allow_insecure_cipher_suites", set_allow_insecure),
-    OPT_KEY_SET("timeout", set_timeout),
-    OPT_KEY_SET("connection_rate_limit", set_rate_limit),
-    OPT_KEY_SET("pinned_certs", set_pinned),
-    OPT_KEY_SET("min_version", set_min_version),
-    OPT_KEY_SET("handshake_first", set_first),
-    OPT_KEY_SET("first", set_first),
-    OPT_KEY_SET("immediate", set_first),
-    OPT_KEY_SET("ocsp_peer", set_ocsp_peer),
-    OPT_KEY_SET("cert_store", set_store),
-    OPT_KEY_SET("cert_match_by", set_match_by),
-    OPT_KEY_SET("cert_match", set_match),
-    OPT_KEY_SET("ca_certs_match", set_ca_match),
-    OPT_KEY_SET("cert_match_skip_invalid", set_match_skip),
+    OPT_KEY("cert_file", OPT_SET("string", set_cert_file), OPT_NONE, OPT_AS_PARENT,
+            "Certificate chain, in PEM. Relative paths start at the working directory."),
+    OPT_KEY("key_file", OPT_SET("string", set_key_file), OPT_NONE, OPT_AS_PARENT, "Its private key, in PEM."),
+    OPT_KEY("certs certificates", OPT_BLOCK("list of blocks", set_certs, pair_block), OPT_NONE, OPT_AS_PARENT,
+            "Several certificates, chosen by SNI, instead of `cert_file` and `key_file`."),
+    OPT_KEY("ca_file", OPT_SET("string", set_ca_file), OPT_UNSET("the system's"), OPT_AS_PARENT,
+            "Authorities against which peers' certificates are verified."),
+    OPT_KEY("verify", OPT_SET("boolean", set_verify), OPT_UNSET("`false`"), OPT_AS_PARENT,
+            "Require and verify a client certificate."),
+    OPT_KEY("verify_and_map", OPT_SET("boolean", set_verify_and_map), OPT_UNSET("`false`"), OPT_PARTLY,
+            "Also take the user's name from the certificate. A reload cannot change it for clients, gateways "
+            "or leaf nodes."),
+    OPT_KEY("verify_cert_and_check_known_urls", OPT_SET("boolean", set_known_urls), OPT_UNSET("`false`"),
+            OPT_PARTLY,
+            "Routes and gateways only: the peer's certificate must name the host of a configured URL. A "
+            "reload cannot change it for gateways."),
+    OPT_KEY("insecure", OPT_SET("boolean", set_insecure), OPT_UNSET("`false`"), OPT_AS_PARENT,
+            "Do not verify the server to which this one connects. For tests only."),
+    OPT_KEY("pinned_certs", OPT_SET("list", set_pinned), OPT_NONE, OPT_AS_PARENT,
+            "Hex SHA-256 digests of the public keys (SubjectPublicKeyInfo) that peers may have."),
+    OPT_KEY("min_version", OPT_SET("string", set_min_version), OPT_UNSET("`\"1.2\"`"), OPT_AS_PARENT,
+            "`\"1.2\"` or `\"1.3\"`, in quotes."),
+    OPT_KEY("cipher_suites", OPT_SET("list", set_cipher_suites), OPT_UNSET("the secure ones"), OPT_AS_PARENT,
+            "Cipher suites in order of preference. `midge --help_tls` lists the names."),
+    OPT_KEY("allow_insecure_cipher_suites", OPT_SET("boolean", set_allow_insecure), OPT_UNSET("`false`"),
+            OPT_AS_PARENT, "Allow weak suites in `cipher_suites`."),
+    OPT_KEY("curve_preferences", OPT_SET("list", set_curves), OPT_UNSET("OpenSSL's"), OPT_AS_PARENT,
+            "Key exchange groups in order of preference."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2"), OPT_PARTLY,
+            "Time in which the handshake must finish. A reload cannot change it for gateways or leaf nodes."),
+    OPT_KEY("handshake_first first immediate", OPT_SET("boolean, `auto` or duration", set_first),
+            OPT_UNSET("`false`"), OPT_AS_PARENT,
+            "Do the handshake before sending INFO. `auto` (50 ms) or a duration falls back to INFO for "
+            "clients that stay silent that long."),
+    OPT_KEY("connection_rate_limit", OPT_SET("integer", set_rate_limit), OPT_UNSET("unlimited"),
+            OPT_RESTART_CUSTOM, "Client handshakes per second."),
+    OPT_KEY("ocsp_peer", OPT_BLOCK("boolean or block", set_ocsp_peer, opt_ocsp_peer_block),
+            OPT_UNSET("`false`"), OPT_AS_PARENT, "Check peers' certificates with their OCSP responders."),
+    OPT_KEY("cert_store", OPT_SET("string", set_store), OPT_NONE, OPT_AS_PARENT,
+            "Windows certificate store. Not supported: setting it is an error."),
+    OPT_KEY("cert_match_by", OPT_SET("string", set_match_by), OPT_NONE, OPT_AS_PARENT,
+            "Belongs to `cert_store`; no effect."),
+    OPT_KEY("cert_match", OPT_SET("string", set_match), OPT_NONE, OPT_AS_PARENT,
+            "Belongs to `cert_store`; no effect."),
+    OPT_KEY("ca_certs_match", OPT_SET("string or list", set_ca_match), OPT_NONE, OPT_AS_PARENT,
+            "Belongs to `cert_store`; no effect."),
+    OPT_KEY("cert_match_skip_invalid", OPT_SET("boolean", set_match_skip), OPT_NONE, OPT_AS_PARENT,
+            "Belongs to `cert_store`; no effect."),
 };
-static const struct opt_block tls_block = {.keys = keys,
-                                           .count = sizeof keys / sizeof keys[0],
-                                           .unknown_before = IN_TLS "unknown field ",
-                                           .unknown_after = "",
-                                           .unknown_if_used = true,
-                                           .unknown_ends = true};
+const struct opt_block opt_tls_block = {OPT_KEYS("tls", keys), .unknown_before = IN_TLS "unknown field ",
+                                        .unknown_after = "", .unknown_if_used = true, .unknown_ends = true};
 
 /* cert_file and key_file become the one certificate. What is wrong with them, or NULL. */
 static const char *take_pair(struct opt_reader *r, struct tls_block *b)
@@ -444,7 +473,7 @@ static struct opt_tls *read_tls(struct opt_reader *r, const struct cfg_value *v,
     const struct cfg_map *map;
     struct tls_block b = {.of_peers = of_peers};
     size_t errors = r->report->errors.count;
-    if (!opt_map(r, v, &map) || !opt_read_block(r, &tls_block, &b, map, NULL) ||
+    if (!opt_map(r, v, &map) || !opt_read_block(r, &opt_tls_block, &b, map, NULL) ||
         r->report->errors.count > errors)
         return NULL;
     if (b.insecure.len > 0 && !b.allow_insecure) {

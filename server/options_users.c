@@ -147,26 +147,25 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
     return true;
 }
 
-#define ROW(name, member) OPT_KEY(name, OPT_STRING, struct user_config, member)
-
+#define OPT_OWNER struct user_config
 static const struct opt_key user_keys[] = {
-    ROW("user", user),
-    ROW("username", user),
-    ROW("pass", password),
-    ROW("password", password),
-    ROW("nkey", nkey),
-    OPT_KEY_SET("permission", set_permissions),
-    OPT_KEY_SET("permissions", set_permissions),
-    OPT_KEY_SET("authorization", set_permissions),
-    OPT_KEY_SET("allowed_connection_types", set_connection_types),
-    OPT_KEY_SET("connection_types", set_connection_types),
-    OPT_KEY_SET("clients", set_connection_types),
-    OPT_KEY("proxy_required", OPT_BOOL, struct user_config, proxy_required),
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_LIVE,
+            "User name. With `verify_and_map`, a name from the client's certificate."),
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_LIVE,
+            "Password, in plain text or as a bcrypt hash."),
+    OPT_KEY("nkey", OPT_FIELD(OPT_STRING, nkey), OPT_NONE, OPT_LIVE,
+            "Public user nkey, instead of a name and password."),
+    OPT_KEY("permissions permission authorization", OPT_BLOCK("block", set_permissions, opt_permission_block),
+            OPT_UNSET("the default permissions"), OPT_LIVE, "What the user may publish and subscribe to."),
+    OPT_KEY("allowed_connection_types connection_types clients",
+            OPT_SET("string or list", set_connection_types), OPT_UNSET("all"), OPT_LIVE,
+            "Any of `STANDARD`, `WEBSOCKET`, `LEAFNODE`, `LEAFNODE_WS`, `MQTT`, `MQTT_WS` and `IN_PROCESS`."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_LIVE,
+            "Accept this user only through a trusted proxy."),
 };
-static const struct opt_block user_block = {.keys = user_keys,
-                                            .count = sizeof user_keys / sizeof user_keys[0],
-                                            .unknown_before = "unknown field ",
-                                            .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_user_block = {OPT_KEYS("Users", user_keys), .unknown_before = "unknown field ",
+                                         .unknown_after = ""};
 
 /* The errors that end the whole list in Go. */
 static const char *user_error(const struct user_config *u)
@@ -189,7 +188,7 @@ static bool read_user(struct opt_reader *r, const struct cfg_value *v, struct op
     }
     struct user_config user = {.user = SLICE_EMPTY};
     const struct cfg_value *last = v;
-    if (!opt_read_block(r, &user_block, &user, v->map, &last))
+    if (!opt_read_block(r, &opt_user_block, &user, v->map, &last))
         return false;
     const char *error = user_error(&user);
     if (error != NULL) {

@@ -72,37 +72,54 @@ static bool set_headers(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-#define ROW(name, kind, member) OPT_KEY(name, kind, struct opt_websocket, member)
-
+#define OPT_OWNER struct opt_websocket
 static const struct opt_key keys[] = {
-    OPT_LISTENER_KEYS,
-    ROW("advertise", OPT_STRING, advertise),
-    ROW("no_tls", OPT_BOOL, no_tls),
-    ROW("same_origin", OPT_BOOL, same_origin),
-    OPT_KEY_SET("allowed_origins", set_origins),
-    OPT_KEY_SET("allowed_origin", set_origins),
-    OPT_KEY_SET("allow_origins", set_origins),
-    OPT_KEY_SET("allow_origin", set_origins),
-    OPT_KEY_SET("origins", set_origins),
-    OPT_KEY_SET("origin", set_origins),
-    OPT_KEY_SET("handshake_timeout", set_handshake_timeout),
-    ROW("compress", OPT_BOOL, compress),
-    ROW("compression", OPT_BOOL, compress),
-    ROW("jwt_cookie", OPT_STRING, jwt_cookie),
-    ROW("user_cookie", OPT_STRING, user_cookie),
-    ROW("pass_cookie", OPT_STRING, pass_cookie),
-    ROW("token_cookie", OPT_STRING, token_cookie),
-    OPT_KEY_SET("headers", set_headers),
-    OPT_KEY_SET("ping_interval", set_ping_interval),
+    OPT_KEY("listen", OPT_SET("address", opt_set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Address for WebSocket clients. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, l.host), OPT_UNSET("`0.0.0.0`"), OPT_RESTART("Websocket"),
+            "Interface for WebSocket clients."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, l.port), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Port for WebSocket clients. -1 picks a free port."),
+    OPT_KEY("tls", OPT_BLOCK("block", opt_set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS for this listener, required unless `no_tls` is set. A reload reads the certificates again, "
+            "but cannot turn TLS on or off."),
+    OPT_KEY("no_tls", OPT_FIELD(OPT_BOOL, no_tls), OPT_NONE, OPT_RESTART("Websocket"),
+            "Serve plain `ws://`, for example behind a proxy that terminates TLS."),
+    OPT_KEY("authorization authentication", OPT_BLOCK("block", opt_set_login, opt_login_block),
+            OPT_UNSET("that of clients"), OPT_RESTART_CUSTOM, "Credentials for this listener."),
+    OPT_KEY("no_auth_user", OPT_FIELD(OPT_STRING, l.no_auth_user), OPT_UNSET("the server's"),
+            OPT_RESTART("Websocket"), "User as which WebSocket clients without credentials log in."),
+    OPT_KEY("advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE, OPT_RESTART("Websocket"),
+            "`host[:port]` that WebSocket clients are told to use."),
+    OPT_KEY("same_origin", OPT_FIELD(OPT_BOOL, same_origin), OPT_NONE, OPT_RESTART("Websocket"),
+            "Require the `Origin` header to match the request's host."),
+    OPT_KEY("allowed_origins allowed_origin allow_origins allow_origin origins origin",
+            OPT_SET("string or list", set_origins), OPT_UNSET("all"), OPT_RESTART_CUSTOM,
+            "Origins from which browsers may connect."),
+    OPT_KEY("handshake_timeout", OPT_FIELD_SET(OPT_DURATION, handshake_timeout_ns, set_handshake_timeout),
+            OPT_NONE, OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
+    OPT_KEY("compression compress", OPT_FIELD(OPT_BOOL, compress), OPT_NONE, OPT_RESTART("Websocket"),
+            "Offer permessage-deflate."),
+    OPT_KEY("jwt_cookie", OPT_FIELD(OPT_STRING, jwt_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds a bearer user JWT. Needs operator mode."),
+    OPT_KEY("user_cookie", OPT_FIELD(OPT_STRING, user_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the user name."),
+    OPT_KEY("pass_cookie", OPT_FIELD(OPT_STRING, pass_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the password."),
+    OPT_KEY("token_cookie", OPT_FIELD(OPT_STRING, token_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the token."),
+    OPT_KEY("headers", OPT_SET("map of strings", set_headers), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Headers that are added to the upgrade response."),
+    OPT_KEY("ping_interval", OPT_FIELD_SET(OPT_DURATION, ping_interval_ns, set_ping_interval),
+            OPT_UNSET("the server's"), OPT_RESTART("Websocket"), "Time between PINGs to a WebSocket client."),
 };
-static const struct opt_block block = {.keys = keys,
-                                       .count = sizeof keys / sizeof keys[0],
-                                       .unknown_before = "unknown field ",
-                                       .unknown_after = ""};
+#undef OPT_OWNER
+const struct opt_block opt_websocket_block = {OPT_KEYS("websocket", keys), OPT_IN_OPTIONS(websocket),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
 
 bool opt_read_websocket(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    opt_read_named(r, "websocket", &block, &((struct options *)into)->websocket, e->value);
+    opt_read_named(r, "websocket", &opt_websocket_block, &((struct options *)into)->websocket, e->value);
     return true;
 }
 

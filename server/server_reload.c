@@ -238,7 +238,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
     }
     const struct options_bound bound = {.port = server_port(s),
                                         .websocket = atomic_load(&s->websocket_port),
-                                        .mqtt = atomic_load(&s->mqtt_port)};
+                                        .mqtt = atomic_load(&s->mqtt_port),
+                                        .jetstream = s->jetstream != NULL};
     options_compare(s->options, options, bound, arena, diff);
     if (diff->error != NULL) {
         server_fail(err, diff->error);

@@ -65,7 +65,7 @@ static slice without_advice(slice line)
 {
     const char *bracket = memmem(line.ptr, line.len, " (", 2);
     return bracket != NULL && (memmem(line.ptr, line.len, ": interface conversion: ", 24) != NULL ||
-                               memmem(line.ptr, line.len, " is meant?)", 11) != NULL ||
+                               memmem(line.ptr, line.len, " (did you mean ", 15) != NULL ||
                                memmem(line.ptr, line.len, "should be converted", 19) != NULL)
                ? slice_first(line, (size_t)((const uint8_t *)bracket - line.ptr))
                : line;
@@ -187,8 +187,8 @@ static void test_advice(void)
     check_report("max_payload: 1.5", WRONG("float64", "int64") "(1.5 is no whole number)\n\n");
     check_report("debug: \"true\"", WRONG("string", "bool") "(\"true\" is neither true nor false)\n\n");
     check_report("log_time: true\nprot: 1\nnothing_like_it: 1",
-                 "c.conf:1:0: unknown field \"log_time\" (logtime is meant?)\n"
-                 "c.conf:2:1: unknown field \"prot\" (port is meant?)\n"
+                 "c.conf:1:0: unknown field \"log_time\" (did you mean logtime?)\n"
+                 "c.conf:2:1: unknown field \"prot\" (did you mean port?)\n"
                  "c.conf:3:1: unknown field \"nothing_like_it\"\n\n");
     check_report("no_auth_user: 5", WRONG("int64", "string") "(write the text in quotes)\n\n");
     check_report("tls: 1", WRONG("int64", "map[string]interface {}") "(a block { ... } is wanted)\n\n");
