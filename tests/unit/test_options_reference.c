@@ -319,7 +319,7 @@ static void test_refusals(void)
     check_reload("jetstream {prev_key: a}", "jetstream {prev_key: b}", true,
                  "config reload not supported for JetStreamOldKey: old=[REDACTED], new=[REDACTED]");
     /* Writing a default out changes nothing. */
-    check_reload("jetstream {}", "max_pending: 64MB, jetstream {max_buffered_msgs: 100000}", true, "");
+    check_reload("jetstream {}", "max_pending: 64MB, jetstream {request_queue_limit: 10000}", true, "");
     /* JetStream takes its settings when it first starts, and keeps them while it is turned off. */
     check_reload("", "jetstream {domain: a}", false, "");
     check_reload("", "jetstream {domain: a}", true,
