@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_impl.h"
 
 #include <inttypes.h>
+#include <midge/subject.h>
 #include <stdlib.h>
 
 #define PURGE_PIECE 10000 /* messages that one turn looks at */
@@ -12,21 +13,38 @@ struct purge {
     struct store_cursor cursor;
     uint64_t below;
     uint64_t keep;
-    uint64_t last; /* the stream's, when it was asked for */
     stream_done_fn done;
     void *ctx;
     size_t filter_len;
     uint8_t filter[];
 };
 
+/* Reads from the store what a purge has removed. A purge takes the oldest matches, so every match below the
+ * first remaining one is gone. The request cannot tell that: `keep`, a sequence past the end, a failure and
+ * messages that arrive meanwhile all make it differ from the result. */
+static struct stream_purged purge_result(struct stream *s, slice filter)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    struct store_subject_state left = {.msgs = st.msgs, .first = st.first};
+    enum store_rc rc = STORE_OK;
+    if (filter.len > 0)
+        rc = codec_subject_has_wildcard(filter) ? store_filtered_state(s->store, filter, 0, &left)
+                                                : store_subject_state(s->store, filter, &left);
+    if (rc == STORE_NOT_FOUND || (rc == STORE_OK && left.msgs == 0))
+        return (struct stream_purged){.filter = filter, .first = 1, .last = st.last};
+    if (rc == STORE_OK && left.first > 0)
+        return (struct stream_purged){.filter = filter, .first = 1, .last = left.first - 1};
+    return (struct stream_purged){.first = 1, .last = st.last, .some = true};
+}
+
 static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
 {
     struct js_failure why = {0};
-    slice filter = slice_make(p->filter, p->filter_len);
-    members_purged(
-        s,
-        &(struct stream_purged){.filter = filter, .first = 1, .last = p->below > 0 ? p->below - 1 : p->last},
-        now);
+    if (s->members.count > 0) {
+        const struct stream_purged gone = purge_result(s, slice_make(p->filter, p->filter_len));
+        members_purged(s, &gone, now);
+    }
     if (rc == STORE_OK) {
         stream_after(s, p->done, p->ctx, p->cursor.count);
     } else {
@@ -74,7 +92,6 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
                   int64_t now)
 {
     struct js_failure why = {0};
-    struct store_state st;
     struct purge *p = malloc(sizeof(*p) + r->filter.len), **end = &s->purges;
     stream_mend(s, now);
     bool allowed = r->decided || may(s, s->config.deny_purge, JS_ERR_STREAM_PURGE_FAILED,
@@ -86,8 +103,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
         done(ctx, &why, 0);
         return;
     }
-    store_state(s->store, &st);
-    *p = (struct purge){.below = r->seq, .keep = r->keep, .last = st.last, .done = done, .ctx = ctx};
+    *p = (struct purge){.below = r->seq, .keep = r->keep, .done = done, .ctx = ctx};
     p->filter_len = r->filter.len;
     memcpy(p->filter, slice_ptr(r->filter), r->filter.len);
     while (*end != NULL)
