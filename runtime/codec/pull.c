@@ -109,8 +109,8 @@ static int64_t read_batch(slice text)
     return text.ptr[0] == '-' || v == 0 ? 1 : v;
 }
 
-bool codec_pull_read(slice body, struct codec_pull *p, struct codec_arena *arena,
-                     struct codec_json_error *error)
+bool codec_pull_read_exact(slice body, struct codec_pull *p, struct codec_arena *arena,
+                           struct codec_json_error *error)
 {
     while (body.len > 0 && is_space(body.ptr[0]))
         body = slice_from(body, 1);
@@ -131,6 +131,14 @@ bool codec_pull_read(slice body, struct codec_pull *p, struct codec_arena *arena
             return false;
     }
     p->json = true;
+    return true;
+}
+
+bool codec_pull_read(slice body, struct codec_pull *p, struct codec_arena *arena,
+                     struct codec_json_error *error)
+{
+    if (!codec_pull_read_exact(body, p, arena, error))
+        return false;
     if (p->batch <= 0)
         p->batch = 1;
     return true;

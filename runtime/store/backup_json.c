@@ -92,10 +92,9 @@ static void put_map(struct byte_buf *out, const char *key, const struct seqmap *
         out->failed = true;
         return;
     }
-    for (size_t i = 0; i < map->cap; i++) {
-        if (map->slots[i].key != 0 && map->slots[i].key <= last)
-            list[n++] = map->slots[i];
-    }
+    for (const struct seqmap_entry *e = seqmap_after(map, 0); e != NULL && e->key <= last;
+         e = seqmap_after(map, e->key))
+        list[n++] = *e;
     qsort(list, n, sizeof *list, by_text);
     for (size_t i = 0; i < n; i++) {
         if (i == 0) {

@@ -48,6 +48,11 @@ bool consumer_store_has_state(const struct consumer_store *);
 
 enum store_rc consumer_store_delivered(struct consumer_store *, const struct consumer_delivery *);
 enum store_rc consumer_store_acked(struct consumer_store *, uint64_t dseq, uint64_t sseq);
+void consumer_store_raise_floor(struct consumer_store *);
+void consumer_store_forget(struct consumer_store *, uint64_t sseq);
+void consumer_store_set_lasts_through(struct consumer_store *, uint64_t sseq);
+/* Adds `step` to the delivery time of every pending message, after the wall clock has stepped. */
+void consumer_store_shift_times(struct consumer_store *, int64_t step);
 /* Replace the state (taken over, left empty). STORE_INVALID with the reason in `why`, or STORE_OLD_UPDATE.
  * `force`: no age check, and written at once. */
 enum store_rc consumer_store_update(struct consumer_store *, struct consumer_state *, bool force, int64_t now,

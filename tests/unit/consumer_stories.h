@@ -18,6 +18,7 @@ static const struct story pull_requests[] = {
      "fetch in.1 {\"batch\":5,\"expires\":300000000}\nfetch in.2 "
      "{\"batch\":5,\"max_bytes\":1000,\"expires\":400000000}\n"
      "put a.x 1\ninfo\nwait 500\ninfo"},
+    {"expiry without a batch", "", "", PULL, "fetch in.1 {\"expires\":100000000}\nwait 400"},
     {"no wait", "", "", PULL,
      "fetch in.1 {\"batch\":3,\"no_wait\":true}\nfetch in.1 "
      "{\"batch\":3,\"no_wait\":true,\"expires\":300000000}\n"
@@ -135,7 +136,7 @@ static const struct story redelivery[] = {
     {"once", "", "", OPEN ",\"max_deliver\":1,\"ack_wait\":400000000}",
      "put a.x 1\nput a.x 2\nfetch in.1 1\nwait 700\ninfo\nack 1 1 in.2\ninfo\nfetch in.1 1\ninfo"},
     {"twice", "", "", OPEN ",\"max_deliver\":2,\"ack_wait\":400000000,\"max_ack_pending\":1}",
-     "put a.x 1\nput a.x 2\nfetch in.1 2\nwait 700\ninfo\nwait 600\ninfo\nfetch in.1 1\ninfo\nack 1 1 "
+     "put a.x 1\nput a.x 2\nfetch in.1 3\nwait 600\ninfo\nwait 600\ninfo\nack 1 1 "
      "in.2\ninfo"},
 };
 

@@ -396,39 +396,51 @@ static void test_files(void)
     fixture_stop(&f);
 }
 
-/* The number whose splitmix64 finalizer is y: each step the other way round. */
-static uint64_t unmix(uint64_t y)
+static void compare_with_array(const struct seqmap *m, const bool *has, uint64_t keys)
 {
-    y ^= y >> 31 ^ y >> 62;
-    y *= UINT64_C(0x319642b2d24d8ec3);
-    y ^= y >> 27 ^ y >> 54;
-    y *= UINT64_C(0x96de1b173f119089);
-    return y ^ y >> 30 ^ y >> 60;
+    size_t count = 0;
+    const struct seqmap_entry *e = seqmap_after(m, 0);
+    for (uint64_t key = 1; key <= keys; key++) {
+        CU_ASSERT_EQUAL_FATAL(seqmap_get(m, key) != NULL, has[key]);
+        if (!has[key])
+            continue;
+        CU_ASSERT_FATAL(e != NULL && e->key == key && e->a == ~key);
+        e = seqmap_after(m, key);
+        count++;
+    }
+    CU_ASSERT(e == NULL && m->count == count);
+    CU_ASSERT(m->leaf_count <= 2 + count / 5); /* memory follows the count */
 }
 
-/* A restored state may have any sequences: none that can be chosen before all meet in one place of the table.
- */
-static void test_chosen_sequences(void)
+/* Random puts and removals, in phases that fill and drain the map, against an array. */
+static void test_ordered_map(void)
 {
-    struct seqmap m = {0};
-    size_t run = 0, longest = 0;
-    for (uint64_t i = 1; i <= 20000; i++)
-        CU_ASSERT_PTR_NOT_NULL_FATAL(seqmap_put(&m, unmix(i << 32)));
-    CU_ASSERT_EQUAL(m.count, 20000);
-    for (size_t i = 0; i < m.cap; i++) {
-        run = m.slots[i].key != 0 ? run + 1 : 0;
-        longest = run > longest ? run : longest;
+    enum { KEYS = 2000 };
+    static bool has[KEYS + 200];
+    struct seqmap m = {0}, copy;
+    uint64_t random = 1;
+    for (unsigned step = 0; step < 60000; step++) {
+        random = random * 6364136223846793005u + 1442695040888963407u;
+        uint64_t key = 1 + (random >> 33) % KEYS, dice = (random >> 20) % 1000;
+        if (dice < 2) {
+            uint64_t len = (random >> 50) % 200;
+            seqmap_remove_between(&m, key, key + len);
+            memset(&has[key], 0, len + 1);
+        } else if (dice < (step / 10000 % 2 == 0 ? 900 : 30)) {
+            seqmap_put(&m, key)->a = ~key;
+            has[key] = true;
+        } else {
+            CU_ASSERT_EQUAL_FATAL(seqmap_remove(&m, key), has[key]);
+            has[key] = false;
+        }
+        if (step % 500 == 0)
+            compare_with_array(&m, has, KEYS);
     }
-    CU_ASSERT(longest < 2000);
-    struct seqmap copy;
     CU_ASSERT_TRUE(seqmap_copy(&copy, &m));
-    for (uint64_t i = 1; i <= 20000; i++) {
-        CU_ASSERT_PTR_NOT_NULL(seqmap_get(&copy, unmix(i << 32)));
-        CU_ASSERT_TRUE(seqmap_remove(&m, unmix(i << 32)));
-    }
-    CU_ASSERT_EQUAL(m.count, 0);
+    compare_with_array(&copy, has, KEYS);
+    seqmap_remove_above(&copy, 0);
+    CU_ASSERT(copy.count == 0 && copy.leaves == NULL);
     seqmap_free(&m);
-    seqmap_free(&copy);
 }
 
 /* As the Go server reads it: a file that ends among the redelivered ones has those that are whole. */
@@ -475,13 +487,13 @@ static void test_acks_of_old_entries(void)
     CU_ASSERT_EQUAL(s.floor.consumer, 6);
     CU_ASSERT_EQUAL(s.floor.stream, 17);
     consumer_state_free(&s);
-    /* All that was delivered is below: the floor is where the acknowledgement was. */
+    /* A revived message shares its consumer sequence with the next one, which the floor must not pass. */
     s = (struct consumer_state){.delivered = {6, 20}, .floor = {5, 15}};
     seqmap_put(&s.pending, 17)->a = 6;
     seqmap_put(&s.pending, 20)->a = 6;
     CU_ASSERT_EQUAL(consumer_state_acked(&s, &explicit_policy, 6, 17), STORE_OK);
-    CU_ASSERT_EQUAL(s.floor.consumer, 6);
-    CU_ASSERT_EQUAL(s.floor.stream, 17);
+    CU_ASSERT_EQUAL(s.floor.consumer, 5);
+    CU_ASSERT_EQUAL(s.floor.stream, 19);
     consumer_state_free(&s);
 }
 
@@ -513,7 +525,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_deliveries),     UNIT_TEST(test_ack_explicit),        UNIT_TEST(test_other_policies),
     UNIT_TEST(test_updates),        UNIT_TEST(test_reconciled),          UNIT_TEST(test_when_it_is_written),
     UNIT_TEST(test_bytes),          UNIT_TEST(test_bad_file_is_kept),    UNIT_TEST(test_files),
-    UNIT_TEST(test_previous_key),   UNIT_TEST(test_chosen_sequences),    UNIT_TEST(test_cut_redelivered),
+    UNIT_TEST(test_previous_key),   UNIT_TEST(test_ordered_map),         UNIT_TEST(test_cut_redelivered),
     UNIT_TEST(test_known_delivery), UNIT_TEST(test_acks_of_old_entries), UNIT_TEST(test_sorted),
 };
 

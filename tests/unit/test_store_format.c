@@ -432,9 +432,10 @@ static void test_golden_consumers(void)
         CU_ASSERT_EQUAL(consumer_state_decode(&b, buf_view(&out), text, sizeof text), STORE_OK);
         CU_ASSERT_EQUAL(memcmp(&a.delivered, &b.delivered, 2 * sizeof a.delivered), 0);
         CU_ASSERT_EQUAL(a.pending.count, b.pending.count);
-        for (size_t k = 0; k < a.pending.cap; k++) {
-            const struct seqmap_entry *x = &a.pending.slots[k], *y = seqmap_get(&b.pending, x->key);
-            CU_ASSERT(x->key == 0 || (y != NULL && y->a == x->a && y->b == x->b));
+        for (const struct seqmap_entry *x = seqmap_after(&a.pending, 0); x != NULL;
+             x = seqmap_after(&a.pending, x->key)) {
+            const struct seqmap_entry *y = seqmap_get(&b.pending, x->key);
+            CU_ASSERT(y != NULL && y->a == x->a && y->b == x->b);
         }
         CU_ASSERT_EQUAL(a.redelivered.count, b.redelivered.count);
         buf_free(&out);

@@ -86,6 +86,9 @@ struct codec_pull {
  * false: the object is not right, *error says why. */
 CODEC_API bool codec_pull_read(slice body, struct codec_pull *pull, struct codec_arena *arena,
                                struct codec_json_error *error);
+/* The same, but an object's batch stays as it is written: 0 when it is missing, or negative. */
+CODEC_API bool codec_pull_read_exact(slice body, struct codec_pull *pull, struct codec_arena *arena,
+                                     struct codec_json_error *error);
 
 /* The object, without members that are empty. */
 CODEC_API void codec_pull_write(struct codec_out *out, const struct codec_pull *pull);

@@ -26,10 +26,10 @@ static void settle(struct consumer_group *g, uint64_t seq)
     const struct seqmap *pending = &consumer_store_state(g->options.state)->pending;
     if (!g->options.keeps_interest)
         return;
-    for (size_t i = 0; g->options.policy.ack != CONSUMER_ACK_EXPLICIT && i < pending->cap; i++) {
-        if (pending->slots[i].key != 0 && pending->slots[i].key < seq)
-            g->sink.settled(g->sink.ctx, pending->slots[i].key);
-    }
+    const struct seqmap_entry *e =
+        g->options.policy.ack == CONSUMER_ACK_EXPLICIT ? NULL : seqmap_after(pending, 0);
+    for (; e != NULL && e->key < seq; e = seqmap_after(pending, e->key))
+        g->sink.settled(g->sink.ctx, e->key);
     g->sink.settled(g->sink.ctx, seq);
 }
 
@@ -70,6 +70,16 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
     buf_slice(&g->requests, reply);
 }
 
+/* A skip entry may carry consumer_state.lasts_through after its sequence. Go servers ignore those bytes. */
+static uint64_t lasts_through_of(slice skip_entry)
+{
+    struct byte_reader r = byte_reader_of(skip_entry);
+    (void)take_u8(&r);
+    (void)take_u64(&r);
+    uint64_t through = take_u64(&r);
+    return r.bad || through > STORE_SEQUENCE_MAX ? 0 : through;
+}
+
 static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
 {
     struct entry e;
@@ -95,7 +105,8 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
             take_change(g,
                         &(struct consumer_entry){.kind = e.op == ENTRY_SKIP ? CONSUMER_ENTRY_SKIPPED
                                                                             : CONSUMER_ENTRY_RESET,
-                                                 .stream = e.at.seq},
+                                                 .stream = e.at.seq,
+                                                 .count = e.op == ENTRY_SKIP ? lasts_through_of(bytes) : 0},
                         now);
         return;
     case ENTRY_REQUEST:

@@ -13,6 +13,14 @@ static uint64_t floor_of(void *member)
     return s->pending.count == 0 ? s->delivered.stream : s->floor.stream;
 }
 
+/* Exhausted messages may lie below the floor. */
+static uint64_t needs_none_through(void *member)
+{
+    const struct seqmap_entry *lowest = seqmap_after(&state_of(member)->redelivered, 0);
+    uint64_t floor = floor_of(member);
+    return lowest != NULL && lowest->key <= floor ? lowest->key - 1 : floor;
+}
+
 static bool needs(void *member, uint64_t seq)
 {
     const struct consumer_group *g = member;
@@ -64,7 +72,7 @@ static void rewound(void *member, uint64_t last, int64_t now)
 const struct stream_consumer_ops consumer_group_member = {.wake = wake,
                                                           .fetched = fetched,
                                                           .needs = needs,
-                                                          .floor = floor_of,
+                                                          .floor = needs_none_through,
                                                           .removed = removed,
                                                           .purged = purged,
                                                           .rewound = rewound};

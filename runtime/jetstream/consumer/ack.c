@@ -5,32 +5,34 @@
 
 /* ---- what an ack settles ---- */
 
-/* Everything pending up to `seq` is settled with it; the stream is told of each. */
+/* Settles every exhausted and every pending message up to `seq`, and tells the stream of each. */
 static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
+    const struct seqmap_entry *e;
+    struct byte_buf settled = {0};
     uint64_t last = 0;
-    struct seqmap gone = {0};
-    if (dseq <= s->floor.consumer || seq <= s->floor.stream)
-        return;
-    for (size_t i = 0; i < s->pending.cap; i++) {
-        uint64_t key = s->pending.slots[i].key;
-        if (key == 0 || key > seq)
-            continue;
-        last = key > last ? key : last;
-        if (keeps_interest(c) && seqmap_put(&gone, key) == NULL)
-            say(c, 2, "could not release message %llu: out of memory", (unsigned long long)key);
+    for (uint64_t at = 0; (e = seqmap_after(&s->redelivered, at)) != NULL && e->key <= seq;) {
+        at = e->key;
+        if (seqmap_get(&s->pending, at) == NULL)
+            settle(c, dseq, at, true, now);
     }
-    /* What was asked for may have passed its last delivery: then the one before it counts. */
-    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_ACKED, .consumer = dseq, .stream = last};
+    while ((e = seqmap_after(&s->pending, last)) != NULL && e->key <= seq) {
+        last = e->key;
+        dseq = dseq > e->a ? dseq : e->a;
+        if (keeps_interest(c))
+            buf_u64(&settled, last);
+    }
     if (last > 0)
-        (void)decide(c, &e, now);
-    seq_queue_remove_below(&c->again, seq + 1);
-    for (size_t i = 0; i < gone.cap; i++) {
-        if (gone.slots[i].key != 0)
-            c->sink->settled(c->ctx, gone.slots[i].key);
-    }
-    seqmap_free(&gone);
+        (void)decide(
+            c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_ACKED, .consumer = dseq, .stream = last}, now);
+    seq_queue_remove_below(&c->again, last + 1);
+    struct byte_reader r = byte_reader_of(buf_view(&settled));
+    while (!settled.failed && reader_left(&r) > 0)
+        c->sink->settled(c->ctx, take_u64(&r));
+    if (settled.failed)
+        c->sink->settled(c->ctx, 0);
+    buf_free(&settled);
 }
 
 void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t now)
@@ -39,7 +41,7 @@ void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t 
     const struct consumer_entry acked = {
         .kind = CONSUMER_ENTRY_ACKED, .consumer = e != NULL ? e->a : dseq, .stream = seq};
     (void)decide(c, &acked, now);
-    seq_queue_remove(&c->again, seq);
+    dequeue(c, seq);
     if (tell && keeps_interest(c))
         c->sink->settled(c->ctx, seq);
 }
@@ -93,7 +95,7 @@ static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 {
     int64_t then = now + span(wait) - ack_wait_of(c, seq);
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
-                                     redeliveries_of(c, seq) + 1, then};
+                                     1, then};
     seq_queue_remove(&c->again, seq);
     (void)decide(c, &e, now);
     expect_ack(c, seq, then);
@@ -103,8 +105,7 @@ static void refuse_message(struct consumer *c, const struct codec_ack_reply *to,
 {
     const struct consumer_state *s = state_of(c);
     int64_t wait = 0;
-    if (to->consumer_seq <= s->floor.consumer || to->consumer_seq > next_delivery(c) ||
-        seqmap_get(&s->pending, to->stream_seq) == NULL)
+    if (to->consumer_seq > next_delivery(c) || seqmap_get(&s->pending, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
     if (!codec_ack_delay(rest, &wait))
@@ -114,7 +115,7 @@ static void refuse_message(struct consumer *c, const struct codec_ack_reply *to,
         delay(c, to->stream_seq, wait, now);
         return;
     }
-    queue_again(c, to->stream_seq);
+    retry(c, to->stream_seq, now);
 }
 
 bool consumer_takes_acks(const struct consumer *c)

@@ -51,7 +51,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     bool failed;
     struct seqmap_entry *pending = seqmap_sorted(&state_of(c)->pending, &failed);
     for (size_t i = 0, n = pending == NULL ? 0 : state_of(c)->pending.count; i < n; i++)
-        queue_again(c, pending[i].key);
+        retry(c, pending[i].key, now);
     free(pending);
     if (failed)
         say(c, 2, "out of memory: what is pending waits for its time");
@@ -67,6 +67,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     const struct consumer_policy policy = {c->config.ack_policy,
                                            c->config.max_deliver > 0 ? (uint64_t)c->config.max_deliver : 0};
     consumer_store_set_policy(c->store, &policy);
+    if (c->config.max_deliver != old.max_deliver)
+        apply_max_deliver(c, now);
     if (!slice_eq(c->config.deliver_subject, old.deliver_subject))
         move_to_new_subject(c, now);
     if (!same_waits(&c->config, &old))
@@ -79,8 +81,10 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
         start_pause(c, now);
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
         release_pin(c, NULL, now);
-    if (!same_filters(c, &old))
+    if (!same_filters(c, &old)) {
+        (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_anew(c);
+    }
     make_ready(c);
 }
 
@@ -115,18 +119,57 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         return false;
     if (seq > STORE_SEQUENCE_MAX)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
+    uint64_t unneeded = consumer_needs_none_through(c);
     *at = seq > 0 ? seq : consumer_floor(c) + 1;
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
     if (!decide(c, &e, now))
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
     c->next = *at;
-    forget_lasts(c);
+    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     seq_queue_free(&c->again);
+    seq_queue_free(&c->revived);
     due_heap_free(&c->due);
     c->last_delivery = c->last_ack = STORE_TIME_NONE;
     c->flow =
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
     count_anew(c);
     make_ready(c);
+    if (c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
+        c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */
     return true;
+}
+
+/* ---- the wall clock ---- */
+
+/* Moves a time, unless it stands for "now", "never" or "none". */
+static void shift(int64_t *time, int64_t step)
+{
+    if (*time == CONSUMER_NOW || *time == CONSUMER_IDLE || *time == STORE_TIME_NONE)
+        return;
+    if (step > 0 && *time > CONSUMER_IDLE - step)
+        *time = CONSUMER_IDLE;
+    else
+        *time = *time + step > CONSUMER_NOW ? *time + step : CONSUMER_NOW + 1;
+}
+
+void consumer_clock_stepped(struct consumer *c, int64_t step)
+{
+    for (int i = 0; i < TIMERS; i++) {
+        if (i != TIMER_PAUSE)
+            shift(&c->timers[i], step);
+    }
+    for (struct request *r = c->waiting.first; r != NULL; r = r->next) {
+        shift(&r->expires, step);
+        shift(&r->heartbeat_at, step);
+    }
+    for (size_t i = 0; i < c->due.count; i++)
+        shift(&c->due.items[i].at, step);
+    consumer_store_shift_times(c->store, step);
+    shift(&c->waiting.swept, step);
+    shift(&c->last_use, step);
+    shift(&c->replay_at, step);
+    shift(&c->rate_at, step);
+    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
+        set_timer(c, TIMER_FLUSH, CONSUMER_NOW);
+    make_ready(c); /* that turn sets the owner's timer again */
 }

@@ -63,7 +63,7 @@ static enum turn turn_of(const struct consumer *c, const struct request *r, bool
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT)
         return pin_turn(c, r);
     if (c->config.priority_policy == PRIORITY_OVERFLOW)
-        return overflows(c, r, c->ahead + !first) ? TURN_YES : TURN_PASS;
+        return overflows(c, r, num_pending(c) + !first) ? TURN_YES : TURN_PASS;
     return TURN_YES;
 }
 

@@ -62,6 +62,8 @@ static void tell_next(struct consumer *c)
 enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_entry *e, int64_t now)
 {
     const struct consumer_delivery d = {e->consumer, e->stream, e->count, e->ts};
+    if (e->count > 0 && (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET))
+        consumer_store_set_lasts_through(s, e->count);
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
         return consumer_store_delivered(s, &d);
@@ -76,11 +78,16 @@ enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_ent
     return STORE_INVALID;
 }
 
+void flush_soon(struct consumer *c, int64_t now)
+{
+    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
+        set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
+}
+
 bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
     enum store_rc rc = consumer_apply(c->store, e, now);
-    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
-        set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
+    flush_soon(c, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         say(c, 3, "could not keep its state: %s", store_rc_text(rc));
     if (rc == STORE_OK && c->sink->decided != NULL)
@@ -132,9 +139,9 @@ static int64_t last_wait(const struct consumer *c)
 {
     const struct seqmap *pending = &state_of(c)->pending;
     int64_t last = 0;
-    for (size_t i = 0; i < pending->cap; i++) {
-        const struct seqmap_entry *e = &pending->slots[i];
-        int64_t until = e->key == 0 ? 0 : e->b + ack_wait_of(c, e->key);
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
+         e = seqmap_after(pending, e->key)) {
+        int64_t until = e->b + ack_wait_of(c, e->key);
         last = until > last ? until : last;
     }
     return last;
@@ -192,11 +199,12 @@ static void run_timers(struct consumer *c, int64_t now)
 void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 {
     c->told = RUNNING;
+    catch_up(c, now);
     run_timers(c, now);
     if (is_due(c, TIMER_READY, now)) {
         enum sent sent = deliver(c, now, budget);
         if (c->waiting.no_wait > 0 && (sent == SENT_NONE || sent == SENT_FULL))
-            (void)waiting_sweep(c, sent == SENT_NONE && !more_to_come(c), now);
+            (void)waiting_sweep(c, sent == SENT_FULL || !more_to_come(c), now);
     }
     if (is_due(c, TIMER_REQUESTS, now))
         (void)waiting_sweep(c, false, now);
@@ -218,6 +226,10 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 static void go_on(struct consumer *c, int64_t now)
 {
     c->next = state_of(c)->delivered.stream + 1;
+    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    apply_max_deliver(c, now);
+    if (state_of(c)->redelivered.count > 0)
+        set_timer(c, TIMER_FLOOR, now);
     if (state_of(c)->pending.count > 0) {
         int64_t wait = span(c->config.ack_wait), first = jitter(c, now + 500 * MS, SEC);
         expect_all(c, wait < first - now ? now + wait : first);
@@ -251,7 +263,8 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
         consumer_free(c);
         return NULL;
     }
-    if (c->next == 0)
+    c->pending_checked = c->is_new;
+    if (!c->is_new)
         go_on(c, now);
     c->begun = state_of(c)->delivered;
     set_inactive_after(c, now);
@@ -269,9 +282,10 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
 void consumer_free(struct consumer *c)
 {
     store_abandon(c->stream->store, &c->cursor);
-    forget_lasts(c);
+    lasts_free(c);
     waiting_free(c);
     seq_queue_free(&c->again);
+    seq_queue_free(&c->revived);
     due_heap_free(&c->due);
     consumer_config_free(&c->config);
     free(c);

@@ -2,7 +2,7 @@
  *
  * It decides which message goes to whom and when, and remembers what became of it. It has no I/O, clock or
  * thread: its owner tells it what happened and what time it is, and it answers through a sink. The rules are
- * docs/spec/jetstream-semantics.md 12 and 13; docs/jetstream.md tells how the pieces work together.
+ * docs/spec/jetstream-semantics.md 12 and 13; docs/internals/consumers.md tells how the pieces work together.
  *
  * Owner thread: that of the stream. Every call and every callback happens on it.
  *
@@ -48,6 +48,10 @@ struct consumer_stream {
     slice domain;        /* empty: none */
     int64_t max_payload; /* bytes, of the account or server */
     bool ack_v2;         /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
+    /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts
+     * or delivers. NULL: the owner reports each removal at once. */
+    void (*report_removals)(void *owner, int64_t now);
+    void *owner;
 };
 
 /* ---- effects
@@ -83,8 +87,8 @@ struct consumer_sink {
     /* An advisory or metric. */
     void (*advise)(void *ctx, slice subject, slice json);
     /* Streams with interest or workqueue retention: this consumer does not need the message any more. The
-     * owner may remove it at once and call consumer_removed of all consumers, this one too. Not called on
-     * limits retention. */
+     * owner may remove it at once and call consumer_removed of all consumers, this one too. Sequence 0 stands
+     * for any number of messages. Not called on limits retention. */
     void (*settled)(void *ctx, uint64_t seq);
     /* Call consumer_run at this time; replaces the time of the call before. */
     void (*wake)(void *ctx, int64_t at);
@@ -147,7 +151,7 @@ void consumer_run(struct consumer *, int64_t now, unsigned budget);
 void consumer_stored(struct consumer *);
 /* One message is gone, by whatever but an ack; only of messages that match its filters. */
 void consumer_removed(struct consumer *, uint64_t seq, int64_t now);
-/* Several are gone: those in first..last that match `filter` (empty: all). */
+/* The store holds no message in first..last that matches `filter` (empty: all). */
 void consumer_purged(struct consumer *, slice filter, uint64_t first, uint64_t last, int64_t now);
 /* Some are gone, of any place and subject: it looks which of its own are. */
 void consumer_thinned(struct consumer *, int64_t now);
@@ -160,6 +164,11 @@ bool consumer_matches(const struct consumer *, slice subject);
 void consumer_fetched(struct consumer *);
 /* Everything through this sequence is settled. */
 uint64_t consumer_floor(const struct consumer *);
+/* The consumer needs no message through this sequence. Exhausted messages may lie below the floor. */
+uint64_t consumer_needs_none_through(const struct consumer *);
+/* The wall clock has jumped by `step`. Moves every deadline along, except the end of a pause. Calls only
+ * sink->wake. */
+void consumer_clock_stepped(struct consumer *, int64_t step);
 
 /* ---- inputs: clients
  * ---------------------------------------------------------------------------------------------- */
@@ -236,7 +245,9 @@ struct consumer_entry {
     enum consumer_entry_kind kind;
     uint64_t consumer; /* consumer sequence */
     uint64_t stream;   /* stream sequence */
-    uint64_t count;    /* deliveries of this message, with this one */
+    /* Deliveries of this message, with this one. In SKIPPED and RESET, unless 0:
+     * consumer_state.lasts_through. */
+    uint64_t count;
     int64_t ts;
 };
 

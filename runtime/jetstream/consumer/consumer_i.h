@@ -2,6 +2,7 @@
  *
  *     consumer.c    life, the one timer, a turn
  *     start.c       where a new consumer starts
+ *     lasts.c       the list of a last_per_subject consumer
  *     count.c       num_pending
  *     next.c        which message is next
  *     send.c        and to whom it goes
@@ -12,8 +13,9 @@
  *     change.c      update, pause, reset
  *     advise.c      advisories and metrics; info.c: the info document; text.c: subjects and headers
  *
- * What survives is in the consumer_store: pending messages, deliveries of each, the floor. It is changed by
- * consumer_apply alone. Everything in struct consumer is the leader's, and can be made anew from that. */
+ * What survives is in the consumer_store: pending messages, deliveries of each, the floor. Decisions change
+ * it through consumer_apply. Everything in struct consumer is the leader's, and can be made anew from that.
+ */
 #ifndef JETSTREAM_CONSUMER_I_H
 #define JETSTREAM_CONSUMER_I_H
 
@@ -59,7 +61,8 @@ struct request {
     int64_t min_ack_pending;
     uint8_t priority; /* PRIORITY_LAST: it named none */
     bool no_wait;
-    bool behind; /* its reader was, when it was last tried */
+    bool no_batch; /* it named no batch size: it gets one message, and statuses report 0 as left */
+    bool behind;   /* its reader was, when it was last tried */
     bool has_id;
     uint8_t id[PIN_ID]; /* zeroed when the one it named can not be a pin */
     slice group;        /* both in text */
@@ -75,12 +78,15 @@ struct waiting {
     int64_t swept;   /* when all were looked at because the queue was full */
 };
 
-/* The last message of each subject, as they were when the consumer was made. */
+/* The last message of each subject up to consumer_state.lasts_through, by rising sequence. The list exists
+ * while the consumer has not passed that sequence. */
 struct last_list {
-    uint64_t *seqs;
+    uint64_t *seqs; /* LAST_GONE marks those that were removed since */
     size_t at, count, cap;
-    uint64_t resume; /* the last one of the stream then */
+    size_t left; /* unmarked entries from `at` on */
+    bool stale;  /* the list must be read from the store again before it is used */
 };
+#define LAST_GONE (UINT64_C(1) << 63)
 
 struct flow {
     int64_t bytes;  /* delivered and not accounted for */
@@ -105,14 +111,16 @@ struct consumer {
 
     uint64_t next; /* stream sequence: everything below has been considered */
     struct last_list lasts;
-    uint64_t ahead;             /* matches in next..counted */
+    uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
     uint64_t counted;           /* through this sequence */
     struct store_cursor cursor; /* of the count that is under way */
     bool counting;
     bool fetching; /* the store has answered STORE_AGAIN */
 
-    struct seq_queue again; /* due for another delivery, in this order */
+    struct seq_queue again;   /* due for another delivery, in this order */
+    struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     struct due_heap due;
+    bool pending_checked; /* against the store, since the consumer started */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -166,7 +174,15 @@ static inline uint64_t next_delivery(const struct consumer *c)
     return state_of(c)->delivered.consumer + 1;
 }
 
+/* Brings the consumer up to date with the stream. An input calls this first if it counts or delivers. */
+static inline void catch_up(const struct consumer *c, int64_t now)
+{
+    if (c->stream->report_removals != NULL)
+        c->stream->report_removals(c->stream->owner, now);
+}
+
 /* ---- consumer.c */
+void flush_soon(struct consumer *, int64_t now);
 void set_timer(struct consumer *, enum timer, int64_t at); /* CONSUMER_IDLE: off */
 /* Something may be delivered now. */
 static inline void make_ready(struct consumer *c)
@@ -182,11 +198,25 @@ void say(const struct consumer *, int level, const char *fmt, ...) __attribute__
 
 /* ---- start.c */
 enum store_rc choose_start(struct consumer *, int64_t now);
-void forget_lasts(struct consumer *);
+
+/* ---- lasts.c */
+/* Reads the list from the store, without the entries below c->next. After a failure the list is stale. */
+enum store_rc lasts_load(struct consumer *, uint64_t through);
+void lasts_free(struct consumer *);
+/* The consumer has not yet passed lasts_through. */
+bool in_lasts(const struct consumer *);
+/* Returns the next sequence to deliver, or 0 when the list is used up. */
+uint64_t lasts_next(struct consumer *);
+/* Takes a delivered or removed message off the list, if it is there. */
+void lasts_remove(struct consumer *, uint64_t seq);
+/* Takes off all that the store no longer has. */
+void lasts_check(struct consumer *);
 
 /* ---- count.c */
 struct store_filter filter_of(const struct consumer *);
 bool has_filter(const struct consumer *);
+/* num_pending: the messages that wait for a first delivery, or for a new one after max_deliver was raised. */
+uint64_t num_pending(const struct consumer *);
 void count_anew(struct consumer *);
 /* Goes on with it; false: it is not done. */
 bool count_on(struct consumer *);
@@ -201,6 +231,7 @@ void wait_for_store(struct consumer *, enum store_rc, int64_t now);
 struct candidate {
     struct store_msg msg;
     uint64_t count; /* deliveries, with this one */
+    bool counted;   /* it is part of num_pending */
 };
 enum found {
     FOUND,
@@ -210,8 +241,8 @@ enum found {
     FOUND_WAIT, /* the store is fetching it, or has failed */
 };
 enum found find_next(struct consumer *, struct candidate *, int64_t now);
-/* Behind a message that is delivered for the first time. */
-void pass(struct consumer *, uint64_t seq);
+/* Moves past a message that was delivered for the first time. */
+void pass(struct consumer *, uint64_t seq, int64_t now);
 
 /* ---- send.c */
 /* What became of one try. */
@@ -258,6 +289,12 @@ void expect_ack(struct consumer *, uint64_t seq, int64_t delivered_at);
 void expect_all(struct consumer *, int64_t at);
 void check_due(struct consumer *, int64_t now);
 void queue_again(struct consumer *, uint64_t seq);
+/* Queues a pending message for redelivery, or exhausts it after its last delivery. */
+void retry(struct consumer *, uint64_t seq, int64_t now);
+/* Applies a new max_deliver to queued and to exhausted messages. */
+void apply_max_deliver(struct consumer *, int64_t now);
+/* Takes a message out of the queues for redelivery. */
+void dequeue(struct consumer *, uint64_t seq);
 /* It has been delivered count - 1 times, which was the last. */
 void exhaust(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
 

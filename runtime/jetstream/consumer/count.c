@@ -1,7 +1,9 @@
 /* num_pending: how many messages that match are still to be delivered (semantics 13.11).
  *
- * `ahead` counts those in next..counted. It goes along with what is delivered, stored and removed; after
- * anything larger it is counted anew, in pieces. What is stored and not yet visible counts, too. */
+ * `ahead` counts those from count_from through `counted`. It follows each delivery and each single removal,
+ * and is counted again, in steps, after a bulk removal. Messages that are stored and not yet visible count.
+ * The count must only advance after catch_up: a queued removal would be subtracted from a count that never
+ * included the message. */
 #include "jetstream/consumer/consumer_i.h"
 
 #include <midge/subject.h>
@@ -38,6 +40,17 @@ static uint64_t last_of(const struct consumer *c)
     return st.last;
 }
 
+/* The list of a last_per_subject consumer keeps its own count. */
+static uint64_t count_from(const struct consumer *c)
+{
+    return in_lasts(c) ? state_of(c)->lasts_through + 1 : c->next;
+}
+
+uint64_t num_pending(const struct consumer *c)
+{
+    return c->ahead + c->lasts.left + seq_queue_count(&c->revived);
+}
+
 void count_anew(struct consumer *c)
 {
     store_abandon(c->stream->store, &c->cursor);
@@ -50,9 +63,8 @@ bool count_on(struct consumer *c)
 {
     if (!c->counting)
         return true;
-    bool last_per_subject = c->config.deliver_policy == DELIVER_LAST_PER_SUBJECT;
     enum store_rc rc =
-        store_pending_piece(c->stream->store, filter_of(c), c->next, last_per_subject, PIECE, &c->cursor);
+        store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, PIECE, &c->cursor);
     if (rc == STORE_MORE)
         make_ready(c);
     c->fetching = rc == STORE_AGAIN;
@@ -69,7 +81,7 @@ bool count_on(struct consumer *c)
 
 bool more_to_come(const struct consumer *c)
 {
-    return c->ahead > 0 && c->stream->visible < last_of(c);
+    return c->lasts.stale || (c->ahead + c->lasts.left > 0 && c->stream->visible < last_of(c));
 }
 
 bool consumer_counting(const struct consumer *c)
@@ -77,30 +89,30 @@ bool consumer_counting(const struct consumer *c)
     return c->counting;
 }
 
-/* Matches in from..last, which may be a few; *through: as far as the store could be read. */
-static uint64_t look_at(const struct consumer *c, uint64_t from, uint64_t last, uint64_t *through)
+/* Counts the few matches from a sequence on by reading them. Returns false when that is not possible now. */
+static bool count_by_reading(const struct consumer *c, uint64_t from, uint64_t last, uint64_t *count)
 {
-    uint64_t count = 0;
     struct store_msg m;
     enum store_rc rc = STORE_OK;
     while (from <= last && (rc = store_next(c->stream->store, filter_of(c), from, &m, NULL)) == STORE_OK) {
-        count++;
+        ++*count;
         from = m.seq + 1;
     }
-    *through = rc == STORE_AGAIN ? from - 1 : last;
-    return count;
+    return rc == STORE_OK || rc == STORE_EOF;
 }
 
 void count_new(struct consumer *c)
 {
     uint64_t last = last_of(c), count = 0;
-    if (c->counted < c->next - 1)
-        c->counted = c->next - 1;
+    if (c->lasts.stale)
+        (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    if (c->counted < count_from(c) - 1)
+        c->counted = count_from(c) - 1;
     if (last <= c->counted)
         return;
-    if (has_filter(c) && last - c->counted <= ONE_BY_ONE)
-        count = look_at(c, c->counted + 1, last, &last);
-    else if (store_pending(c->stream->store, filter_of(c), c->counted + 1, false, &count) != STORE_OK)
+    bool few = has_filter(c) && last - c->counted <= ONE_BY_ONE;
+    if (!(few && count_by_reading(c, c->counted + 1, last, &count)) &&
+        store_pending(c->stream->store, filter_of(c), c->counted + 1, false, &count) != STORE_OK)
         return;
     c->ahead += count;
     c->counted = last;

@@ -44,7 +44,7 @@ static void put_progress(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "num_ack_pending", s->pending.count);
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", c->waiting.count);
-    codec_json_put_uint(w, "num_pending", c->ahead);
+    codec_json_put_uint(w, "num_pending", num_pending(c));
 }
 
 /* The same, before anything was delivered. */
@@ -55,12 +55,13 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "num_ack_pending", 0);
     codec_json_put_uint(w, "num_redelivered", 0);
     codec_json_put_int(w, "num_waiting", 0);
-    codec_json_put_uint(w, "num_pending", c->ahead + state_of(c)->delivered.consumer);
+    codec_json_put_uint(w, "num_pending", num_pending(c) + state_of(c)->delivered.consumer);
 }
 
 static void write_members(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
                           bool config, bool begins)
 {
+    catch_up(c, now);
     (void)waiting_sweep(c, false, now);
     count_new(c);
     codec_json_put_string(w, "stream_name", c->stream->config->name);

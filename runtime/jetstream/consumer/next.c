@@ -1,5 +1,5 @@
 /* Which message is next (semantics 13.5): those that are due again, then, as long as max_ack_pending allows,
- * the last ones of each subject, then whatever comes after. */
+ * those that a raised max_deliver revived, the last ones of each subject, then whatever comes after. */
 #include "jetstream/consumer/consumer_i.h"
 
 /* Behind its last delivery it is not pending any more; the message stays in the stream. */
@@ -11,6 +11,8 @@ void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)
         return;
     const struct consumer_entry done = {CONSUMER_ENTRY_DELIVERED, e->a, seq, count, e->b};
     (void)decide(c, &done, now);
+    dequeue(c, seq);
+    make_ready(c); /* max_ack_pending may allow another one */
 }
 
 void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
@@ -38,12 +40,6 @@ static enum found not_read(struct consumer *c, enum store_rc rc, int64_t now)
 
 static enum found find_again(struct consumer *c, uint64_t seq, struct candidate *m, int64_t now)
 {
-    m->count = redeliveries_of(c, seq) + 2;
-    if (c->config.max_deliver > 0 && m->count > (uint64_t)c->config.max_deliver) {
-        seq_queue_remove(&c->again, seq);
-        exhaust(c, seq, m->count, now);
-        return FOUND_GONE;
-    }
     enum store_rc rc = store_load(c->stream->store, seq, &m->msg);
     if (rc == STORE_OK)
         return FOUND;
@@ -55,18 +51,39 @@ static enum found find_again(struct consumer *c, uint64_t seq, struct candidate 
     return FOUND_GONE;
 }
 
-/* The list is only a hint of where to go: a message that went away meanwhile is passed over. */
+/* The list is used up. The older messages that it passed over are not needed any more. */
+static void leave_lasts(struct consumer *c, int64_t now)
+{
+    c->next = state_of(c)->lasts_through + 1;
+    lasts_free(c);
+    if (!keeps_interest(c))
+        return;
+    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+    c->sink->settled(c->ctx, 0);
+}
+
 static enum found find_last(struct consumer *c, struct candidate *m, int64_t now)
 {
-    uint64_t seq = c->lasts.seqs[c->lasts.at];
+    enum store_rc rc = c->lasts.stale ? lasts_load(c, state_of(c)->lasts_through) : STORE_OK;
+    if (rc == STORE_EOF) { /* the stream's replica is catching up, perhaps with other subjects */
+        set_timer(c, TIMER_READY, now + 100 * MS);
+        return FOUND_WAIT;
+    }
+    if (rc != STORE_OK)
+        return not_read(c, rc, now);
+    uint64_t seq = lasts_next(c);
+    if (seq == 0) {
+        leave_lasts(c, now);
+        return FOUND_GONE;
+    }
     if (seq > c->stream->visible)
         return FOUND_NONE;
-    enum store_rc rc = store_load(c->stream->store, seq, &m->msg);
+    rc = store_load(c->stream->store, seq, &m->msg);
     if (rc == STORE_OK)
         return FOUND;
     if (rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return not_read(c, rc, now);
-    pass(c, seq);
+    lasts_remove(c, seq);
     return FOUND_GONE;
 }
 
@@ -89,22 +106,32 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
 enum found find_next(struct consumer *c, struct candidate *m, int64_t now)
 {
     uint64_t seq = seq_queue_peek(&c->again);
-    if (seq > 0)
+    m->counted = seq == 0;
+    if (seq > 0) {
+        m->count = redeliveries_of(c, seq) + 2;
         return find_again(c, seq, m, now);
-    m->count = 1;
+    }
     if (c->config.max_ack_pending > 0 && state_of(c)->pending.count >= (uint64_t)c->config.max_ack_pending)
         return FOUND_FULL;
-    return c->lasts.count > 0 ? find_last(c, m, now) : find_new(c, m, now);
+    seq = seq_queue_peek(&c->revived);
+    if (seq > 0) {
+        m->count = redeliveries_of(c, seq) + 1;
+        return find_again(c, seq, m, now);
+    }
+    m->count = 1;
+    return in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
 }
 
-void pass(struct consumer *c, uint64_t seq)
+void pass(struct consumer *c, uint64_t seq, int64_t now)
 {
-    if (c->lasts.count == 0) {
+    if (!in_lasts(c)) {
         c->next = seq + 1;
-    } else if (++c->lasts.at < c->lasts.count) {
-        c->next = c->lasts.seqs[c->lasts.at];
-    } else {
-        c->next = c->lasts.resume + 1;
-        forget_lasts(c);
+        c->ahead -= c->ahead > 0;
+        return;
     }
+    lasts_remove(c, seq);
+    if (c->lasts.left > 0)
+        c->next = lasts_next(c);
+    else
+        leave_lasts(c, now);
 }

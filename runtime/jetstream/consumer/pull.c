@@ -92,17 +92,23 @@ static bool fits_priority(struct consumer *c, slice reply, const struct codec_pu
     return true;
 }
 
+static int64_t batch_of(const struct codec_pull *p)
+{
+    return p->batch > 0 ? p->batch : 1;
+}
+
 /* One that does not wait gets what is there, unless others have asked for that already. What that is may
  * still have to be counted. */
 static bool is_there(struct consumer *c, const struct consumer_request *r, const struct codec_pull *p,
                      int64_t now)
 {
     const struct consumer_sink *sink = c->sink;
-    if (!p->no_wait || c->counting)
+    if (!p->no_wait || c->counting || c->lasts.stale)
         return true;
+    catch_up(c, now);
     count_new(c);
-    uint64_t pending = c->ahead + seq_queue_count(&c->again);
-    if (!r->late && pending < (uint64_t)p->batch && sink->postpone != NULL && sink->postpone(c->ctx, r))
+    uint64_t pending = num_pending(c) + seq_queue_count(&c->again);
+    if (!r->late && pending < (uint64_t)batch_of(p) && sink->postpone != NULL && sink->postpone(c->ctx, r))
         return false;
     if (pending == 0 && p->expires <= 0) {
         used(c, now);
@@ -126,7 +132,8 @@ static struct request *make_request(const struct codec_pull *p, slice reply, int
     memcpy(r->text + reply.len, slice_ptr(p->group), p->group.len);
     r->reply = slice_make(r->text, reply.len);
     r->group = slice_make(r->text + reply.len, p->group.len);
-    r->left = p->batch;
+    r->left = batch_of(p);
+    r->no_batch = p->batch <= 0;
     r->bytes_left = p->max_bytes > 0 ? p->max_bytes : 0;
     r->expires = p->expires <= 0 ? 0 : p->expires > INT64_MAX - now ? INT64_MAX : now + p->expires;
     r->heartbeat = p->idle_heartbeat > 0 ? p->idle_heartbeat : 0;
@@ -174,7 +181,7 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
         return;
     if (is_push(c)) {
         (void)refuse(c, reply, "409 Consumer is push based");
-    } else if (!codec_pull_read(body, &p, &arena, &error)) {
+    } else if (!codec_pull_read_exact(body, &p, &arena, &error)) {
         codec_json_error_text(&error, body, text);
         answer(c, reply, "NATS/1.0 400 Bad Request - %s\r\n\r\n", text);
     } else if (within_limits(c, reply, &p) && fits_priority(c, reply, &p, now)) {

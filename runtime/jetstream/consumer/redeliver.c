@@ -32,9 +32,9 @@ void expect_all(struct consumer *c, int64_t at)
     due_heap_free(&c->due);
     if (pending->count == 0 || c->config.ack_wait <= 0)
         return;
-    for (size_t i = 0; i < pending->cap; i++) {
-        const struct seqmap_entry *e = &pending->slots[i];
-        if (e->key != 0 && !seq_queue_has(&c->again, e->key) &&
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
+         e = seqmap_after(pending, e->key)) {
+        if (!seq_queue_has(&c->again, e->key) &&
             !due_heap_append(&c->due, (struct due){e->b + ack_wait_of(c, e->key), e->key}))
             say(c, 3, "out of memory: some messages are delivered again only after a restart");
     }
@@ -81,15 +81,41 @@ static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
     return d.at <= now || !due_heap_push(&c->due, d);
 }
 
-/* A message that may be delivered only once is done at its first wait; others are judged when their next
- * delivery is tried. */
-static void retry(struct consumer *c, uint64_t seq, int64_t now)
+static bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
 {
-    uint64_t again = redeliveries_of(c, seq), count = again > 0 ? again : 1;
-    if (c->config.max_deliver > 0 && count >= (uint64_t)c->config.max_deliver)
-        exhaust(c, seq, again + 2, now);
-    else
+    return c->config.max_deliver <= 0 || deliveries < (uint64_t)c->config.max_deliver;
+}
+
+void retry(struct consumer *c, uint64_t seq, int64_t now)
+{
+    uint64_t deliveries = redeliveries_of(c, seq) + 1;
+    if (may_deliver_again(c, deliveries))
         queue_again(c, seq);
+    else
+        exhaust(c, seq, deliveries + 1, now);
+}
+
+void dequeue(struct consumer *c, uint64_t seq)
+{
+    seq_queue_remove(&c->again, seq);
+    seq_queue_remove(&c->revived, seq);
+}
+
+void apply_max_deliver(struct consumer *c, int64_t now)
+{
+    const struct consumer_state *s = state_of(c);
+    const struct seqmap_entry *e;
+    for (uint64_t seq = 0; (e = seqmap_after(&c->again.places, seq)) != NULL;) {
+        seq = e->key;
+        retry(c, seq, now);
+    }
+    seq_queue_free(&c->revived);
+    for (e = seqmap_after(&s->redelivered, 0); e != NULL; e = seqmap_after(&s->redelivered, e->key)) {
+        if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL &&
+            !seq_queue_push(&c->revived, e->key))
+            say(c, 3, "out of memory: message %llu is delivered again only after a restart",
+                (unsigned long long)e->key);
+    }
 }
 
 void check_due(struct consumer *c, int64_t now)

@@ -20,113 +20,110 @@ uint64_t consumer_floor(const struct consumer *c)
     return s->pending.count == 0 ? c->next - 1 : s->floor.stream;
 }
 
-/* Sequences first..last; `all`: none of those that this consumer knows is left. */
-struct gap {
-    uint64_t first, last;
-    bool all;
-};
-
-static bool is_gone(const struct consumer *c, const struct gap *gap, uint64_t seq)
+uint64_t consumer_needs_none_through(const struct consumer *c)
 {
-    slice subject;
-    if (seq < gap->first || seq > gap->last)
-        return false;
-    return gap->all || store_subject_at(c->stream->store, seq, &subject) == STORE_NOT_FOUND;
+    const struct seqmap_entry *lowest = seqmap_after(&state_of(c)->redelivered, 0);
+    uint64_t floor = consumer_floor(c);
+    return lowest != NULL && lowest->key <= floor ? lowest->key - 1 : floor;
 }
 
-/* Behind the lowest message that is still pending there is nothing left to wait for. */
-static void raise_floor(struct consumer_state *s)
+/* Drops a pending or exhausted message that has left the stream. With a reason, a pending one gets an
+ * advisory.
+ *
+ * With ack policy all the log has no entry for this, since an ack would settle other messages too. Followers
+ * keep the record until a later ack passes it, or until they lead and call check_floor. */
+static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
-    const struct seqmap_entry *lowest = NULL;
-    for (size_t i = 0; i < s->pending.cap; i++) {
-        const struct seqmap_entry *e = &s->pending.slots[i];
-        if (e->key != 0 && (lowest == NULL || e->key < lowest->key))
-            lowest = e;
-    }
-    if (lowest == NULL)
-        s->floor = s->delivered;
-    else if (lowest->key - 1 > s->floor.stream && lowest->a > 0)
-        s->floor = (struct consumer_position){lowest->a - 1, lowest->key - 1};
-}
-
-static void forget_one(struct consumer *c, struct consumer_state *s, const struct seqmap_entry *e,
-                       slice reason, int64_t now)
-{
-    uint64_t again = redeliveries_of(c, e->key);
-    const struct consumer_entry acked = {.kind = CONSUMER_ENTRY_ACKED, .consumer = e->a, .stream = e->key};
-    if (c->sink->decided != NULL && c->config.ack_policy == CONSUMER_ACK_EXPLICIT)
-        c->sink->decided(c->ctx, &acked); /* other replicas do not look for themselves */
-    seqmap_remove(&s->pending, e->key);
-    seqmap_remove(&s->redelivered, e->key);
-    seq_queue_remove(&c->again, e->key);
-    if (reason.len == 0)
-        return;
-    c->last_ack = now; /* it counts as one */
-    advise_terminated(c, e->a, e->key, again > 0 ? again : 1, reason, now);
-}
-
-/* Drop what is gone, and write the state anew. With a reason those who listen are told of each. */
-static void forget(struct consumer *c, struct gap gap, slice reason, int64_t now)
-{
-    const struct consumer_state *old = state_of(c);
-    struct consumer_state s;
-    char why[64];
-    if (!consumer_state_copy(&s, old)) {
-        say(c, 3, "out of memory: messages that are gone stay pending");
-        return;
-    }
-    for (size_t i = 0; i < old->pending.cap; i++) {
-        const struct seqmap_entry *e = &old->pending.slots[i];
-        if (e->key != 0 && is_gone(c, &gap, e->key))
-            forget_one(c, &s, e, reason, now);
-    }
-    for (size_t i = 0; i < old->redelivered.cap; i++) {
-        uint64_t seq = old->redelivered.slots[i].key;
-        if (seq != 0 && seqmap_get(&s.redelivered, seq) != NULL && is_gone(c, &gap, seq))
-            seqmap_remove(&s.redelivered, seq);
-    }
-    if (s.delivered.stream < c->next - 1)
-        s.delivered.stream = c->next - 1;
-    raise_floor(&s);
-    if (consumer_store_update(c->store, &s, false, now, why) != STORE_OK)
-        say(c, 3, "could not keep its state: %s", why);
-    consumer_state_free(&s);
-    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
-        set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
-    make_ready(c);
-}
-
-void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
-{
-    const slice reason = SLICE_LIT("Unacknowledged message was deleted");
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
-    if (!c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0)
-        c->ahead--;
-    if (e != NULL && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
-        forget(c, (struct gap){seq, seq, true}, reason, now); /* an ack would settle others, too */
+    bool pending = e != NULL;
+    if (!pending && again == 0)
         return;
+    if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
+        consumer_store_forget(c->store, seq);
+        dequeue(c, seq);
+        flush_soon(c, now);
+    } else {
+        settle(c, dseq, seq, false, now);
     }
-    if (e == NULL && again == 0)
-        return;
-    settle(c, dseq, seq, false, now);
-    if (e != NULL) {
-        c->last_ack = now;
+    if (pending && reason.len > 0) {
+        c->last_ack = now; /* it counts as one */
         advise_terminated(c, dseq, seq, again > 0 ? again : 1, reason, now);
     }
     make_ready(c);
 }
 
-void check_floor(struct consumer *c, int64_t now)
+/* Sequences first..last. `all`: every message of this consumer in the range is gone; otherwise the store is
+ * asked about each. */
+struct gap {
+    uint64_t first, last;
+    bool all;
+};
+
+static void forget_in(struct consumer *c, const struct seqmap *map, struct gap gap, slice reason, int64_t now)
+{
+    const struct seqmap_entry *e;
+    slice subject;
+    for (uint64_t seq = gap.first - 1; (e = seqmap_after(map, seq)) != NULL && e->key <= gap.last;) {
+        seq = e->key;
+        if (gap.all || store_subject_at(c->stream->store, seq, &subject) == STORE_NOT_FOUND)
+            forget(c, seq, reason, now);
+    }
+}
+
+static void forget_gap(struct consumer *c, struct gap gap, slice reason, int64_t now)
+{
+    forget_in(c, &state_of(c)->pending, gap, reason, now);
+    forget_in(c, &state_of(c)->redelivered, gap, reason, now);
+}
+
+/* Drops what the store no longer has through `last`. Only a store with interior deletes is asked about single
+ * messages. */
+static void forget_missing(struct consumer *c, uint64_t last, slice reason, int64_t now)
 {
     struct store_state st;
     store_state(c->stream->store, &st);
-    const struct seqmap *pending = &state_of(c)->pending;
-    bool behind = false;
-    for (size_t i = 0; i < pending->cap && !behind; i++)
-        behind = pending->slots[i].key != 0 && pending->slots[i].key < st.first;
-    if (behind)
-        forget(c, (struct gap){1, st.first - 1, true}, SLICE_LIT("Message deleted by stream limits"), now);
+    if (st.first > 1)
+        forget_gap(c, (struct gap){1, st.first - 1, true}, reason, now);
+    if (st.num_deleted > 0)
+        forget_gap(c, (struct gap){st.first, last < st.last ? last : st.last, false}, SLICE_EMPTY, now);
+}
+
+void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (seq <= state_of(c)->lasts_through)
+        lasts_remove(c, seq);
+    else if (!c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0)
+        c->ahead--;
+    forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
+}
+
+/* The stored state may be older than removals before a crash or a change of leader, so the first check looks
+ * at every pending message. */
+void check_floor(struct consumer *c, int64_t now)
+{
+    forget_missing(c, c->pending_checked ? 0 : UINT64_MAX, SLICE_LIT("Message deleted by stream limits"),
+                   now);
+    c->pending_checked = true;
+}
+
+/* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver, and counts
+ * again. */
+static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
+{
+    struct store_state st;
+    store_state(c->stream->store, &st);
+    next = next > st.first ? next : st.first;
+    c->next = c->next > next ? c->next : next;
+    if (state_of(c)->delivered.stream < c->next - 1)
+        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+    consumer_store_raise_floor(c->store);
+    flush_soon(c, now);
+    if (in_lasts(c))
+        lasts_check(c);
+    else
+        lasts_free(c);
+    count_anew(c);
 }
 
 /* How the messages of a purge and those of this consumer lie to each other. */
@@ -148,39 +145,31 @@ static enum overlap overlap_of(const struct consumer *c, slice purged)
 void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now)
 {
     enum overlap overlap = overlap_of(c, filter);
-    struct store_state st;
-    if (overlap == OVERLAP_NONE || last < first)
+    if (overlap == OVERLAP_NONE && state_of(c)->pending.count + state_of(c)->redelivered.count == 0)
         return;
-    if (overlap == OVERLAP_ALL && first <= c->next && c->next <= last)
-        c->next = last + 1;
-    store_state(c->stream->store, &st);
-    if (c->next < st.first)
-        c->next = st.first;
-    forget(c, (struct gap){first, last, overlap == OVERLAP_ALL}, SLICE_EMPTY, now);
-    count_anew(c);
+    /* Messages that were delivered under an earlier filter may have any subject. */
+    forget_missing(c, last, SLICE_EMPTY, now);
+    if (overlap != OVERLAP_NONE && first <= last)
+        skip_removed(c, overlap == OVERLAP_ALL && first <= c->next ? last + 1 : 0, now);
 }
 
 void consumer_thinned(struct consumer *c, int64_t now)
 {
-    struct store_state st;
-    store_state(c->stream->store, &st);
-    if (c->next < st.first)
-        c->next = st.first;
-    forget(c, (struct gap){1, st.last, false}, SLICE_EMPTY, now);
-    count_anew(c);
+    forget_missing(c, UINT64_MAX, SLICE_EMPTY, now);
+    skip_removed(c, 0, now);
 }
 
 void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
-    if (consumer_store_reconcile(c->store, last)) /* in the words of the Go server */
+    if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
         say(c, 2, "delivered sequence %llu past last stream sequence of %llu", (unsigned long long)delivered,
             (unsigned long long)last);
     if (c->next > last + 1)
         c->next = last + 1;
-    if (c->lasts.resume > last)
-        c->lasts.resume = last;
+    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     seqmap_remove_above(&c->again.places, last);
+    seqmap_remove_above(&c->revived.places, last);
     set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
     count_anew(c);
     make_ready(c);

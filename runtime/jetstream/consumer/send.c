@@ -26,12 +26,10 @@ static void record(struct consumer *c, const struct candidate *m, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count, now};
     bool kept = decide(c, &e, now);
-    if (m->count == 1) {
-        pass(c, m->msg.seq);
-        c->ahead -= c->ahead > 0;
-    } else {
-        seq_queue_remove(&c->again, m->msg.seq);
-    }
+    if (m->count == 1)
+        pass(c, m->msg.seq, now);
+    else
+        dequeue(c, m->msg.seq);
     c->last_delivery = now;
     used(c, now);
     if (!kept || c->config.ack_policy == CONSUMER_ACK_NONE)
@@ -92,7 +90,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
                        struct header_room *room, int64_t now)
 {
     size_t size = msg->subject.len + reply.len + msg->hdr.len + msg->data.len;
-    struct request *r = choose_request(c, size, m->count == 1, now);
+    struct request *r = choose_request(c, size, m->counted, now);
     if (r == NULL)
         return c->behind ? SENT_WAIT : SENT_NONE;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
@@ -142,7 +140,7 @@ enum sent send_next(struct consumer *c, int64_t now)
     uint8_t text[REPLY_MAX];
     struct header_room room = {.large = NULL};
     struct store_msg msg = m.msg;
-    slice reply = ack_subject(c, &m, c->ahead - (m.count == 1 && c->ahead > 0), text);
+    slice reply = ack_subject(c, &m, num_pending(c) - (m.counted && num_pending(c) > 0), text);
     if (c->config.headers_only && !strip(&msg, &room))
         return SENT_WAIT;
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;

@@ -1,7 +1,7 @@
 /* seq_queue.h: stream sequences that wait in order, each at most once; any of them can leave early.
  *
  * A ring of sequences and a table of where each stands: who leaves early only leaves the table, and his place
- * in the ring is passed over. All operations take constant time on average. One owner. Zeroed memory is an
+ * in the ring is passed over. An operation costs one of the table. One owner. Zeroed memory is an
  * empty queue. */
 #ifndef JETSTREAM_SEQ_QUEUE_H
 #define JETSTREAM_SEQ_QUEUE_H

@@ -1,43 +1,21 @@
 /* Where a new consumer starts (semantics 13.4). */
 #include "jetstream/consumer/consumer_i.h"
 
-void forget_lasts(struct consumer *c)
+/* With one message for each subject the stream itself is the list. */
+static bool needs_lasts(const struct consumer *c)
 {
-    free(c->lasts.seqs);
-    c->lasts = (struct last_list){0};
-}
-
-static bool keep_last(void *ctx, uint64_t first, uint64_t last)
-{
-    struct last_list *l = ctx;
-    (void)last; /* ranges of one */
-    if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 64 : 2 * l->cap;
-        uint64_t *seqs = realloc(l->seqs, cap * sizeof seqs[0]);
-        if (seqs == NULL) {
-            l->cap = 0; /* tells that it failed */
-            return false;
-        }
-        l->seqs = seqs;
-        l->cap = cap;
-    }
-    l->seqs[l->count++] = first;
-    return true;
+    return c->config.deliver_policy == DELIVER_LAST_PER_SUBJECT && c->config.opt_start_seq == 0 &&
+           c->stream->config->max_msgs_per_subject != 1;
 }
 
 static enum store_rc last_of_each(struct consumer *c, const struct store_state *st, uint64_t *start)
 {
-    if (c->stream->config->max_msgs_per_subject == 1) {
+    if (!needs_lasts(c)) {
         *start = st->first;
         return STORE_OK;
     }
-    c->lasts.resume = st->last;
-    enum store_rc rc = store_last_seqs(c->stream->store, filter_of(c), 0, 0, keep_last, &c->lasts);
-    if (rc == STORE_OK && c->lasts.count > 0 && c->lasts.cap == 0)
-        rc = STORE_NO_MEMORY;
-    *start = c->lasts.count > 0 ? c->lasts.seqs[0] : st->last;
-    if (c->lasts.count == 0)
-        forget_lasts(c);
+    enum store_rc rc = lasts_load(c, st->last);
+    *start = c->lasts.left > 0 ? lasts_next(c) : st->last;
     return rc;
 }
 
@@ -101,6 +79,7 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     if (start < st.first)
         start = st.first;
     c->next = start > 0 ? start : 1;
-    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = c->next};
+    const struct consumer_entry e = {
+        .kind = CONSUMER_ENTRY_RESET, .stream = c->next, .count = c->lasts.left > 0 ? st.last : 0};
     return consumer_apply(c->store, &e, now);
 }

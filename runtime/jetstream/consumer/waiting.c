@@ -72,7 +72,7 @@ void waiting_end(struct consumer *c, struct request *r)
 void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
     answer(c, r->reply, "NATS/1.0 %s\r\nNats-Pending-Messages: %lld\r\nNats-Pending-Bytes: %lld\r\n\r\n",
-           status, (long long)r->left, (long long)r->bytes_left);
+           status, r->no_batch ? 0LL : (long long)r->left, (long long)r->bytes_left);
     waiting_end(c, r);
 }
 

@@ -18,7 +18,7 @@ static bool needs(void *c, uint64_t seq)
 
 static uint64_t floor_of(void *c)
 {
-    return consumer_floor(c);
+    return consumer_needs_none_through(c);
 }
 
 static void removed(void *c, uint64_t seq, int64_t now)

@@ -89,6 +89,11 @@ static bool is_internal(const struct consumer_config *c)
     return c->direct;
 }
 
+static void report_removals(void *owner, int64_t now)
+{
+    stream_tell_removals(owner, now);
+}
+
 struct stream_member *stream_consumer_join(struct stream *s, const struct consumer_config *config,
                                            const struct stream_consumer_ops *ops, void *consumer)
 {
@@ -106,6 +111,8 @@ struct stream_member *stream_consumer_join(struct stream *s, const struct consum
     m->list[at] = who;
     m->count++;
     m->internal += is_internal(config);
+    s->view.report_removals = report_removals;
+    s->view.owner = s;
     note_hidden(s, who);
     /* cppcheck-suppress memleak; m holds the list */
     return who;
@@ -311,6 +318,7 @@ void stream_tell_removals(struct stream *s, int64_t now)
 void members_rewound(struct stream *s, uint64_t last, int64_t now)
 {
     const struct members *m = &s->members;
+    stream_tell_removals(s, now);
     for (size_t i = 0; i < m->count; i++)
         m->list[i]->ops->rewound(m->list[i]->consumer, last, now);
 }

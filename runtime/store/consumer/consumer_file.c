@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #define MAGIC      22
+#define LASTS_TAG  'L' /* before lasts_through, after the fields that the Go server reads */
 #define SECOND     1000000000LL
 #define BAD_BIT    (1ULL << 63)
 #define ENTRY_MIN1 2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
@@ -55,6 +56,10 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_uv(out, all[i].a);
     }
     free(all);
+    if (s->lasts_through > s->floor.stream) {
+        buf_u8(out, LASTS_TAG);
+        buf_uv(out, s->lasts_through);
+    }
 }
 
 static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsigned version, uint64_t count)
@@ -78,8 +83,9 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
     return true;
 }
 
-/* Entries with a zero in them are dropped, and so is what is not whole: the Go server looks for no end here.
- */
+/* Drops entries without a count and those that are cut off, as the Go server does. Unlike that server it
+ * keeps an entry at the floor itself: that is an exhausted message, which a work queue would otherwise
+ * delete. */
 static bool decode_redelivered(struct consumer_state *s, struct byte_reader *r)
 {
     uint64_t count = take_uv(r);
@@ -87,7 +93,7 @@ static bool decode_redelivered(struct consumer_state *s, struct byte_reader *r)
         uint64_t diff = take_uv(r), deliveries = take_uv(r);
         if (r->bad)
             break;
-        if (diff == 0 || deliveries == 0 || diff + s->floor.stream == 0)
+        if (deliveries == 0 || diff + s->floor.stream == 0)
             continue;
         struct seqmap_entry *e = seqmap_put(&s->redelivered, diff + s->floor.stream);
         if (e == NULL)
@@ -114,7 +120,13 @@ static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigne
     uint64_t pending = take_uv(r);
     if (r->bad || (pending > 0 && !decode_pending(s, r, version, pending)))
         return false;
-    return decode_redelivered(s, r);
+    if (!decode_redelivered(s, r))
+        return false;
+    if (!r->bad && reader_left(r) > 0 && take_u8(r) == LASTS_TAG) {
+        uint64_t through = take_uv(r);
+        s->lasts_through = r->bad || through > STORE_SEQUENCE_MAX ? 0 : through;
+    }
+    return true;
 }
 
 enum store_rc consumer_state_decode(struct consumer_state *s, slice bytes, char *text, size_t cap)

@@ -11,7 +11,8 @@ void consumer_state_free(struct consumer_state *s)
 
 bool consumer_state_copy(struct consumer_state *to, const struct consumer_state *from)
 {
-    *to = (struct consumer_state){.delivered = from->delivered, .floor = from->floor};
+    *to = (struct consumer_state){
+        .delivered = from->delivered, .floor = from->floor, .lasts_through = from->lasts_through};
     if (seqmap_copy(&to->pending, &from->pending) && seqmap_copy(&to->redelivered, &from->redelivered))
         return true;
     consumer_state_free(to);
@@ -46,6 +47,29 @@ static void move_both(struct consumer_state *s, const struct consumer_delivery *
         s->delivered.stream = s->floor.stream = d->sseq;
 }
 
+/* An exhausted message is delivered again, because max_deliver was raised. It becomes pending, and the floor
+ * steps back below it. It takes the consumer sequence of the next pending message, so that those of pending
+ * messages keep rising with their stream sequences. */
+static enum store_rc revive(struct consumer_state *s, const struct consumer_delivery *d)
+{
+    const struct seqmap_entry *above = seqmap_after(&s->pending, d->sseq);
+    uint64_t dseq = above != NULL ? above->a : d->dseq;
+    struct seqmap_entry *e = seqmap_put(&s->pending, d->sseq);
+    if (e == NULL)
+        return STORE_NO_MEMORY;
+    e->a = dseq;
+    e->b = d->ts;
+    if (s->floor.stream >= d->sseq)
+        s->floor.stream = d->sseq - 1;
+    return STORE_OK;
+}
+
+static bool is_revival(const struct consumer_state *s, const struct consumer_delivery *d)
+{
+    const struct seqmap_entry *r = d->count > 1 ? seqmap_get(&s->redelivered, d->sseq) : NULL;
+    return r != NULL && d->count > r->a && d->dseq > s->delivered.consumer;
+}
+
 enum store_rc consumer_state_delivered(struct consumer_state *s, const struct consumer_policy *p,
                                        const struct consumer_delivery *d)
 {
@@ -56,13 +80,15 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
             move_both(s, d);
         return STORE_OK;
     }
-    if (d->dseq <= s->floor.consumer)
-        return STORE_OK;
     struct seqmap_entry *e = seqmap_get(&s->pending, d->sseq);
+    if (e == NULL && d->dseq <= s->floor.consumer)
+        return STORE_OK;
     if (d->sseq <= s->delivered.stream) {
         /* A redelivery keeps the consumer sequence of the first delivery. */
         if (e != NULL)
             e->b = d->ts;
+        else if (is_revival(s, d) && revive(s, d) != STORE_OK)
+            return STORE_NO_MEMORY;
     } else {
         e = seqmap_put(&s->pending, d->sseq);
         if (e == NULL)
@@ -75,63 +101,51 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
     return d->count > 1 ? count_redelivery(s, p, d) : STORE_OK;
 }
 
-/* The lowest pending sequence above the floor; NULL when there is none. Usually it is near, so sequences are
- * tried one by one, unless the range is larger than the table. */
-static const struct seqmap_entry *next_pending(const struct consumer_state *s)
+/* An entry of a version 1 file has no consumer sequence: it holds the floor where it is. */
+void consumer_state_raise_floor(struct consumer_state *s)
 {
-    if (s->delivered.stream - s->floor.stream <= s->pending.cap) {
-        for (uint64_t seq = s->floor.stream + 1; seq <= s->delivered.stream; seq++) {
-            const struct seqmap_entry *e = seqmap_get(&s->pending, seq);
-            if (e != NULL)
-                return e;
-        }
-        return NULL;
+    const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
+    if (lowest == NULL) {
+        s->floor = s->delivered;
+    } else if (lowest->a > 0) {
+        raise_to(&s->floor.consumer, lowest->a - 1);
+        raise_to(&s->floor.stream, lowest->key - 1);
     }
-    const struct seqmap_entry *lowest = NULL;
-    for (size_t i = 0; i < s->pending.cap; i++) {
-        const struct seqmap_entry *e = &s->pending.slots[i];
-        if (e->key > s->floor.stream && e->key <= s->delivered.stream &&
-            (lowest == NULL || e->key < lowest->key))
-            lowest = e;
-    }
-    return lowest;
 }
 
-/* The floor moves to just before the next message that is still pending. An entry of a version 1 file has no
- * consumer sequence: it holds the floor where it is. */
-static void move_floor(struct consumer_state *s)
+void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
 {
-    const struct seqmap_entry *e = s->delivered.consumer > s->floor.consumer ? next_pending(s) : NULL;
-    if (e != NULL && e->a > 0)
-        s->floor = (struct consumer_position){e->a - 1, e->key - 1};
+    const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
+    bool holds_floor = lowest != NULL && lowest->key == sseq;
+    seqmap_remove(&s->redelivered, sseq);
+    seqmap_remove(&s->pending, sseq);
+    if (holds_floor)
+        consumer_state_raise_floor(s);
 }
 
+/* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all the floor's consumer
+ * sequence may be that of a redelivery, and so lie above those of messages that are still pending. */
 enum store_rc consumer_state_acked(struct consumer_state *s, const struct consumer_policy *p, uint64_t dseq,
                                    uint64_t sseq)
 {
     if (p->ack == CONSUMER_ACK_NONE)
         return STORE_ACK_NONE;
-    seqmap_remove(&s->redelivered, sseq);
-    if (dseq <= s->floor.consumer)
-        return STORE_OK;
-    const struct seqmap_entry *e = seqmap_get(&s->pending, sseq);
-    if (e == NULL)
-        return STORE_NOT_FOUND;
-    if (p->ack != CONSUMER_ACK_EXPLICIT) {
-        s->floor = (struct consumer_position){dseq, sseq};
-        seqmap_remove_upto(&s->pending, sseq);
-        seqmap_remove_upto(&s->redelivered, sseq);
+    if (seqmap_get(&s->pending, sseq) == NULL) {
+        bool exhausted = seqmap_remove(&s->redelivered, sseq);
+        return exhausted || dseq <= s->floor.consumer ? STORE_OK : STORE_NOT_FOUND;
+    }
+    if (p->ack == CONSUMER_ACK_EXPLICIT) {
+        const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
+        if (lowest->key == sseq && lowest->a == 0 &&
+            dseq == s->floor.consumer + 1) /* from a version 1 file */
+            s->floor = (struct consumer_position){dseq, sseq};
+        consumer_state_forget(s, sseq);
         return STORE_OK;
     }
-    if (e->a > 0 && e->a < dseq)
-        dseq = e->a;
-    seqmap_remove(&s->pending, sseq);
-    if (s->pending.count == 0) {
-        s->floor = s->delivered;
-    } else if (dseq == s->floor.consumer + 1) {
-        s->floor = (struct consumer_position){dseq, sseq};
-        move_floor(s);
-    }
+    raise_to(&s->floor.consumer, dseq < s->delivered.consumer ? dseq : s->delivered.consumer);
+    s->floor.stream = sseq;
+    seqmap_remove_upto(&s->pending, sseq);
+    seqmap_remove_upto(&s->redelivered, sseq);
     return STORE_OK;
 }
 
@@ -142,12 +156,12 @@ const char *consumer_state_check(const struct consumer_state *now, const struct 
         return "bad ack floor for consumer";
     if (update->floor.stream > update->delivered.stream)
         return "bad ack floor for stream";
-    for (size_t i = 0; i < update->pending.cap; i++) {
-        uint64_t seq = update->pending.slots[i].key;
-        if (seq != 0 && (seq <= update->floor.stream || seq > update->delivered.stream)) {
-            snprintf(text, cap, "bad pending entry, sequence [%llu] out of range", (unsigned long long)seq);
-            return text;
-        }
+    const struct seqmap_entry *bad = seqmap_after(&update->pending, 0);
+    if (bad != NULL && bad->key > update->floor.stream)
+        bad = seqmap_after(&update->pending, update->delivered.stream);
+    if (bad != NULL) {
+        snprintf(text, cap, "bad pending entry, sequence [%llu] out of range", (unsigned long long)bad->key);
+        return text;
     }
     if (age &&
         (update->delivered.consumer < now->delivered.consumer || update->floor.stream < now->floor.stream))
@@ -157,9 +171,9 @@ const char *consumer_state_check(const struct consumer_state *now, const struct 
 
 void consumer_state_reset(struct consumer_state *s, uint64_t start)
 {
-    consumer_state_free(s);
-    s->delivered.stream = start;
-    s->floor.stream = start;
+    seqmap_free(&s->pending);
+    seqmap_free(&s->redelivered);
+    s->floor = s->delivered = (struct consumer_position){0, start};
 }
 
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
@@ -177,19 +191,24 @@ void consumer_state_drop_redelivered_below(struct consumer_state *s, uint64_t ss
 
 bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
 {
+    bool bound_moved = s->lasts_through > last;
+    if (bound_moved)
+        s->lasts_through = last;
     if (s->delivered.stream <= last)
-        return false;
+        return bound_moved;
     if (s->floor.stream > last) {
         struct consumer_position at = {s->delivered.consumer, last};
-        consumer_state_free(s);
+        seqmap_free(&s->pending);
+        seqmap_remove_above(&s->redelivered, last);
         s->floor = s->delivered = at;
         return true;
     }
     seqmap_remove_above(&s->pending, last);
     seqmap_remove_above(&s->redelivered, last);
     uint64_t delivered = s->floor.stream;
-    for (size_t i = 0; i < s->pending.cap; i++)
-        raise_to(&delivered, s->pending.slots[i].key);
+    for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL;
+         e = seqmap_after(&s->pending, e->key))
+        raise_to(&delivered, e->key);
     s->delivered.stream = delivered;
     return true;
 }

@@ -2,7 +2,8 @@
  *
  * The same for consumers in files and in memory. Transitions follow spec/storage.md section 12.3; a refused
  * one changes nothing. The encoded form is o.dat version 2, which is also the body of a consumer's raft
- * snapshot; versions 1 and 2 are read. Owner: one thread. Zeroed memory is the state of a new consumer. */
+ * snapshot; versions 1 and 2 are read. lasts_through follows the Go server's fields, which ignores it.
+ * Owner: one thread. Zeroed memory is the state of a new consumer. */
 #ifndef STORE_CONSUMER_CONSUMER_STATE_H
 #define STORE_CONSUMER_CONSUMER_STATE_H
 
@@ -22,7 +23,12 @@ struct consumer_state {
     struct consumer_position floor;
     struct seqmap
         pending; /* stream sequence -> a: consumer sequence of the first delivery, b: its time in ns */
-    struct seqmap redelivered; /* stream sequence -> a: deliveries - 1 */
+    /* Stream sequence -> a: deliveries - 1 while the message is pending. A message that is here and not
+     * pending is exhausted: it reached max_deliver, and `a` is the number of its deliveries. */
+    struct seqmap redelivered;
+    /* A last_per_subject consumer delivers only the last message of each subject up to this stream sequence,
+     * which was the stream's last one when the consumer was created. 0: there is no such bound. */
+    uint64_t lasts_through;
 };
 
 struct consumer_policy {
@@ -46,12 +52,17 @@ enum store_rc consumer_state_delivered(struct consumer_state *, const struct con
 enum store_rc consumer_state_acked(struct consumer_state *, const struct consumer_policy *, uint64_t dseq,
                                    uint64_t sseq);
 
+/* Moves the floor to just before the lowest pending message, or to the last delivery when none is pending. */
+void consumer_state_raise_floor(struct consumer_state *);
+/* Drops a message that has left the stream, without settling any other. */
+void consumer_state_forget(struct consumer_state *, uint64_t sseq);
+
 /* Why an update was refused, in the Go server's words; NULL when it is in order. With `age` an older state is
  * refused, too. `text` is room for a message with a number. */
 const char *consumer_state_check(const struct consumer_state *now, const struct consumer_state *update,
                                  bool age, char *text, size_t cap);
 
-/* Start (or start over) behind this stream sequence. */
+/* Start (or start over) after this stream sequence. Keeps lasts_through. */
 void consumer_state_reset(struct consumer_state *, uint64_t start);
 /* Only raises the delivered sequence (and, without acks, the floor). */
 void consumer_state_raise(struct consumer_state *, const struct consumer_policy *, uint64_t start);

@@ -355,6 +355,32 @@ enum store_rc consumer_store_acked(struct consumer_store *c, uint64_t dseq, uint
     return rc;
 }
 
+void consumer_store_raise_floor(struct consumer_store *c)
+{
+    consumer_state_raise_floor(&c->state);
+    c->dirty = true;
+}
+
+void consumer_store_forget(struct consumer_store *c, uint64_t sseq)
+{
+    consumer_state_forget(&c->state, sseq);
+    c->dirty = true;
+}
+
+void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)
+{
+    c->state.lasts_through = sseq;
+    c->dirty = true;
+}
+
+void consumer_store_shift_times(struct consumer_store *c, int64_t step)
+{
+    const struct seqmap *pending = &c->state.pending;
+    for (struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL; e = seqmap_after(pending, e->key))
+        e->b = wrap_add(e->b, step);
+    c->dirty |= pending->count > 0;
+}
+
 enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_state *s, bool force,
                                     int64_t now, char why[64])
 {

@@ -1,105 +1,199 @@
 #include "store/consumer/seqmap.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define LEAF_MAX 42 /* a leaf stays below 1 KiB, which allocators serve from a per-thread cache */
+
+struct seqmap_leaf {
+    size_t count;
+    struct seqmap_entry entries[LEAF_MAX];
+};
+
 void seqmap_free(struct seqmap *m)
 {
-    free(m->slots);
+    for (size_t i = 0; i < m->leaf_count; i++)
+        free(m->leaves[i]);
+    free(m->leaves);
     *m = (struct seqmap){0};
 }
 
-/* Keys come in runs, so they need mixing: the finalizer of splitmix64, from a start that whoever chooses the
- * keys does not know. */
-static size_t slot_of(const struct seqmap *m, uint64_t key)
+/* ---- searching ---- */
+
+static uint64_t last_key(const struct seqmap_leaf *leaf)
 {
-    key ^= m->seed;
-    key = (key ^ (key >> 30)) * 0xbf58476d1ce4e5b9u;
-    key = (key ^ (key >> 27)) * 0x94d049bb133111ebu;
-    return (size_t)(key ^ (key >> 31)) & (m->cap - 1);
+    return leaf->entries[leaf->count - 1].key;
 }
 
-/* The slot of the key, or the free slot where it would go. The table always has a free slot. */
-static struct seqmap_entry *probe(const struct seqmap *m, uint64_t key)
+/* Returns the index of the first leaf that has a key >= `key`, or leaf_count. */
+static size_t leaf_from(const struct seqmap *m, uint64_t key)
 {
-    size_t i = slot_of(m, key);
-    while (m->slots[i].key != 0 && m->slots[i].key != key)
-        i = (i + 1) & (m->cap - 1);
-    return &m->slots[i];
+    size_t low = 0, high = m->leaf_count;
+    if (high == 0 || last_key(m->leaves[0]) >= key)
+        return 0;
+    if (last_key(m->leaves[high - 1]) < key)
+        return high;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (last_key(m->leaves[mid]) < key)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+/* Returns the index of the leaf's first entry with a key >= `key`, or its count. */
+static size_t entry_from(const struct seqmap_leaf *leaf, uint64_t key)
+{
+    size_t low = 0, high = leaf->count;
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        if (leaf->entries[mid].key < key)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+static struct seqmap_entry *find_from(const struct seqmap *m, uint64_t key)
+{
+    size_t i = leaf_from(m, key);
+    return i == m->leaf_count ? NULL : &m->leaves[i]->entries[entry_from(m->leaves[i], key)];
 }
 
 struct seqmap_entry *seqmap_get(const struct seqmap *m, uint64_t key)
 {
-    if (m->count == 0 || key == 0)
-        return NULL;
-    struct seqmap_entry *e = probe(m, key);
-    return e->key == key ? e : NULL;
+    struct seqmap_entry *e = find_from(m, key);
+    return e != NULL && e->key == key ? e : NULL;
 }
 
-static bool grow(struct seqmap *m)
+struct seqmap_entry *seqmap_after(const struct seqmap *m, uint64_t key)
 {
-    struct seqmap bigger = {.cap = m->cap == 0 ? 16 : m->cap * 2, .count = m->count};
-    bigger.slots = calloc(bigger.cap, sizeof bigger.slots[0]);
-    if (bigger.slots == NULL)
-        return false;
-    /* Where memory lies differs from run to run; the order of the slots does not matter to anybody. */
-    bigger.seed = (uint64_t)(uintptr_t)bigger.slots * UINT64_C(0x9e3779b97f4a7c15);
-    for (size_t i = 0; i < m->cap; i++) {
-        if (m->slots[i].key != 0)
-            *probe(&bigger, m->slots[i].key) = m->slots[i];
+    return key == UINT64_MAX ? NULL : find_from(m, key + 1);
+}
+
+/* ---- adding ---- */
+
+/* Inserts an empty leaf, which the caller fills. Returns NULL on allocation failure. */
+static struct seqmap_leaf *insert_leaf(struct seqmap *m, size_t at)
+{
+    if (m->leaf_count == m->leaf_cap) {
+        size_t cap = m->leaf_cap == 0 ? 4 : 2 * m->leaf_cap;
+        struct seqmap_leaf **leaves = realloc(m->leaves, cap * sizeof(struct seqmap_leaf *));
+        if (leaves == NULL)
+            return NULL;
+        m->leaves = leaves;
+        m->leaf_cap = cap;
     }
-    free(m->slots);
-    *m = bigger;
-    return true;
+    struct seqmap_leaf *leaf = malloc(sizeof *leaf);
+    if (leaf == NULL)
+        return NULL;
+    leaf->count = 0;
+    memmove(&m->leaves[at + 1], &m->leaves[at], (m->leaf_count - at) * sizeof(struct seqmap_leaf *));
+    m->leaves[at] = leaf;
+    m->leaf_count++;
+    return leaf;
+}
+
+/* Returns the leaf for a new key, with room for it. A key above all others starts a new leaf instead of
+ * splitting the last one, so that rising keys leave full leaves. */
+static struct seqmap_leaf *leaf_with_room(struct seqmap *m, uint64_t key)
+{
+    size_t i = leaf_from(m, key);
+    if (i == m->leaf_count)
+        return i > 0 && m->leaves[i - 1]->count < LEAF_MAX ? m->leaves[i - 1] : insert_leaf(m, i);
+    struct seqmap_leaf *left = m->leaves[i];
+    if (left->count < LEAF_MAX)
+        return left;
+    struct seqmap_leaf *right = insert_leaf(m, i + 1);
+    if (right == NULL)
+        return NULL;
+    left->count = LEAF_MAX / 2;
+    right->count = LEAF_MAX - left->count;
+    memcpy(right->entries, &left->entries[left->count], right->count * sizeof right->entries[0]);
+    return key < last_key(left) ? left : right;
 }
 
 struct seqmap_entry *seqmap_put(struct seqmap *m, uint64_t key)
 {
-    if (m->count * 4 >= m->cap * 3 && !grow(m))
+    struct seqmap_entry *e = seqmap_get(m, key);
+    if (e != NULL)
+        return e;
+    struct seqmap_leaf *leaf = leaf_with_room(m, key);
+    if (leaf == NULL)
         return NULL;
-    struct seqmap_entry *e = probe(m, key);
-    if (e->key == 0) {
-        *e = (struct seqmap_entry){.key = key};
-        m->count++;
-    }
+    size_t at = entry_from(leaf, key);
+    e = &leaf->entries[at];
+    memmove(e + 1, e, (leaf->count - at) * sizeof *e);
+    *e = (struct seqmap_entry){.key = key};
+    leaf->count++;
+    m->count++;
     return e;
 }
 
-/* Close the hole at slot i by moving back what was pushed past it. */
-static void remove_slot(struct seqmap *m, size_t i)
+/* ---- removing ---- */
+
+/* Frees the leaves from..to-1. */
+static void drop_leaves(struct seqmap *m, size_t from, size_t to)
 {
-    size_t mask = m->cap - 1;
-    for (size_t k = (i + 1) & mask; m->slots[k].key != 0; k = (k + 1) & mask) {
-        size_t home = slot_of(m, m->slots[k].key);
-        if (((k - home) & mask) >= ((k - i) & mask)) {
-            m->slots[i] = m->slots[k];
-            i = k;
-        }
-    }
-    m->slots[i].key = 0;
-    m->count--;
+    if (from >= to)
+        return;
+    for (size_t i = from; i < to; i++)
+        free(m->leaves[i]);
+    memmove(&m->leaves[from], &m->leaves[to], (m->leaf_count - to) * sizeof(struct seqmap_leaf *));
+    m->leaf_count -= to - from;
+}
+
+/* Joins leaf `i` and the next one when together they fill at most half a leaf. */
+static void merge_if_sparse(struct seqmap *m, size_t i)
+{
+    if (i + 1 >= m->leaf_count)
+        return;
+    struct seqmap_leaf *left = m->leaves[i];
+    const struct seqmap_leaf *right = m->leaves[i + 1];
+    if (left->count + right->count > LEAF_MAX / 2)
+        return;
+    memcpy(&left->entries[left->count], right->entries, right->count * sizeof right->entries[0]);
+    left->count += right->count;
+    drop_leaves(m, i + 1, i + 2);
+}
+
+/* Removes the leaf's keys in lo..hi and returns how many there were. */
+static size_t cut(struct seqmap_leaf *leaf, uint64_t lo, uint64_t hi)
+{
+    size_t from = entry_from(leaf, lo), to = from;
+    while (to < leaf->count && leaf->entries[to].key <= hi)
+        to++;
+    memmove(&leaf->entries[from], &leaf->entries[to], (leaf->count - to) * sizeof leaf->entries[0]);
+    leaf->count -= to - from;
+    return to - from;
+}
+
+void seqmap_remove_between(struct seqmap *m, uint64_t lo, uint64_t hi)
+{
+    size_t first = leaf_from(m, lo), end = first;
+    for (; end < m->leaf_count && m->leaves[end]->entries[0].key <= hi; end++)
+        m->count -= cut(m->leaves[end], lo, hi);
+    if (end == first)
+        return;
+    /* Only the first and the last of these leaves can have entries left. */
+    drop_leaves(m, first + (m->leaves[first]->count > 0), end - (m->leaves[end - 1]->count > 0));
+    merge_if_sparse(m, first);
+    if (first > 0)
+        merge_if_sparse(m, first - 1);
+    assert((m->count == 0) == (m->leaf_count == 0));
+    if (m->count == 0)
+        seqmap_free(m);
 }
 
 bool seqmap_remove(struct seqmap *m, uint64_t key)
 {
-    struct seqmap_entry *e = seqmap_get(m, key);
-    if (e == NULL)
-        return false;
-    remove_slot(m, (size_t)(e - m->slots));
-    return true;
-}
-
-/* Drop every key in lo..hi. A removal may move an entry into the slot just looked at, so it is looked at
- * again; one that wraps around from the end of the table has been looked at before or will be. */
-void seqmap_remove_between(struct seqmap *m, uint64_t lo, uint64_t hi)
-{
-    for (size_t i = 0; i < m->cap && m->count > 0;) {
-        uint64_t key = m->slots[i].key;
-        if (key != 0 && key >= lo && key <= hi)
-            remove_slot(m, i);
-        else
-            i++;
-    }
+    size_t before = m->count;
+    seqmap_remove_between(m, key, key);
+    return m->count < before;
 }
 
 void seqmap_remove_upto(struct seqmap *m, uint64_t seq)
@@ -113,66 +207,27 @@ void seqmap_remove_above(struct seqmap *m, uint64_t seq)
         seqmap_remove_between(m, seq + 1, UINT64_MAX);
 }
 
-static int by_key(const void *a, const void *b)
-{
-    uint64_t x = ((const struct seqmap_entry *)a)->key, y = ((const struct seqmap_entry *)b)->key;
-    return (x > y) - (x < y);
-}
-
-/* From the lowest key on, how many numbers reach to the highest one; the map is not empty. */
-static uint64_t range_of(const struct seqmap *m, uint64_t *lowest)
-{
-    uint64_t highest = 0;
-    *lowest = UINT64_MAX;
-    for (size_t i = 0; i < m->cap; i++) {
-        uint64_t key = m->slots[i].key;
-        *lowest = key != 0 && key < *lowest ? key : *lowest;
-        highest = key > highest ? key : highest;
-    }
-    return highest - *lowest + 1;
-}
+/* ---- copies ---- */
 
 struct seqmap_entry *seqmap_sorted(const struct seqmap *m, bool *failed)
 {
-    *failed = false;
-    if (m->count == 0)
-        return NULL;
-    /* Nearly all sequences of a run are there, as a rule: then each has its place, and nothing is to be
-     * compared. */
-    uint64_t lowest, range = range_of(m, &lowest);
-    bool placed = range <= 2 * (uint64_t)m->count;
-    size_t room = placed ? (size_t)range : m->count, n = 0;
-    struct seqmap_entry *all = calloc(room, sizeof *all);
-    if (all == NULL) {
-        *failed = true;
-        return NULL;
-    }
-    for (size_t i = 0; i < m->cap; i++) {
-        if (m->slots[i].key != 0)
-            all[placed ? (size_t)(m->slots[i].key - lowest) : n++] = m->slots[i];
-    }
-    if (!placed) {
-        qsort(all, n, sizeof *all, by_key);
-        return all;
-    }
-    for (size_t i = 0; i < room; i++) {
-        if (all[i].key != 0)
-            all[n++] = all[i];
-    }
+    struct seqmap_entry *all = m->count == 0 ? NULL : malloc(m->count * sizeof *all);
+    *failed = m->count > 0 && all == NULL;
+    for (size_t i = 0, n = 0; all != NULL && i < m->leaf_count; n += m->leaves[i++]->count)
+        memcpy(&all[n], m->leaves[i]->entries, m->leaves[i]->count * sizeof *all);
     return all;
 }
 
 bool seqmap_copy(struct seqmap *to, const struct seqmap *from)
 {
-    *to = (struct seqmap){0};
-    if (from->cap == 0)
-        return true;
-    to->slots = malloc(from->cap * sizeof to->slots[0]);
-    if (to->slots == NULL)
-        return false;
-    memcpy(to->slots, from->slots, from->cap * sizeof to->slots[0]);
-    to->cap = from->cap;
-    to->seed = from->seed;
-    to->count = from->count;
+    *to = (struct seqmap){.count = from->count};
+    for (size_t i = 0; i < from->leaf_count; i++) {
+        struct seqmap_leaf *leaf = insert_leaf(to, i);
+        if (leaf == NULL) {
+            seqmap_free(to);
+            return false;
+        }
+        *leaf = *from->leaves[i];
+    }
     return true;
 }

@@ -1,8 +1,11 @@
-/* seqmap.h: a small hash table from stream sequences to two numbers: a consumer's pending and redelivered
- * messages.
+/* seqmap.h: an ordered map from stream sequences to two numbers, such as a consumer's pending messages.
  *
- * Keys are never 0. One owner. Zeroed memory is an empty map. A pointer to a value is good until the next
- * change. */
+ * Entries lie in sorted leaves under one sorted array of leaves. A look-up costs two binary searches.
+ * Appending and removing the lowest key, which is what consumers mostly do, need no search for the leaf.
+ * Memory follows the count down as well as up.
+ *
+ * Keys are never 0. One owner thread. Zeroed memory is an empty map. A pointer to an entry is valid until the
+ * next put or remove. */
 #ifndef STORE_CONSUMER_SEQMAP_H
 #define STORE_CONSUMER_SEQMAP_H
 
@@ -17,19 +20,20 @@ struct seqmap_entry {
 };
 
 struct seqmap {
-    struct seqmap_entry *slots;
-    size_t cap; /* 0 or a power of two */
-    size_t count;
-    uint64_t seed; /* of the hash */
+    struct seqmap_leaf **leaves; /* by rising keys; none is empty */
+    size_t leaf_count, leaf_cap;
+    size_t count; /* of entries */
 };
 
 void seqmap_free(struct seqmap *); /* leaves an empty map */
 /* NULL when absent. */
 struct seqmap_entry *seqmap_get(const struct seqmap *, uint64_t key);
+/* Returns the entry with the lowest key above `key`, or NULL. Key 0 gives the first entry. */
+struct seqmap_entry *seqmap_after(const struct seqmap *, uint64_t key);
 /* The entry of the key, made (with zero values) when absent; NULL when out of memory. */
 struct seqmap_entry *seqmap_put(struct seqmap *, uint64_t key);
 bool seqmap_remove(struct seqmap *, uint64_t key);
-/* Drop every key in lo..hi. */
+/* Drop every key in lo..hi. These three cost what they remove. */
 void seqmap_remove_between(struct seqmap *, uint64_t lo, uint64_t hi);
 /* Drop every key <= seq. */
 void seqmap_remove_upto(struct seqmap *, uint64_t seq);
