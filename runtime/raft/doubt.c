@@ -15,7 +15,8 @@
  *    in a later term than those it sees now; acknowledging entries of an earlier leader would break that
  *    vote. So it acknowledges nothing until every other member has told its term since. It asks by a
  *    vote request of term 0, which nobody grants but everybody answers. A member that was just added has
- *    never had a vote that counted.
+ *    never had a vote that counted, and a server that is not a member yet may acknowledge, because the leader
+ *    does not count it. So a group can grow while one of its members is dead.
  *
  * The flags are kept on the disk until they are resolved. */
 #include "raft/raft_i.h"
@@ -92,11 +93,30 @@ void raft_doubt_matched(struct raft *r)
     }
 }
 
-/* An entry that was made after we started adds us: no earlier vote of ours ever counted. */
-void raft_doubt_not_member_before(struct raft *r)
+/* Records where the leader's log ended when we first heard from it. A later leader may have other entries
+ * there, which can be older than this process. */
+void raft_doubt_live_append(struct raft *r, const struct raft_append *ae)
 {
-    if (r->forgot_vote)
+    if (r->first_live.term != ae->term)
+        r->first_live = (struct raft_pos){ae->term, ae->pindex + 1};
+}
+
+/* The entry at `index` adds us. If the leader made it after we started, no earlier vote of ours ever counted,
+ * whether the entry arrives live or in a catch-up. */
+void raft_doubt_added(struct raft *r, uint64_t index, bool live)
+{
+    bool after_start = raft_map_term(&r->log, index) == r->first_live.term && index >= r->first_live.index;
+    if (r->forgot_vote && (live || after_start))
         vote_known(r);
+}
+
+/* Returns whether a success for the entry at `index`, which matches the leader's log, may be sent. A server
+ * that has forgotten its vote acknowledges only while the leader's log does not make it a member: the leader
+ * then learns that it has caught up, and counts it for nothing. A group that boots counts every server. */
+bool raft_may_acknowledge(const struct raft *r, uint64_t index)
+{
+    return !r->forgot_vote || (index == r->log.last && raft_boot(r) == 0 && !raft_is_member(r, r->cfg.id) &&
+                               !raft_is_member_settled(r, r->cfg.id));
 }
 
 void raft_ask_all(struct raft *r)

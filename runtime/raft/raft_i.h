@@ -142,6 +142,7 @@ struct raft {
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */
     uint64_t matched_term;         /* of the last leader whose log ours has matched */
+    struct raft_pos first_live;    /* the present leader made entries from here on after we started */
     bool forgot_log_saved, promise_known;
     bool peers_saved;       /* peers.idx is there */
     struct raft_held *held; /* ring */
@@ -331,7 +332,9 @@ bool raft_forgot(const struct raft *r);
 void raft_doubt_begin(struct raft *r);
 void raft_doubt_heard(struct raft *r, raft_id peer);
 void raft_doubt_matched(struct raft *r);
-void raft_doubt_not_member_before(struct raft *r);
+void raft_doubt_live_append(struct raft *r, const struct raft_append *ae);
+void raft_doubt_added(struct raft *r, uint64_t index, bool live);
+bool raft_may_acknowledge(const struct raft *r, uint64_t index);
 void raft_doubt_probe(struct raft *r);
 /* Everybody answers with its term and whether it has a log, and need not write anything before. */
 void raft_ask_all(struct raft *r);

@@ -43,10 +43,10 @@ static bool take_membership(struct raft *r, uint64_t index, const struct raft_en
     }
     if (!raft_members_push_add(&r->members, index, id))
         return false;
-    if (live && id == r->cfg.id) {
-        raft_doubt_not_member_before(r);
+    if (id == r->cfg.id)
+        raft_doubt_added(r, index, live);
+    if (live && id == r->cfg.id)
         raft_learner_ends(r);
-    }
     return true;
 }
 
@@ -124,7 +124,7 @@ static void respond(struct raft *r, struct raft_addr reply, uint64_t term, uint6
     if (success && reply.place == RAFT_TO_REPLY) {
         /* A success counts as an acknowledgement: it waits for the disk, and is not given by somebody who
          * may have promised its votes to a later leader. */
-        if (r->forgot_vote)
+        if (!raft_may_acknowledge(r, index))
             return;
         raft_want_promise(r);
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, index);
@@ -174,6 +174,7 @@ static bool settle_leadership(struct raft *r, const struct raft_append *ae, bool
         raft_set_leader(r, ae->leader);
         raft_note(r, RAFT_NOTE_NOT_LEADER)->peer = ae->leader;
     }
+    raft_doubt_live_append(r, ae);
     struct raft_peer *p = raft_peer_track(r, ae->leader);
     if (p != NULL)
         p->heard = r->now;

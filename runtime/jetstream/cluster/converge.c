@@ -156,12 +156,22 @@ static bool is_safe(const struct way *w, slice leaving)
     return ready >= w->desired.count / 2 + 1 && !(behind && w->s->patient && gone != NULL && gone->live);
 }
 
+static bool can_commit_without(const struct way *w, slice leaving)
+{
+    size_t voters = 0;
+    for (size_t i = 0; i < w->members.count; i++) {
+        const struct converge_peer *p = find(w->s->view, w->members.ids[i]);
+        voters += !slice_eq(id_of(p), leaving) && p->live && (p->current || slice_eq(id_of(p), w->s->self));
+    }
+    return voters >= (w->members.count - 1) / 2 + 1;
+}
+
 /* An operator has taken it out, and it is still there: if another one fails before its place is taken, what
  * only these two have would be lost. */
 static bool is_needed(const struct way *w, slice id)
 {
     return !slice_eq(id, w->s->self) && peer_set_has(w->s->meta, id) && find(w->s->view, id)->live &&
-           (without(&w->desired, &w->members).count > 0 || !is_safe(w, id));
+           (without(&w->desired, &w->members).count > 0 || !is_safe(w, id) || !can_commit_without(w, id));
 }
 
 /* Another one with the data. */
@@ -221,7 +231,9 @@ static bool let_in(struct way *w)
             continue;
         if (p != NULL && p->live && p->caught_up)
             return take_peer(w, CONVERGE_ADD, id, "adding peer");
-        learns = learns || (p != NULL && p->live);
+        /* A server that is up gets time to answer. Added before it has started, it could not tell that it
+         * never voted, and would not count until every member has answered it. */
+        learns = learns || (p != NULL && p->live) || (peer_set_has(w->s->online, id) && !w->s->waited);
         first = first.len == 0 ? id : first;
     }
     if (first.len == 0)
@@ -267,16 +279,6 @@ static bool tell_informed(struct way *w)
 }
 
 /* ---- who has to go ---- */
-
-static bool can_commit_without(const struct way *w, slice leaving)
-{
-    size_t voters = 0;
-    for (size_t i = 0; i < w->members.count; i++) {
-        const struct converge_peer *p = find(w->s->view, w->members.ids[i]);
-        voters += !slice_eq(id_of(p), leaving) && p->live && (p->current || slice_eq(id_of(p), w->s->self));
-    }
-    return voters >= (w->members.count - 1) / 2 + 1;
-}
 
 static bool let_go(struct way *w)
 {

@@ -41,6 +41,7 @@ struct converge_scene {
     size_t replicas;             /* that it is to have */
     const struct peer_set *meta; /* the members of the meta group */
     const struct peer_set *online;
+    bool waited;                      /* for several seconds, at the same step */
     const struct asset_group *stream; /* of a consumer: its stream's; NULL: it is a stream */
     /* Of a stream: */
     const struct peer_set *hosts;   /* the servers of its consumers */

@@ -48,6 +48,23 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
     return false;
 }
 
+/* Returns whether dropping the servers at once would leave the data only on servers that are down, or
+ * nowhere, although one of them is up and has it. */
+static bool has_last_copy(const struct placement_scene *scene, const struct group_draft *d,
+                          const struct peer_set *ids)
+{
+    const struct peer_set *holders = d->members.count > 0 ? &d->members : &d->peers;
+    bool leaves = false;
+    for (size_t i = 0; i < holders->count; i++) {
+        if (!placement_online(scene, holders->ids[i]))
+            continue;
+        if (!peer_set_has(ids, holders->ids[i]))
+            return false;
+        leaves = true;
+    }
+    return leaves;
+}
+
 /* The group without them. false: nothing would change, or nobody would be left. */
 static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
                      struct group_draft *d)
@@ -71,7 +88,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
         d->group.desired.move = true;
         d->members.count = (size_t)a->config.num_replicas;
     }
-    if (!w->wait)
+    if (!w->wait && !has_last_copy(&l->scene, d, &w->ids)) /* else it leaves when others have the data */
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;

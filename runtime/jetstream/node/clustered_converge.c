@@ -13,13 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND  INT64_C(1000000000)
-#define SOON    (SECOND / 20)
-#define LATER   (SECOND / 2)
-#define RETRY   (5 * SECOND) /* a report that has changed nothing */
-#define ASK     (2 * SECOND)
-#define STALLED (6 * SECOND)  /* without progress: most of the new servers are enough */
-#define SILENT  (10 * SECOND) /* longer than an election takes, in which all that are there speak */
+#define SECOND    INT64_C(1000000000)
+#define SOON      (SECOND / 20)
+#define LATER     (SECOND / 2)
+#define RETRY     (5 * SECOND) /* a report that has changed nothing */
+#define ASK       (2 * SECOND)
+#define LONG_WAIT 12u           /* steps that only waited: about five seconds */
+#define STALLED   (6 * SECOND)  /* without progress: most of the new servers are enough */
+#define SILENT    (10 * SECOND) /* longer than an election takes, in which all that are there speak */
 
 /* ---- on meta's loop ---- */
 
@@ -265,6 +266,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     to->s = (struct converge_scene){.self = slice_str(c->self),
                                     .view = &g->view,
                                     .group = group,
+                                    .waited = g->waits >= LONG_WAIT,
                                     .replicas = replicas < 1 ? 1 : (size_t)replicas,
                                     .stream = a != NULL ? &s->now->group : NULL};
     see_servers(c, to);
