@@ -82,8 +82,14 @@ void regroup_aim(struct group_draft *d, const struct regroup_aim *to, struct pla
         desired->preferred = d->peers.ids[0]; /* it alone has the data */
     else if (peer_set_has(&d->desired, to->preferred))
         desired->preferred = to->preferred;
-    for (size_t i = 0; i < d->desired.count; i++)
+    /* A removed server keeps its copy and its vote until it is replaced. If it is chosen again meanwhile, it
+     * must be assigned at once: neither assigned nor removed, it would delete a copy that the quorum still
+     * counts on. */
+    for (size_t i = 0; i < d->desired.count; i++) {
+        if (peer_set_has(&d->removed, d->desired.ids[i]))
+            peer_set_add(&d->peers, d->desired.ids[i]);
         peer_set_remove(&d->removed, d->desired.ids[i]);
+    }
     regroup_step(d, chance);
 }
 

@@ -233,7 +233,8 @@ static bool let_in(struct way *w)
             return take_peer(w, CONVERGE_ADD, id, "adding peer");
         /* A server that is up gets time to answer. Added before it has started, it could not tell that it
          * never voted, and would not count until every member has answered it. */
-        learns = learns || (p != NULL && p->live) || (peer_set_has(w->s->online, id) && !w->s->waited);
+        bool starting = peer_set_has(w->s->online, id) && !w->s->waited && can_carry(w);
+        learns = learns || (p != NULL && p->live) || starting;
         first = first.len == 0 ? id : first;
     }
     if (first.len == 0)
