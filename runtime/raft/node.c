@@ -181,6 +181,7 @@ static bool handed_up(const struct raft_entry *e)
 static void hand_up(struct raft_node *n, uint64_t index, uint64_t term, struct raft_entry *list, size_t count)
 {
     size_t kept = 0;
+    n->upper.handed = index;
     for (size_t i = 0; i < count; i++) {
         if (handed_up(&list[i]))
             list[kept++] = list[i];
@@ -212,7 +213,8 @@ static void do_apply(struct raft_node *n, const struct raft_effect *f)
 {
     if (n->later.missing > 0)
         return;
-    for (uint64_t i = f->index; i <= f->upto; i++) {
+    uint64_t first = f->index > n->upper.skip_through ? f->index : n->upper.skip_through + 1;
+    for (uint64_t i = first; i <= f->upto; i++) {
         int rc = apply_one(n, i);
         if (rc != 0) {
             unreadable(n, i, rc, &n->later.missing);
@@ -225,9 +227,12 @@ static void do_apply(struct raft_node *n, const struct raft_effect *f)
 static int do_apply_snapshot(struct raft_node *n, const struct raft_effect *f)
 {
     struct raft_snapshot_file s;
+    if (f->index <= n->upper.skip_through)
+        return 0;
     raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
     int rc = ids == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, f->index, &s, ids);
     if (rc == 0) {
+        n->upper.handed = f->index;
         n->host.apply_snapshot(n->ctx, f->index, s.data);
         free(s.bytes);
     }
@@ -313,14 +318,46 @@ static int save_commit(struct raft_node *n)
     return rc;
 }
 
+/* After a failed write nothing is sent, stored or applied. But the host must still learn what we no longer
+ * listen to and that we no longer lead, or it would be wrong about both when the node is reopened. */
+static bool survives_error(const struct raft_effect *f)
+{
+    return f->type == RAFT_DO_UNSUBSCRIBE ||
+           (f->type == RAFT_DO_NOTIFY &&
+            (f->note == RAFT_NOTE_NOT_LEADER || f->note == RAFT_NOTE_LEADER_LOST));
+}
+
+/* After a reopening, repeats the upper layer's last report as the commit index approaches it. */
+static void repeat_report(struct raft_node *n)
+{
+    struct raft_status s;
+    struct upper_progress *u = &n->upper;
+    raft_get_status(n->raft, &s);
+    uint64_t processed = u->processed < s.commit ? u->processed : s.commit;
+    uint64_t applied = u->applied < s.commit ? u->applied : s.commit;
+    if (s.role != RAFT_CLOSED && (processed > s.processed || applied > s.applied)) {
+        n->later.applied = true;
+        n->later.processed_index = processed;
+        n->later.applied_index = applied;
+    } else if (s.applied >= u->skip_through) {
+        u->skip_through = 0;
+    }
+}
+
 static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     struct raft_update u;
     n->busy = true;
     enum raft_rc rc = raft_step(n->raft, e, &u);
     int error = 0;
-    for (size_t i = 0; i < u.count && error == 0; i++)
-        error = do_effect(n, &u.effects[i]);
+    for (size_t i = 0; i < u.count; i++) {
+        if (error == 0)
+            error = do_effect(n, &u.effects[i]);
+        else if (survives_error(&u.effects[i]))
+            do_effect(n, &u.effects[i]);
+    }
+    if (n->upper.skip_through > 0 && rc != RAFT_NO_MEMORY)
+        repeat_report(n);
     if (error == 0 && n->keep_commit)
         error = save_commit(n);
     if (error != 0) {
@@ -375,6 +412,8 @@ static void settle(struct raft_node *n)
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     n->now = e->now;
+    if (e->type == RAFT_EV_NETWORK)
+        n->online = e->on;
     enum raft_rc rc = step(n, e, index);
     settle(n);
     return rc;
@@ -413,8 +452,8 @@ void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall)
 void raft_node_applied(struct raft_node *n, int64_t now, uint64_t processed, uint64_t applied)
 {
     n->later.applied = true;
-    n->later.processed_index = processed;
-    n->later.applied_index = applied;
+    n->later.processed_index = n->upper.processed = processed;
+    n->later.applied_index = n->upper.applied = applied;
     if (n->busy)
         return;
     n->now = now;
@@ -453,7 +492,9 @@ static int load_log(struct raft_node *n)
 
 static int open_log(struct raft_node *n, const struct raft_node_config *c, uint64_t base)
 {
-    bool damaged; /* the promise tells whether that matters */
+    bool damaged;       /* the promise tells whether that matters */
+    if (n->log != NULL) /* in memory, from before a reopening */
+        return raft_log_compact(n->log, base);
     if (c->raft.volatile_log)
         return raft_log_open_memory(base, &n->log);
     struct raft_log_files files = {.disk = c->disk,
@@ -472,7 +513,7 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
                          struct raft_stored *stored, bool *lost)
 {
     struct raft_snapshot_file s;
-    if (c->raft.volatile_log)
+    if (c->raft.volatile_log && n->log == NULL)
         return raft_files_drop_snapshots(&n->files, 0, 0);
     int rc = raft_files_load_snapshot(&n->files, UINT64_MAX, &s, ids);
     *lost = rc == -EBADMSG;
@@ -538,7 +579,8 @@ static int load_state(struct raft_node *n, const struct raft_node_config *c, boo
     return rc;
 }
 
-int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, struct raft_node **out)
+int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
+                   int64_t wall, struct raft_node **out)
 {
     if (c->group.len > RAFT_GROUP_MAX)
         return -ENAMETOOLONG;
@@ -549,6 +591,9 @@ int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, 
         free(ids);
         return -ENOMEM;
     }
+    bool shares_log = closed != NULL && closed->volatile_log;
+    n->log = shares_log ? closed->log : NULL;
+    n->config = *c;
     n->host = *c->host;
     n->ctx = c->ctx;
     n->now = now;
@@ -565,6 +610,8 @@ int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, 
     n->files.port = c->port;
     if (rc == 0 && n->port != NULL)
         rc = raft_replay(&n->files, n->port);
+    if (rc == 0 && n->port != NULL && c->was_open)
+        rc = raft_settle_journal(&n->files, n->port);
     if (rc == 0)
         rc = load_state(n, c, fresh, &stored, ids);
     if (rc == 0 && (n->raft = raft_new(&c->raft, &stored)) == NULL)
@@ -573,11 +620,17 @@ int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, 
         rc = load_log(n);
     free(ids);
     if (rc != 0) {
+        n->log = shares_log ? NULL : n->log;
         raft_node_close(n);
         return rc;
     }
     *out = n;
     return 0;
+}
+
+int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, struct raft_node **out)
+{
+    return raft_node_load(c, NULL, now, wall, out);
 }
 
 void raft_node_start(struct raft_node *n, int64_t now)

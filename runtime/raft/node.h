@@ -48,6 +48,8 @@ struct raft_node_config {
         *port;        /* of the storage that makes it durable, together with all others, in its journal;
                          the node's calls come from the port's thread. NULL: it syncs its files itself */
     bool keep_commit; /* the meta group: commit.idx */
+    bool was_open; /* this process may have had the directory open before, and the journal may hold its writes
+                    */
     struct raft_config raft;
     struct raft_peers boot; /* the members when the folder does not say; size 0: fail without */
     const struct raft_host *host;
@@ -58,6 +60,10 @@ struct raft_node_config {
 int raft_node_open(const struct raft_node_config *config, int64_t now, int64_t wall, struct raft_node **out);
 /* Once: subscribe, hand up what is committed. Then the member waits for RAFT_EV_NETWORK. */
 void raft_node_start(struct raft_node *n, int64_t now);
+/* Replaces a node that a write error has closed by a new one on the same files, and starts that. The upper
+ * layer keeps its state: no index is handed up a second time. No sync may be in work. Returns 0, or -errno
+ * while the disk still fails; then *n is unchanged and the call can be repeated. Blocks on the disk. */
+int raft_node_reopen(struct raft_node **n, int64_t now, int64_t wall, uint64_t seed);
 /* Nothing more is written; it waits for a draft that the storage has. */
 void raft_node_close(struct raft_node *n);
 

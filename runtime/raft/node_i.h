@@ -44,7 +44,17 @@ struct saving {
     bool is_void; /* another snapshot has come meanwhile, and may have removed this one's file */
 };
 
+/* How far the upper layer is. It outlives a reopening, after which the engine starts from its snapshot. */
+struct upper_progress {
+    uint64_t handed;             /* the last index that it was given */
+    uint64_t processed, applied; /* what it has reported */
+    uint64_t skip_through;       /* an earlier node has handed these up; 0: the engine is past them */
+};
+
 struct raft_node {
+    struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
+    struct upper_progress upper;
+    bool online; /* RAFT_EV_NETWORK */
     struct raft *raft;
     struct raft_log *log;
     struct raft_recent recent;
@@ -78,6 +88,11 @@ struct raft_node {
     uint8_t *body;
     size_t body_cap;
 };
+
+/* node.c: raft_node_open. `closed` is NULL, or the node that this one replaces: a log in memory is shared
+ * with it, and the caller must detach it from one of the two. */
+int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
+                   int64_t wall, struct raft_node **out);
 
 /* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
 void raft_node_void_drafts(struct raft_node *n);

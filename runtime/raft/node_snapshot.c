@@ -5,8 +5,12 @@
 
 static enum raft_rc head_of(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
 {
-    return n->error != 0 ? RAFT_WRITE_ERROR
-                         : raft_snapshot_head(n->raft, force, &s->term, &s->index, &s->peers);
+    if (n->error != 0)
+        return RAFT_WRITE_ERROR;
+    enum raft_rc rc = raft_snapshot_head(n->raft, force, &s->term, &s->index, &s->peers);
+    /* After a reopening the upper layer's state can be ahead of the index that the engine would name. */
+    return rc == RAFT_OK && n->upper.skip_through > 0 && s->index < n->upper.applied ? RAFT_SNAPSHOT_BUSY
+                                                                                     : rc;
 }
 
 static enum raft_rc tell_saved(struct raft_node *n, int64_t now, uint64_t index, size_t len)

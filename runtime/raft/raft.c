@@ -448,7 +448,7 @@ const char *raft_note_name(enum raft_note note)
         "leader",   "not leader",    "lost quorum", "catchup",      "caught up",
         "observed", "want snapshot", "need repair", "removed",      "closed",
         "members",  "overrun",       "two leaders", "higher term",  "bad catchup",
-        "forgot",   "rescue",        "leader lost", "group exists",
+        "forgot",   "rescue",        "leader lost", "group exists", "reopened",
     };
-    return (unsigned)note <= RAFT_NOTE_GROUP_EXISTS ? name[note] : "?";
+    return (unsigned)note <= RAFT_NOTE_REOPENED ? name[note] : "?";
 }

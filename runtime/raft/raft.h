@@ -291,6 +291,7 @@ enum raft_note {
     RAFT_NOTE_RESCUE,        /* index: quorum changed by a rescue (or its end) */
     RAFT_NOTE_LEADER_LOST,   /* nobody leads that we know: who did, perhaps we, does no more or is silent */
     RAFT_NOTE_GROUP_EXISTS,  /* we have no log and peer has one: no first leader is elected */
+    RAFT_NOTE_REOPENED,      /* from the node, after RAFT_NOTE_CLOSED: the files can be written again */
 };
 
 struct raft_effect {

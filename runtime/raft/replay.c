@@ -73,7 +73,7 @@ static void on_void(struct storage_job *job, int rc)
     ((struct void_job *)job)->done = true;
 }
 
-static int void_claims(const struct raft_files *f, struct storage_port *port)
+int raft_settle_journal(const struct raft_files *f, struct storage_port *port)
 {
     struct void_job v = {.job = {.settle = true, .dir = f->dir, .sync = true, .done = on_void}};
     storage_submit(port, &v.job);
@@ -111,5 +111,5 @@ int raft_replay(struct raft_files *files, struct storage_port *port)
     if (rc == 0)
         rc = raft_files_renew_promise(files);
     seqset_free(&r.touched);
-    return rc == 0 ? void_claims(files, port) : rc;
+    return rc == 0 ? raft_settle_journal(files, port) : rc;
 }

@@ -12,5 +12,9 @@
 
 /* Nothing to do when the last stop was clean. */
 int raft_replay(struct raft_files *files, struct storage_port *port);
+/* Syncs into the group's files what this process has put into the journal for them, and voids it there.
+ * Needed after raft_replay when a directory is opened a second time, because opening may rewrite the files.
+ */
+int raft_settle_journal(const struct raft_files *files, struct storage_port *port);
 
 #endif

@@ -143,6 +143,10 @@ void raft_close(struct raft *r)
         return;
     raft_become_follower(r, 0);
     raft_catchup_cancel(r);
+    raft_subscribe(r, r->vote_inbox, false);
+    raft_subscribe(r, r->append_inbox, false);
+    raft_subscribe(r, RAFT_AT(RAFT_TO_VOTE), false);
+    raft_subscribe(r, RAFT_AT(RAFT_TO_APPEND), false);
     r->role = RAFT_CLOSED;
     r->write_error = true;
     r->held_count = 0;

@@ -6,6 +6,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* How long a group waits after a write error before it opens its files again: doubled with each failure. */
+#define REOPEN_FIRST (500 * RAFT_MS)
+#define REOPEN_MOST  (4 * RAFT_S)
+
 /* A thing posted to a group, with its bytes behind it. */
 struct parcel {
     struct net_task task; /* first */
@@ -25,6 +29,8 @@ struct raft_group {
     struct raft_upper upper;
     void *upper_ctx;
     struct net_timer timer;
+    struct net_timer reopen; /* armed while a write error keeps the node closed */
+    int64_t reopen_wait;
     struct raft_group *prev, *next; /* the shard's */
     struct net_task close_task;
     void (*closed)(void *ctx, enum store_rc rc);
@@ -64,6 +70,8 @@ struct raft_shard {
     struct raft_group *proposers;
     struct net_task turn; /* flush proposals, begin syncs: when the inbox has been drained */
     bool turn_posted;
+    bool left_files;            /* a group was closed and its directory kept: it may be opened again */
+    unsigned closing;           /* groups that are closed and not freed yet */
     bool leaves;                /* it leads nothing any more */
     struct raft_entry *entries; /* scratch for proposals */
     void (*stopped)(void *ctx);
@@ -237,11 +245,38 @@ static void on_apply_snapshot(void *ctx, uint64_t index, slice data)
         g->upper.apply_snapshot(g->upper_ctx, index, data);
 }
 
+static void reopen_due(void *ctx);
+
+static void reopen_later(struct raft_group *g)
+{
+    struct raft_shard *s = g->shard;
+    g->reopen_wait = g->reopen_wait == 0 ? REOPEN_FIRST : 2 * g->reopen_wait;
+    if (g->reopen_wait > REOPEN_MOST)
+        g->reopen_wait = REOPEN_MOST;
+    net_disarm(s->loop, &g->reopen);
+    net_arm(s->loop, &g->reopen, s->loop->now + g->reopen_wait / s->hurry, reopen_due, g);
+}
+
+static void reopen_due(void *ctx)
+{
+    struct raft_group *g = ctx;
+    struct raft_shard *s = g->shard;
+    uint64_t seed;
+    if (g->closing || s->leaves)
+        return;
+    env_random(s->loop->env, &seed, sizeof seed);
+    if (g->syncing || raft_node_reopen(&g->node, now_of(s), env_wall_ns(s->loop->env), seed) != 0)
+        reopen_later(g);
+}
+
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct raft_group *g = ctx;
-    if (!g->closing)
-        g->upper.note(g->upper_ctx, note);
+    if (g->closing)
+        return;
+    if (note->note == RAFT_NOTE_CLOSED)
+        reopen_later(g);
+    g->upper.note(g->upper_ctx, note);
 }
 
 static void timer_due(void *ctx)
@@ -411,7 +446,9 @@ static void free_group(struct raft_group *g)
 {
     struct raft_shard *s = g->shard;
     net_disarm(s->loop, &g->timer);
+    net_disarm(s->loop, &g->reopen);
     raft_node_close(g->node);
+    s->closing--;
     if (g->prev != NULL)
         g->prev->next = g->next;
     else
@@ -431,6 +468,11 @@ static void free_group(struct raft_group *g)
 unsigned raft_shard_groups(const struct raft_shard *s)
 {
     return atomic_load_explicit(&s->group_count, memory_order_relaxed);
+}
+
+bool raft_shard_is_closing_groups(const struct raft_shard *s)
+{
+    return s->closing > 0;
 }
 
 void raft_shard_free(struct raft_shard *s)
@@ -463,6 +505,7 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
     struct raft_node_config c = *config;
     c.host = &host;
     c.ctx = g;
+    c.was_open = s->left_files;
     int rc = g->dir == NULL ? -ENOMEM : raft_node_open(&c, now_of(s), env_wall_ns(s->loop->env), &g->node);
     if (rc != 0) {
         free(g->dir);
@@ -519,6 +562,8 @@ void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ct
     g->closed_ctx = ctx;
     s->transport.forget(s->transport_ctx, g);
     g->closing = true;
+    s->closing++;
+    s->left_files |= !remove;
     g->close_task.fn = on_closed;
     net_post(s->loop, &g->close_task);
 }

@@ -14,6 +14,10 @@
  * The transport is whatever carries NATS messages to the peers: routes in the server, plain connections in
  * the process test. It calls raft_group_message for each message on a subject that the group subscribed.
  *
+ * Write errors. A group whose files cannot be written is closed (RAFT_NOTE_CLOSED). The shard tries to open
+ * them again every few seconds (RAFT_NOTE_REOPENED); the upper layer keeps its state and sees each index
+ * once.
+ *
  * Threads. [any]: from any thread, while the group is open; [shard]: on the shard's loop. Callbacks run on
  * the shard. Opening and closing block on the disk.
  *
@@ -72,6 +76,9 @@ void raft_shard_free(struct raft_shard *s);
 
 /* [any] How many groups are open. */
 unsigned raft_shard_groups(const struct raft_shard *s);
+
+/* [shard] Returns whether a closed group still has its files open; its directory must not be opened yet. */
+bool raft_shard_is_closing_groups(const struct raft_shard *s);
 
 /* [shard] Open a group and start it. `config`: all but host and ctx. 0 or -errno, see raft_node_open. */
 int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,

@@ -77,6 +77,8 @@ midge_warnings_for(main_cluster_sim.c test_cluster_sim.c test_cluster_sim_bugs.c
     test_cluster_outage.c test_cluster_consumers.c test_large_start.c)
 midge_test(test_cluster_times test_cluster_times.c)
 midge_test(test_cluster_outage test_cluster_outage.c)
+midge_warnings_for(test_cluster_members.c)
+midge_test(test_cluster_members test_cluster_members.c)
 midge_test(test_large_start test_large_start.c)
 midge_test(test_cluster_consumers test_cluster_consumers.c)
 add_executable(cluster-sim main_cluster_sim.c)

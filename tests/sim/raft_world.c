@@ -226,11 +226,36 @@ bool node_is_member(struct world *w, const struct sim_node *n)
     return false;
 }
 
+/* With some seeds the process outlives a write error, and opens the files again when the disk lets it. */
+static bool reopens(const struct sim_node *n)
+{
+    return n->w->plan->seed % 7 < 2;
+}
+
+static void disk_failed(void *ctx);
+
+static void reopen(struct sim_node *n)
+{
+    check_restarted(n);
+    int rc = raft_node_reopen(&n->node, node_clock(n), node_wall(n), sched_rand(n->w->s));
+    TRACE(n->w, n, "reopens its files: %d", rc);
+    n->damage_seen |= rc == 0;
+    n->close_noticed = rc != 0;
+    if (rc == 0)
+        node_stepped(n);
+    else
+        sched_after(n->w->s, RAFT_S, disk_failed, n);
+}
+
 static void disk_failed(void *ctx)
 {
     struct sim_node *n = ctx;
     if (n->life != NODE_UP || node_status(n).role != RAFT_CLOSED)
         return;
+    if (!sim_disk_is_off(n->disk) && reopens(n)) {
+        reopen(n);
+        return;
+    }
     TRACE(n->w, n, "ends after a disk error");
     node_stop(n, true);
 }
@@ -244,8 +269,10 @@ void node_stepped(struct sim_node *n)
         n->applying = true;
         sched_after(n->w->s, sched_between(n->w->s, 0, n->w->plan->apply_delay), report, n);
     }
-    if (n->seen_role == RAFT_CLOSED)
-        sched_after(n->w->s, 0, disk_failed, n);
+    if (n->seen_role == RAFT_CLOSED && !n->close_noticed) {
+        n->close_noticed = true;
+        sched_after(n->w->s, reopens(n) ? RAFT_S / 2 : 0, disk_failed, n);
+    }
 }
 
 uint32_t node_servers(const struct sim_node *n)
@@ -277,7 +304,7 @@ static void node_reset(struct sim_node *n)
     n->machine = (struct machine){0};
     n->reported = 0;
     n->applying = n->snapshot_wanted = n->apply_paused = n->paused = false;
-    n->tick_due = n->sync_due = false;
+    n->tick_due = n->sync_due = n->close_noticed = false;
     n->deadline = INT64_MAX;
     check_restarted(n);
 }

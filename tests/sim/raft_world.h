@@ -57,6 +57,7 @@ struct sim_node {
     struct packet **stuck_end;
     bool tick_due, sync_due;
     bool slow_disk;
+    bool close_noticed; /* a write error has closed it, and its end or reopening is scheduled */
     unsigned cut_after; /* the power goes when it has sent so many messages of that kind; 0: never */
     enum raft_place cut_kind;
 

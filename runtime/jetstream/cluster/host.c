@@ -72,6 +72,11 @@ int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_con
     return rc;
 }
 
+bool js_cluster_is_closing_groups(const struct js_cluster *c, unsigned loop)
+{
+    return raft_shard_is_closing_groups(c->shards[loop]);
+}
+
 enum raft_rc js_group_step_down(struct js_cluster *c, struct raft_group *g, raft_id preferred)
 {
     raft_id online[RAFT_PEERS_MAX];

@@ -49,6 +49,9 @@ struct js_group_config {
 int js_group_open(struct js_cluster *, unsigned loop, const struct js_group_config *,
                   struct raft_group **out);
 
+/* [shard] Returns whether a group of that loop was closed and still has its files open. */
+bool js_cluster_is_closing_groups(const struct js_cluster *, unsigned loop);
+
 /* [shard] */
 static inline void js_group_status(const struct raft_group *g, struct raft_status *out)
 {

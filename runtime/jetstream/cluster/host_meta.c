@@ -170,7 +170,10 @@ static void on_note(void *ctx, const struct raft_effect *note)
         net_post(c->home, &m->news);
     }
     if (note->note == RAFT_NOTE_CLOSED)
-        log_err(c->options.log, "The JetStream meta group is closed: its log could not be written");
+        log_err(c->options.log, "The JetStream meta group is closed: its log could not be written: %s",
+                strerror(-raft_node_error(raft_group_node(m->group))));
+    if (note->note == RAFT_NOTE_REOPENED)
+        log_inf(c->options.log, "The JetStream meta group is open again");
     if (note->note == RAFT_NOTE_GROUP_EXISTS)
         log_inf(c->options.log, "JetStream cluster exists already, waiting for its metadata leader");
     if (upper(c) != NULL)

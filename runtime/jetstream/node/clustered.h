@@ -12,6 +12,7 @@
  *     clustered_meta.c    the table, and its log
  *     clustered_run.c     what this server is to run
  *     clustered_replicas.c  ... together with others; replica.c, consumer_replica.c: with their raft groups
+ *     clustered_reopen.c  when a replica that has failed is opened again
  *     clustered_waiter.c  who waits for their answers
  *     clustered_api.c     requests, and who answers them
  *     clustered_decide.c  what the leader is asked to decide
@@ -48,6 +49,7 @@ struct clustered_early;
 struct clustered_awaited;
 struct clustered_brought;
 struct converging;
+struct clustered_reopen;
 struct clustered_usage;
 
 struct js_clustered {
@@ -79,7 +81,8 @@ struct js_clustered {
     struct net_timer missing;
     struct clustered_awaited *awaited; /* ends of streams */
     struct converging *converging;
-    struct clustered_usage *usages; /* of the other servers */
+    struct clustered_reopen *reopens; /* replicas that have failed here */
+    struct clustered_usage *usages;   /* of the other servers */
     size_t usage_count;
     struct js_task *removal; /* who waits until a server has left the meta group */
     raft_id removed;
@@ -176,6 +179,14 @@ bool js_converge_told(struct js_clustered *, slice token, slice body);
 bool js_converge_asked(struct js_clustered *, const struct asset_stream *, slice reply, slice body);
 void js_converge_end(struct js_clustered *);
 void js_converge_free(struct js_clustered *); /* when the loops are gone */
+
+/* ---- clustered_reopen.c ---- */
+
+/* Schedules js_replicas_probe for the stream, after a delay that grows while it keeps failing. */
+void js_reopen_schedule(struct js_clustered *, struct js_account *, slice stream, bool failed_again);
+void js_reopen_end(struct js_clustered *);
+/* clustered_replicas.c: closes and opens the replica if its disk works again, else schedules another try. */
+void js_replicas_probe(struct js_account *, slice stream);
 
 /* ---- clustered_usage.c ---- */
 

@@ -372,6 +372,7 @@ void js_converge_end(struct js_clustered *c)
 {
     for (struct converging *g = c->converging; g != NULL; g = g->next)
         net_disarm(c->node->home, &g->timer);
+    js_reopen_end(c);
 }
 
 void js_converge_free(struct js_clustered *c)

@@ -14,7 +14,7 @@
 
 /* ---- orders ---- */
 
-enum order_kind { MAKE, ALONE, END, MAKE_CONSUMER, END_CONSUMER };
+enum order_kind { MAKE, ALONE, END, MAKE_CONSUMER, END_CONSUMER, PROBE, CLOSE };
 
 struct order {
     struct net_task post; /* first */
@@ -28,8 +28,9 @@ struct order {
     slice consumer_name;
     int64_t created;
     bool replicated;
-    bool founds; /* the group's log begins with what is here */
-    bool anew;   /* what had its name has to go first, with all its files */
+    bool founds;   /* the group's log begins with what is here */
+    bool anew;     /* what had its name has to go first, with all its files */
+    bool writable; /* the result of PROBE */
     struct replica_config replica;
     struct js_waiter *asked; /* NULL: nobody waits */
     struct arena *arena;
@@ -71,6 +72,8 @@ static void not_made(struct order *o, const struct js_failure *why)
     complain(o, "make", why);
     tell(o, why);
     hosted_stream_close(o->stream, false);
+    if (o->replicated)
+        js_replicas_reopen(o->stream);
     finish(o);
 }
 
@@ -121,6 +124,8 @@ static void run_release(struct net_task *task, struct net_loop *l)
     free_order(o);
 }
 
+static void probed(const struct order *o);
+
 /* [meta's loop] A stream that has ended keeps its place while another one of its name is to have it. */
 static void run_done(struct net_task *task, struct net_loop *l)
 {
@@ -129,6 +134,8 @@ static void run_done(struct net_task *task, struct net_loop *l)
     (void)l;
     if (o->kind == MAKE)
         h->making--;
+    if (o->kind == PROBE)
+        probed(o);
     if (o->kind != END || h->making > 0 || names_get(&o->account->streams, slice_str(h->name)) != h) {
         free_order(o);
         return;
@@ -254,6 +261,7 @@ static void make_consumer(struct order *o)
         }
         complain(o, "make", &why);
         tell(o, &why);
+        js_replicas_reopen(h);
         return;
     }
     bool ok = is_new ? (c = open_alone(o, &why)) != NULL : hosted_consumer_update(c, &o->consumer, &why);
@@ -305,8 +313,20 @@ static void end_stream(struct order *o)
 static bool must_wait(const struct order *o)
 {
     if (o->anew && o->kind == MAKE)
-        o->stream->waits = o->shard->leaving > 0;
+        o->stream->waits =
+            o->shard->leaving > 0 || js_cluster_is_closing_groups(o->node->cluster, o->shard->loop->index);
     return o->anew && o->stream->waits;
+}
+
+/* A store whose write has failed retries in store_maintain. It is only closed when all that it holds is safe.
+ */
+static bool is_writable(const struct order *o)
+{
+    const struct hosted_stream *h = o->stream;
+    if (!h->open)
+        return true;
+    struct store *store = stream_store(h->engine);
+    return store_maintain(store, js_shard_now(o->shard)) == STORE_OK && store_sync_now(store) == STORE_OK;
 }
 
 static void run_order(struct net_task *task, struct net_loop *l)
@@ -338,6 +358,10 @@ static void run_order(struct net_task *task, struct net_loop *l)
     }
     if (o->kind == END)
         end_stream(o);
+    else if (o->kind == PROBE)
+        o->writable = is_writable(o);
+    else if (o->kind == CLOSE)
+        (void)hosted_stream_close(h, false); /* what was not saved comes from the log again */
     else if (o->kind == MAKE_CONSUMER && h->open)
         make_consumer(o);
     else if (o->kind == END_CONSUMER && h->open)
@@ -542,23 +566,62 @@ void js_replicas_consumer(struct js_clustered *c, const struct meta_change *m)
 
 /* ---- a stream that begins anew ---- */
 
-/* Its consumers here went with it. One that was here alone is back when the server starts. */
-static void again(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
+static bool runs_here(const struct js_clustered *c, const struct asset_group *g)
 {
-    order_end(a->node, a, s->name, NULL);
+    return asset_group_has(g, slice_str(c->self)) || group_lingers(g, slice_str(c->self));
+}
+
+/* Orders the stream and its consumers again, after an order that closes them. If that has removed the files,
+ * a consumer without other replicas has lost its state, and is only back when the server starts. */
+static void again(struct js_clustered *c, struct js_account *a, const struct asset_stream *s, bool files_kept)
+{
     order_stream(a->node, a, s->now, NULL, false, true);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *k = s->consumers.items[i].value;
         const struct meta_change m = {
             .effect = META_RUN, .account = s->account, .stream = s->now, .consumer = k->now};
-        if (k->stopped == NULL && k->now->group.peers.count > 1 &&
-            asset_group_has(&k->now->group, slice_str(c->self)))
+        if (k->stopped == NULL && (files_kept || k->now->group.peers.count > 1) &&
+            runs_here(c, &k->now->group))
             order_consumer(c, &m, true);
     }
 }
 
+/* The stream's assignment, if this server is to have one of its replicas. */
+static const struct asset_stream *assigned_here(const struct js_account *a, slice stream)
+{
+    const struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s =
+        c->ended || a->state != JS_ACCOUNT_ON ? NULL : meta_engine_stream(c->table, a->account->name, stream);
+    return s != NULL && s->now != NULL && s->stopped == NULL && runs_here(c, &s->now->group) ? s : NULL;
+}
+
+void js_replicas_probe(struct js_account *a, slice stream)
+{
+    struct hosted_stream *h = names_get(&a->streams, stream);
+    if (h != NULL && assigned_here(a, stream) != NULL)
+        give(new_order(a->node, a, PROBE, h));
+}
+
+static void probed(const struct order *o)
+{
+    struct js_clustered *c = o->node->clustered;
+    slice name = slice_str(o->stream->name);
+    const struct asset_stream *s = assigned_here(o->account, name);
+    if (s == NULL || !group_has_log(&s->now->group) || names_get(&o->account->streams, name) != o->stream)
+        return;
+    if (!o->writable) {
+        js_reopen_schedule(c, o->account, name, false);
+        return;
+    }
+    log_inf(o->node->options.log, "JetStream cluster stream '%.*s > %.*s' is opened again",
+            LOG_SLICE(s->account), LOG_SLICE(name));
+    give(new_order(o->node, o->account, CLOSE, o->stream));
+    again(c, o->account, s, true);
+}
+
 struct anew {
     struct net_task post; /* first */
+    bool keep_files;
     struct js_account *account;
     char stream[JS_NAME_MAX + 1];
 };
@@ -572,19 +635,33 @@ static void run_again(struct net_task *task, struct net_loop *l)
     const struct asset_stream *s =
         c->ended ? NULL : meta_engine_stream(c->table, a->account->name, slice_str(g->stream));
     (void)l;
-    if (s != NULL && s->now != NULL)
-        again(c, a, s);
+    if (s != NULL && s->now != NULL && g->keep_files) {
+        js_reopen_schedule(c, a, s->name, true);
+    } else if (s != NULL && s->now != NULL) {
+        order_end(a->node, a, s->name, NULL);
+        again(c, a, s, false);
+    }
     free(g);
 }
 
-void js_replicas_reset(struct hosted_stream *h)
+static void post_again(struct hosted_stream *h, bool keep_files)
 {
     struct anew *g = calloc(1, sizeof *g);
     if (g == NULL) {
         log_err(h->shard->node->options.log, "out of memory: stream %s does not begin anew", h->name);
         return;
     }
-    *g = (struct anew){.post = {.fn = run_again}, .account = h->tenant};
+    *g = (struct anew){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->tenant};
     memcpy(g->stream, h->name, sizeof g->stream);
     net_post(h->shard->node->home, &g->post);
+}
+
+void js_replicas_reset(struct hosted_stream *h)
+{
+    post_again(h, false);
+}
+
+void js_replicas_reopen(struct hosted_stream *h)
+{
+    post_again(h, true);
 }

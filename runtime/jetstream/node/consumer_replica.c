@@ -143,6 +143,7 @@ static void on_trouble(void *ctx, const char *why)
     struct consumer_replica *r = ctx;
     complain(r, why);
     r->gave_up = true;
+    js_replicas_reopen(r->stream);
     consumer_replica_let_lead(r, false);
 }
 

@@ -183,6 +183,7 @@ static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char 
     }
     group_advise_full(h);
     r->gave_up = true;
+    js_replicas_reopen(h);
     replica_let_lead(r, false);
 }
 
@@ -266,9 +267,13 @@ static void on_note(void *ctx, const struct raft_effect *note)
         group_advise(h, NULL, r->group, GROUP_WITHOUT_QUORUM);
         return;
     case RAFT_NOTE_CLOSED:
-        log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written",
-                LOG_SLICE(h->account->name), h->name);
+        log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
+                LOG_SLICE(h->account->name), h->name, strerror(-raft_node_error(raft_group_node(r->group))));
         group_advise_full(h);
+        return;
+    case RAFT_NOTE_REOPENED:
+        log_inf(log, "JetStream cluster stream '%.*s > %s': its log is open again",
+                LOG_SLICE(h->account->name), h->name);
         return;
     default:
         return;

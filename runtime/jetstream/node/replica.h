@@ -43,6 +43,9 @@ void js_replicas_alone(struct js_account *, slice stream);
 void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
 /* [the stream's loop] It does not fit to its log: it begins anew, and gets all from the others. */
 void js_replicas_reset(struct hosted_stream *);
+/* [the stream's loop] The stream or one of its consumers could not write. When the disk works again they are
+ * closed and opened as after a restart, and the log brings what is missing. */
+void js_replicas_reopen(struct hosted_stream *);
 
 /* ---- a stream with its raft group ---- */
 

@@ -1,0 +1,251 @@
+#include "sim/cluster_rig.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INFO "$JS.API.STREAM.INFO.S"
+
+enum { CONFIG_MAX = 1024, PUBLISH_WINDOW = 200 };
+
+/* ---- servers ---- */
+
+static const char *config_of(const struct cluster_rig *r, unsigned server, char text[CONFIG_MAX])
+{
+    unsigned n = server + 1;
+    int at = snprintf(text, CONFIG_MAX,
+                      "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
+                      "accounts { SYS { users: [{user: s, password: s}] },"
+                      " A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n"
+                      "cluster { name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: [",
+                      n, n, r->jetstream, n);
+    for (unsigned i = 1; i <= r->routes; i++)
+        at += snprintf(text + at, CONFIG_MAX - (size_t)at, "\"nats://10.0.0.%u:6222\"\n", i);
+    snprintf(text + at, CONFIG_MAX - (size_t)at, "] }\n");
+    return text;
+}
+
+void rig_grow(struct cluster_rig *r)
+{
+    char text[CONFIG_MAX];
+    r->servers[r->count] = sim_server_beside(r->servers[0], 1 + r->count % 2, config_of(r, r->count, text));
+    r->count++;
+}
+
+void rig_open(struct cluster_rig *r, uint64_t seed, unsigned count, const char *jetstream)
+{
+    char text[CONFIG_MAX];
+    *r = (struct cluster_rig){.count = 1, .routes = count, .jetstream = jetstream};
+    r->servers[0] = sim_server_with_disk(seed, 1, config_of(r, 0, text));
+    if (getenv("LOG") != NULL)
+        sim_server_log(r->servers[0], stdout);
+    while (r->count < count)
+        rig_grow(r);
+    for (unsigned i = 0; i < count; i++)
+        rig_await_monitor(r, i, "HEALTHZ", "\"status\":\"ok\"");
+    rig_run(r, 2 * RIG_SECOND);
+}
+
+void rig_close(struct cluster_rig *r)
+{
+    sim_server_free(r->servers[0]);
+}
+
+void rig_run(struct cluster_rig *r, int64_t ns)
+{
+    sim_server_run(r->servers[0], ns);
+}
+
+void rig_stop(struct cluster_rig *r, unsigned server)
+{
+    server_end(sim_server_core(r->servers[server]));
+    rig_run(r, 20 * RIG_MS);
+    sim_server_end(r->servers[server], SIM_END_STOP);
+}
+
+/* The machine runs a server without JetStream and routes meanwhile, which resets the old connections. */
+void rig_kill(struct cluster_rig *r, unsigned server)
+{
+    char config[64];
+    snprintf(config, sizeof config, "listen: \"10.0.0.%u:4222\"\n", server + 1);
+    sim_server_end(r->servers[server], SIM_END_KILL);
+    sim_server_again(r->servers[server], config);
+    sim_server_end(r->servers[server], SIM_END_STOP);
+}
+
+void rig_start(struct cluster_rig *r, unsigned server)
+{
+    char text[CONFIG_MAX];
+    r->clients[server][0] = r->clients[server][1] = NULL;
+    sim_server_again(r->servers[server], config_of(r, server, text));
+}
+
+void rig_isolate(struct cluster_rig *r, unsigned server, bool cut)
+{
+    for (unsigned i = 0; i < r->count; i++) {
+        if (i == server)
+            continue;
+        sim_cut(sim_server_host(r->servers[i]), sim_server_host(r->servers[server]), cut);
+        sim_cut(sim_server_host(r->servers[server]), sim_server_host(r->servers[i]), cut);
+    }
+}
+
+/* ---- requests ---- */
+
+struct sim_client *rig_client(struct cluster_rig *r, unsigned server, bool system)
+{
+    struct sim_client *c = sim_client_new(r->servers[server], false);
+    const char *user = system ? "s" : "a";
+    sim_client_send(c,
+                    "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,\"user\":\"%s\","
+                    "\"pass\":\"%s\"}\r\nSUB _A.* 1\r\n",
+                    user, user);
+    sim_client_sync(c);
+    return c;
+}
+
+const char *rig_request(struct cluster_rig *r, unsigned server, bool system, const char *subject,
+                        const char *body, int64_t timeout)
+{
+    struct sim_client **kept = &r->clients[server][system];
+    if (*kept == NULL)
+        *kept = rig_client(r, server, system);
+    struct sim_client *c = *kept;
+    unsigned n = ++r->requests; /* a late reply must not pass for that of a later request */
+    sim_client_send(c, "UNSUB 2\r\n");
+    sim_client_sync(c);
+    sim_client_send(c, "SUB _B.%u 2\r\nPUB %s _B.%u %zu\r\n%s\r\n", n, subject, n, strlen(body), body);
+    for (int64_t waited = 0; waited < timeout && strstr(sim_client_text(c), "MSG ") == NULL;
+         waited += 20 * RIG_MS)
+        rig_run(r, 20 * RIG_MS);
+    const char *text = sim_client_sync(c);
+    snprintf(r->reply, sizeof r->reply, "%s", strstr(text, "MSG ") != NULL ? text : "");
+    return r->reply;
+}
+
+static bool await(struct cluster_rig *r, unsigned server, bool system, const char *subject, const char *body,
+                  const char *wanted)
+{
+    struct sched *clock = sim_server_sched(r->servers[0]);
+    for (int64_t end = sched_now(clock) + 60 * RIG_SECOND; sched_now(clock) < end; rig_run(r, 200 * RIG_MS)) {
+        if (strstr(rig_request(r, server, system, subject, body, 3 * RIG_SECOND), wanted) != NULL)
+            return true;
+    }
+    printf("s%u never replied to %s with %s; last reply: %s\n", server + 1, subject, wanted, r->reply);
+    return false;
+}
+
+bool rig_await(struct cluster_rig *r, unsigned server, const char *subject, const char *body,
+               const char *wanted)
+{
+    return await(r, server, false, subject, body, wanted);
+}
+
+bool rig_await_system(struct cluster_rig *r, unsigned server, const char *subject, const char *body,
+                      const char *wanted)
+{
+    return await(r, server, true, subject, body, wanted);
+}
+
+struct monitor_request {
+    char subject[64], body[128];
+};
+
+static struct monitor_request monitor_request(unsigned server, const char *endpoint)
+{
+    struct monitor_request m;
+    snprintf(m.subject, sizeof m.subject, "$SYS.REQ.SERVER.PING.%s", endpoint);
+    snprintf(m.body, sizeof m.body, "{\"server_name\":\"s%u\"%s}", server + 1,
+             strcmp(endpoint, "JSZ") == 0 ? ",\"streams\":true" : "");
+    return m;
+}
+
+const char *rig_monitor(struct cluster_rig *r, unsigned server, const char *endpoint)
+{
+    const struct monitor_request m = monitor_request(server, endpoint);
+    return rig_request(r, server, true, m.subject, m.body, RIG_SECOND);
+}
+
+bool rig_await_monitor(struct cluster_rig *r, unsigned server, const char *endpoint, const char *wanted)
+{
+    const struct monitor_request m = monitor_request(server, endpoint);
+    return await(r, server, true, m.subject, m.body, wanted);
+}
+
+bool rig_await_copy(struct cluster_rig *r, unsigned server, uint64_t messages)
+{
+    char wanted[64];
+    snprintf(wanted, sizeof wanted, "\"state\":{\"messages\":%" PRIu64 ",", messages);
+    return rig_await_monitor(r, server, "JSZ", wanted) &&
+           rig_await_monitor(r, server, "HEALTHZ", "\"status\":\"ok\"");
+}
+
+/* ---- the stream ---- */
+
+bool rig_create(struct cluster_rig *r, unsigned server, const char *config)
+{
+    char body[512];
+    snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],%s}", config);
+    return rig_await(r, server, "$JS.API.STREAM.CREATE.S", body, "raft_group");
+}
+
+bool rig_publish(struct cluster_rig *r, unsigned server, uint64_t first, uint64_t last, unsigned subjects,
+                 size_t size)
+{
+    if (!rig_await(r, server, INFO, "", "\"leader\":"))
+        return false;
+    rig_run(r, 200 * RIG_MS); /* the leader's subscription has reached this server */
+    struct sim_client *c = rig_client(r, server, false);
+    char *body = malloc(size + 32), ack[32];
+    if (body == NULL)
+        abort();
+    memset(body, 'p', size + 32);
+    for (uint64_t n = first; n <= last; n++) {
+        body[snprintf(body, 32, "message-%" PRIu64 "-", n)] = 'p';
+        sim_client_send(c, "PUB s.%" PRIu64 " _A.1 %zu\r\n%.*s\r\n", n % subjects, size, (int)size, body);
+        snprintf(ack, sizeof ack, "\"seq\":%" PRIu64 "}", n);
+        if (n == last || n % PUBLISH_WINDOW == 0)
+            sim_client_expect(c, ack);
+    }
+    free(body);
+    sim_client_close(c);
+    return true;
+}
+
+bool rig_lead(struct cluster_rig *r, unsigned server)
+{
+    char body[64], wanted[32];
+    snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"s%u\"}}", server + 1);
+    snprintf(wanted, sizeof wanted, "\"leader\":\"s%u\"", server + 1);
+    for (int i = 0; i < 20 && rig_await(r, server, INFO, "", "\"leader\":"); i++) {
+        if (strstr(r->reply, wanted) != NULL)
+            return true;
+        rig_request(r, server, false, "$JS.API.STREAM.LEADER.STEPDOWN.S", body, RIG_SECOND);
+        rig_run(r, RIG_SECOND);
+    }
+    return false;
+}
+
+unsigned rig_replicas(struct cluster_rig *r, unsigned server, unsigned order[RIG_SERVERS_MAX])
+{
+    static const char *const roles[] = {"leader", "name"};
+    bool listed[RIG_SERVERS_MAX] = {false};
+    unsigned count = 0;
+    rig_await(r, server, INFO, "", "\"leader\":");
+    for (size_t role = 0; role < 2; role++) {
+        for (unsigned i = 0; i < r->count; i++) {
+            char text[32];
+            snprintf(text, sizeof text, "\"%s\":\"s%u\"", roles[role], i + 1);
+            if (!listed[i] && strstr(r->reply, text) != NULL) {
+                listed[i] = true;
+                order[count++] = i;
+            }
+        }
+    }
+    for (unsigned i = 0, at = count; i < r->count; i++) {
+        if (!listed[i])
+            order[at++] = i;
+    }
+    return count;
+}

@@ -1,0 +1,71 @@
+/* cluster_rig.h: a simulated JetStream cluster for directed tests of membership, reads and repair.
+ *
+ * Servers are named s1, s2, ... and are numbered from 0 here. Clients belong to account A, and the stream
+ * under test is S, with the subjects s.>. Connections are made again after a restart.
+ * Functions that return bool give up after a minute of virtual time. Single-threaded. */
+#ifndef SIM_CLUSTER_RIG_H
+#define SIM_CLUSTER_RIG_H
+
+#include "sim/sim_server.h"
+
+#define RIG_MS         INT64_C(1000000)
+#define RIG_SECOND     INT64_C(1000000000)
+#define RIG_STREAM_DIR "/data/jetstream/A/streams/S"
+
+enum { RIG_SERVERS_MAX = 6 };
+
+struct cluster_rig {
+    struct sim_server *servers[RIG_SERVERS_MAX];
+    struct sim_client *clients[RIG_SERVERS_MAX][2]; /* of account A and of the system account; or NULL */
+    unsigned count;
+    unsigned requests;
+    unsigned routes;       /* the configurations name the first so many servers */
+    const char *jetstream; /* more keys for the jetstream block */
+    char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
+};
+
+/* Starts `count` servers and waits until all are members. With LOG in the environment their logs are printed.
+ */
+void rig_open(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream);
+void rig_close(struct cluster_rig *);
+void rig_run(struct cluster_rig *, int64_t ns);
+/* Starts one more server. */
+void rig_grow(struct cluster_rig *);
+/* Stops a server as a signal does. */
+void rig_stop(struct cluster_rig *, unsigned server);
+/* Kills a server, and lets its peers see their connections end. */
+void rig_kill(struct cluster_rig *, unsigned server);
+void rig_start(struct cluster_rig *, unsigned server);
+/* Cuts or restores the links between a server and all others. */
+void rig_isolate(struct cluster_rig *, unsigned server, bool cut);
+
+/* Returns a new client of account A, or of the system account, that has subscribed to _A.*. */
+struct sim_client *rig_client(struct cluster_rig *, unsigned server, bool system);
+/* Sends one request and returns its reply; "" if none comes within `timeout`. */
+const char *rig_request(struct cluster_rig *, unsigned server, bool system, const char *subject,
+                        const char *body, int64_t timeout);
+/* Repeats a request until its reply contains `wanted`. */
+bool rig_await(struct cluster_rig *, unsigned server, const char *subject, const char *body,
+               const char *wanted);
+bool rig_await_system(struct cluster_rig *, unsigned server, const char *subject, const char *body,
+                      const char *wanted);
+/* Asks the server itself for a monitoring endpoint such as "HEALTHZ" or "JSZ", once or until `wanted`
+ * appears. */
+const char *rig_monitor(struct cluster_rig *, unsigned server, const char *endpoint);
+bool rig_await_monitor(struct cluster_rig *, unsigned server, const char *endpoint, const char *wanted);
+/* Waits until the server's own copy of S has so many messages and its health check passes. */
+bool rig_await_copy(struct cluster_rig *, unsigned server, uint64_t messages);
+
+/* Creates S with more configuration, such as "\"num_replicas\":3". */
+bool rig_create(struct cluster_rig *, unsigned server, const char *config);
+/* Publishes messages first..last and waits for their acks. Message n has the subject s.<n % subjects> and a
+ * body of `size` bytes that starts with "message-<n>-". */
+bool rig_publish(struct cluster_rig *, unsigned server, uint64_t first, uint64_t last, unsigned subjects,
+                 size_t size);
+/* Makes the server the leader of S. */
+bool rig_lead(struct cluster_rig *, unsigned server);
+/* Fills `order` with the leader of S, then its other replicas, then the other servers. Returns the number of
+ * replicas. */
+unsigned rig_replicas(struct cluster_rig *, unsigned server, unsigned order[RIG_SERVERS_MAX]);
+
+#endif

@@ -1,0 +1,191 @@
+/* Membership changes beside a dead server, and replicas whose disk was full. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "unit.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+enum { MESSAGES = 50 };
+
+static struct cluster_rig rig;
+static unsigned order[RIG_SERVERS_MAX]; /* the leader, the other replicas, the other servers */
+
+static uint64_t seeds(void)
+{
+    const char *text = getenv("SEEDS");
+    return text == NULL ? 2 : strtoull(text, NULL, 10);
+}
+
+static const char *peer(unsigned server)
+{
+    static char body[32];
+    snprintf(body, sizeof body, "{\"peer\":\"s%u\"}", server + 1);
+    return body;
+}
+
+/* Five servers, a stream with a consumer on three of them, and order[2] is dead. */
+static void open_with_dead_replica(uint64_t seed)
+{
+    rig_open(&rig, seed, 5, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(
+        rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                  "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
+                  "num_pending"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+    rig_kill(&rig, order[2]);
+}
+
+/* The stream and its consumer work, and so many living servers have all messages. */
+static void check_and_close(unsigned copies)
+{
+    unsigned client = order[4], found = 0;
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT(rig_publish(&rig, client, MESSAGES + 1, MESSAGES + 1, 1, 20));
+    CU_ASSERT(rig_await(&rig, client, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "message-1-"));
+    CU_ASSERT(rig_await(&rig, client, "$JS.API.STREAM.INFO.S", "", "\"leader\":"));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
+    for (unsigned i = 0; i < rig.count; i++)
+        found += i != order[2] && strstr(rig_monitor(&rig, i, "JSZ"), "\"state\":{\"messages\":51,") != NULL;
+    CU_ASSERT_EQUAL(found, copies);
+    rig_close(&rig);
+}
+
+static void a_dead_server_is_evacuated(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(); seed++) {
+        open_with_dead_replica(seed);
+        CU_ASSERT(
+            rig_await_system(&rig, order[4], "$JS.API.SERVER.EVACUATE", peer(order[2]), "\"success\":true"));
+        check_and_close(3);
+    }
+}
+
+static void a_stream_grows_beside_a_dead_replica(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(); seed++) {
+        open_with_dead_replica(seed);
+        CU_ASSERT(rig_await(&rig, order[4], "$JS.API.STREAM.UPDATE.S",
+                            "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":5}",
+                            "\"num_replicas\":5"));
+        check_and_close(4);
+    }
+}
+
+static void the_leader_is_replaced_beside_a_dead_replica(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(); seed++) {
+        open_with_dead_replica(seed);
+        CU_ASSERT(
+            rig_await(&rig, order[4], "$JS.API.STREAM.PEER.REMOVE.S", peer(order[0]), "\"success\":true"));
+        check_and_close(2);
+    }
+}
+
+static void all_replicas_are_replaced_beside_a_dead_one(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(); seed++) {
+        open_with_dead_replica(seed);
+        rig_run(&rig, (int64_t)(seed % 2) * 10 * RIG_SECOND); /* its death is known, or not yet */
+        CU_ASSERT(
+            rig_await(&rig, order[4], "$JS.API.STREAM.PEER.REMOVE.S", peer(order[1]), "\"success\":true"));
+        CU_ASSERT(
+            rig_await(&rig, order[4], "$JS.API.STREAM.PEER.REMOVE.S", peer(order[0]), "\"success\":true"));
+        CU_ASSERT(
+            rig_await_system(&rig, order[4], "$JS.API.SERVER.REMOVE", peer(order[2]), "\"success\":true"));
+        check_and_close(3);
+    }
+}
+
+static void the_only_replica_is_replaced_with_its_messages(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                              "did_create"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    unsigned old = order[0];
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.PEER.REMOVE.S", peer(old), "\"success\":true"));
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(rig_replicas(&rig, 0, order), 1);
+    CU_ASSERT_NOT_EQUAL(order[0], old);
+    CU_ASSERT(rig_await_copy(&rig, order[0], MESSAGES));
+    rig_close(&rig);
+}
+
+static void a_server_joins_beside_a_dead_one(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig_kill(&rig, 2);
+    rig_grow(&rig);
+    CU_ASSERT(rig_await_monitor(&rig, 0, "JSZ", "\"cluster_size\":4"));
+    CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3"));
+    rig_close(&rig);
+}
+
+static void fill_disk(unsigned server, bool full)
+{
+    struct sim_disk *disk = sim_server_disk(rig.servers[server]);
+    sim_disk_limit(disk, full ? sim_disk_used(disk) : 0, 0);
+}
+
+/* The stream's log, its store and the meta group's log all fail, and a stream is assigned meanwhile. */
+static void a_full_disk_needs_no_restart(void)
+{
+    static const char *const configs[] = {"\"num_replicas\":3", "\"num_replicas\":3,\"storage\":\"memory\""};
+    for (uint64_t seed = 1; seed <= 2 * seeds(); seed++) {
+        rig_open(&rig, seed, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, configs[seed % 2]));
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 2000));
+        fill_disk(2, true);
+        CU_ASSERT(rig_lead(&rig, 1) && rig_lead(&rig, 0));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"num_replicas\":3}",
+                            "raft_group"));
+        CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, 300, 1, 2000));
+        rig_run(&rig, 5 * RIG_SECOND);
+        CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 2, "HEALTHZ"), "\"status\":\"ok\""));
+        fill_disk(2, false);
+        CU_ASSERT(rig_await_copy(&rig, 2, 300));
+        rig_kill(&rig, 1); /* it counts for the quorum again */
+        CU_ASSERT(rig_lead(&rig, 2) && rig_publish(&rig, 2, 301, 301, 1, 20));
+        CU_ASSERT(rig_await(&rig, 2, "T", "", "\"stream\":\"T\",\"seq\":"));
+        rig_close(&rig);
+    }
+}
+
+/* Only the stream's own files fail: its log goes on. */
+static void a_replica_whose_store_failed_is_opened_again(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, 0));
+    CU_ASSERT_FATAL(
+        rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                  "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
+                  "num_pending"));
+    struct sim_disk *disk = sim_server_disk(rig.servers[2]);
+    sim_disk_fail(disk, (struct sim_disk_rule){
+                            .ops = SIM_OP(SIM_WRITE), .path = "*/streams/S/msgs/*", .error = -ENOSPC});
+    CU_ASSERT(rig_publish(&rig, 0, 1, 300, 1, 2000));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 2, "HEALTHZ"), "\"status\":\"ok\""));
+    sim_disk_heal(disk);
+    CU_ASSERT(rig_await_copy(&rig, 2, 300));
+    rig_kill(&rig, 1);
+    CU_ASSERT(rig_lead(&rig, 2));
+    CU_ASSERT(rig_await(&rig, 2, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "message-1-"));
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_dead_server_is_evacuated),
+    UNIT_TEST(a_stream_grows_beside_a_dead_replica),
+    UNIT_TEST(the_leader_is_replaced_beside_a_dead_replica),
+    UNIT_TEST(all_replicas_are_replaced_beside_a_dead_one),
+    UNIT_TEST(the_only_replica_is_replaced_with_its_messages),
+    UNIT_TEST(a_server_joins_beside_a_dead_one),
+    UNIT_TEST(a_full_disk_needs_no_restart),
+    UNIT_TEST(a_replica_whose_store_failed_is_opened_again),
+};
+UNIT_MAIN("membership changes and full disks", tests)
