@@ -18,7 +18,6 @@ enum raft_bug_number {
     RAFT_BUG_NO_PROMISE,           /* a lost tail goes unnoticed */
     RAFT_BUG_VOTE_ANY_LOG,         /* votes are given without comparing logs */
     RAFT_BUG_TRUNCATE_ON_OLD,      /* a delayed entry cuts off what came after it (as the reference does) */
-    RAFT_BUG_COUNT_CATCHUP,        /* progress answers of a catch up count toward a commit */
     RAFT_BUG_COUNT_NON_MEMBERS,    /* acknowledgements of learners count */
     RAFT_BUG_DOUBLE_COUNT_VOTE,    /* a repeated vote response counts twice */
     RAFT_BUG_EMPTY_VOTES_COUNT,    /* a member that forgot everything votes like any other */

@@ -19,9 +19,6 @@ void raft_recv_append_response(struct raft *r, const struct raft_append_response
         return;
     if (to.place == RAFT_TO_PROGRESS) {
         raft_stream_progress(r, to, a->index, a->peer);
-        struct raft_peer *p = RAFT_BUG(RAFT_BUG_COUNT_CATCHUP) ? raft_peer_of(r, a->peer) : NULL;
-        if (p != NULL && a->success)
-            success(r, p, a);
         return;
     }
     if (a->term > r->term) {

@@ -42,7 +42,9 @@ static void seeds_that_found_faults(void)
     run_seeds(10548, 10548, 0);   /* a log was damaged before the entries that added members */
     run_seeds(10918, 10918, 0);   /* a power cut brought a damaged snapshot back */
     run_seeds(24512, 24512, 0);   /* new servers elected one of themselves beside the group */
-    run_seeds(32240, 32240, 0);   /* commit.idx outlived the entries that it meant */
+    run_seeds(32042, 32042, 0);   /* commit.idx outlived the entries that it meant */
+    run_seeds(32240, 32240, 0);   /* the same */
+    run_seeds(39430, 39430, 0);   /* a new member was damaged before it had caught up */
     run_seeds(139478, 139478, 0); /* a wiped leader was elected again in the same term */
 }
 

@@ -12,6 +12,7 @@ int raft_bug;
 #define ELECTION "election safety"
 #define COMPLETE "leader completeness"
 #define MACHINE  "state machine safety"
+#define LIVENESS "liveness"
 #define SNAPSHOT "to the snapshot of"
 
 /* With the mistake the seed ends in a violation; without it nothing is wrong. */
@@ -85,6 +86,31 @@ static void votes_without_comparing_logs(void)
     is_found(RAFT_BUG_VOTE_ANY_LOG, 4, COMPLETE);
 }
 
+static void a_delayed_entry_cuts_off_later_ones(void)
+{
+    is_found(RAFT_BUG_TRUNCATE_ON_OLD, 148, LIVENESS);
+}
+
+static void acknowledgements_of_learners_counted(void)
+{
+    is_found(RAFT_BUG_COUNT_NON_MEMBERS, 202, COMPLETE);
+}
+
+static void a_repeated_vote_counted_twice(void)
+{
+    is_found(RAFT_BUG_DOUBLE_COUNT_VOTE, 6, ELECTION);
+}
+
+static void votes_of_a_wiped_member_counted(void)
+{
+    is_found(RAFT_BUG_EMPTY_VOTES_COUNT, 12, COMPLETE);
+}
+
+static void a_leader_that_ignores_a_later_term(void)
+{
+    is_found(RAFT_BUG_KEEP_OLD_TERM_LEADER, 3, ELECTION);
+}
+
 /* A plan that fails is shortened, and still fails in the same way. */
 static void a_failing_plan_is_shortened(void)
 {
@@ -114,6 +140,11 @@ static const struct unit_test tests[] = {
     UNIT_TEST(damaged_entries_served),
     UNIT_TEST(a_lost_tail_unnoticed),
     UNIT_TEST(votes_without_comparing_logs),
+    UNIT_TEST(a_delayed_entry_cuts_off_later_ones),
+    UNIT_TEST(acknowledgements_of_learners_counted),
+    UNIT_TEST(a_repeated_vote_counted_twice),
+    UNIT_TEST(votes_of_a_wiped_member_counted),
+    UNIT_TEST(a_leader_that_ignores_a_later_term),
     UNIT_TEST(a_failing_plan_is_shortened),
 };
 
