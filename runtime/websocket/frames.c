@@ -88,24 +88,22 @@ static uint8_t *flatten(const struct chunk *list, size_t len)
     return all;
 }
 
-/* The message compressed, without the 00 00 FF FF at its end; to be freed. */
-static uint8_t *pack(struct websocket_loop *l, const struct chunk *list, size_t len, size_t *packed)
+/* Compresses one message, without the 00 00 FF FF at its end. The caller frees the result. */
+static uint8_t *pack(struct websocket_loop *l, slice plain, size_t *packed)
 {
     z_stream *z = &l->deflate;
     deflateReset(z);
-    size_t cap = deflateBound(z, len) + 16;
-    uint8_t *out = cap > UINT32_MAX ? NULL : malloc(cap);
+    size_t cap = deflateBound(z, plain.len) + 16;
+    uint8_t *out = malloc(cap);
     if (out == NULL)
         return NULL;
     z->next_out = out;
     z->avail_out = (uInt)cap;
-    for (; list != NULL; list = list->next) {
-        z->next_in = (Bytef *)(uintptr_t)list->ptr;
-        z->avail_in = list->len;
-        if (deflate(z, list->next == NULL ? Z_SYNC_FLUSH : Z_NO_FLUSH) != Z_OK || z->avail_in > 0) {
-            free(out);
-            return NULL;
-        }
+    z->next_in = (Bytef *)(uintptr_t)plain.ptr;
+    z->avail_in = (uInt)plain.len;
+    if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_in > 0) {
+        free(out);
+        return NULL;
     }
     *packed = cap - z->avail_out - 4;
     return out;
@@ -118,16 +116,6 @@ static bool replace(struct chunk **list, struct chunk *by)
     free_list(*list);
     *list = by;
     return true;
-}
-
-static bool wrap_packed(struct websocket *w, struct chunk **list, size_t len)
-{
-    size_t n = 0;
-    uint8_t *packed = pack(w->shared, *list, len, &n);
-    size_t most = w->terms.browser && !w->terms.whole ? WEBSOCKET_FRAME_BROWSER : n;
-    bool ok = packed != NULL && replace(list, cut(packed, n, most, true));
-    free(packed);
-    return ok;
 }
 
 /* One frame, whose payload is a copy: others may have the bytes, too. */
@@ -153,16 +141,39 @@ static struct chunk *mask(const struct websocket *w, const struct chunk *from, s
     return c;
 }
 
-static bool wrap_masked(const struct websocket *w, struct chunk **list, size_t len)
+/* Returns the frames of one compressed message, or NULL on allocation failure. */
+static struct chunk *packed_message(const struct websocket *w, slice plain)
 {
     size_t n = 0;
-    if (!w->terms.compress || len <= WEBSOCKET_COMPRESS_MIN)
-        return replace(list, mask(w, *list, len, false));
-    uint8_t *packed = pack(w->shared, *list, len, &n);
+    uint8_t *packed = pack(w->shared, plain, &n);
+    if (packed == NULL)
+        return NULL;
     const struct chunk one = {.ptr = packed, .len = (uint32_t)n};
-    bool ok = packed != NULL && replace(list, mask(w, &one, n, true));
+    size_t most = w->terms.browser && !w->terms.whole ? WEBSOCKET_FRAME_BROWSER : n;
+    struct chunk *frames = websocket_masks(w) ? mask(w, &one, n, true) : cut(packed, n, most, true);
     free(packed);
-    return ok;
+    return frames;
+}
+
+/* Sends small messages, because the Go server refuses one that inflates to more than its max_payload. */
+static bool wrap_packed(const struct websocket *w, struct chunk **list, size_t len)
+{
+    size_t most =
+        w->terms.max_payload > WEBSOCKET_COMPRESS_MIN && w->terms.max_payload < WEBSOCKET_COMPRESS_MAX
+            ? w->terms.max_payload
+            : WEBSOCKET_COMPRESS_MAX;
+    struct chunk *messages = NULL, **end = &messages;
+    uint8_t *all = flatten(*list, len);
+    slice rest = slice_make(all, len);
+    while (all != NULL && rest.len > 0 && (*end = packed_message(w, slice_first(rest, most))) != NULL) {
+        end = &(*end)->next;
+        rest = slice_from(rest, rest.len < most ? rest.len : most);
+    }
+    free(all);
+    if (rest.len == 0)
+        return replace(list, messages);
+    free_list(messages);
+    return false;
 }
 
 static bool wrap_data(struct websocket *w, struct chunk **list)
@@ -170,10 +181,10 @@ static bool wrap_data(struct websocket *w, struct chunk **list)
     size_t len = length_of(*list);
     if (len == 0)
         return true;
-    if (websocket_masks(w))
-        return wrap_masked(w, list, len);
     if (w->terms.compress && len > WEBSOCKET_COMPRESS_MIN)
         return wrap_packed(w, list, len);
+    if (websocket_masks(w))
+        return replace(list, mask(w, *list, len, false));
     if (!w->terms.browser || len <= WEBSOCKET_FRAME_BROWSER)
         return wrap_once(list);
     uint8_t *all = flatten(*list, len);

@@ -16,6 +16,8 @@ struct seen {
     bool has_host, has_key, has_forwarded, has_agent;
     bool upgrade, connection, version, deflate, unmasked;
     bool has_unmasked;
+    bool full_window; /* the accepted offer of compression has server_max_window_bits=15 */
+    const char *mqtt; /* the MQTT sub-protocol to confirm; NULL: none */
     slice cookies[WEBSOCKET_COOKIES];
     bool has_body;
     bool keep_alive;
@@ -60,16 +62,32 @@ static bool next_part(slice *rest, char separator, slice *part)
     return true;
 }
 
-static bool offers_deflate(slice value)
+/* Accepts the first offer that lets the server use its full window, and declines the others (RFC
+ * 7692, 7.1.2.1). */
+static void read_extensions(slice value, struct seen *h)
 {
+    const slice bits = SLICE_LIT("server_max_window_bits");
     slice extension, word;
-    while (next_part(&value, ',', &extension)) {
+    while (!h->deflate && next_part(&value, ',', &extension)) {
+        bool offered = false, limited = false, full = false;
         while (next_part(&extension, ';', &word)) {
-            if (same(word, SLICE_LIT("permessage-deflate")))
-                return true;
+            offered = offered || same(word, SLICE_LIT("permessage-deflate"));
+            if (same(slice_first(word, bits.len), bits)) {
+                limited = true;
+                full = memmem(word.ptr, word.len, "15", 2) != NULL;
+            }
         }
+        h->deflate = offered && (!limited || full);
+        h->full_window = full;
     }
-    return false;
+}
+
+static void read_protocols(slice value, struct seen *h)
+{
+    if (codec_http_has_token(value, SLICE_LIT("mqtt")))
+        h->mqtt = "mqtt";
+    else if (h->mqtt == NULL && codec_http_has_token(value, SLICE_LIT("mqttv3.1")))
+        h->mqtt = "mqttv3.1";
 }
 
 static void read_cookies(slice value, const struct websocket_settings *s, struct seen *h)
@@ -120,7 +138,10 @@ static void read_header(const struct codec_http_event *e, const struct websocket
         h->version = h->version || codec_http_has_token(v, SLICE_LIT("13"));
         break;
     case CODEC_HTTP_WS_EXTENSIONS:
-        h->deflate = h->deflate || offers_deflate(v);
+        read_extensions(v, h);
+        break;
+    case CODEC_HTTP_WS_PROTOCOL:
+        read_protocols(v, h);
         break;
     case CODEC_HTTP_ORIGIN:
         ignored = h->origin.len > 0;
@@ -302,6 +323,10 @@ void websocket_judge(slice head, bool tls, const struct websocket_settings *s, s
         return;
     out->keep_alive = h.keep_alive && !h.has_body;
     out->path = path_of(h.target);
+    if (out->path == WEBSOCKET_CLIENT && h.mqtt != NULL && s->mqtt)
+        out->path = WEBSOCKET_MQTT;
+    out->protocol = out->path != WEBSOCKET_MQTT ? NULL : h.mqtt != NULL ? h.mqtt : "mqtt";
+    out->full_window = h.full_window;
     const char *wrong = find_fault(&h, out, tls, s, &out->status, text);
     if (wrong != NULL) {
         snprintf(out->reason, sizeof out->reason, "%s", wrong);
@@ -354,13 +379,18 @@ size_t websocket_answer(const struct websocket_request *r, const struct websocke
               "Sec-WebSocket-Accept: ");
     codec_out_put(&out, slice_make(accept, sizeof accept));
     put(&out, "\r\n");
-    if (r->terms.compress)
+    if (r->terms.compress) {
         put(&out, "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
-                  "client_no_context_takeover\r\n");
+                  "client_no_context_takeover");
+        put(&out, r->full_window ? "; server_max_window_bits=15\r\n" : "\r\n");
+    }
     if (r->terms.unmasked)
         put(&out, "Nats-No-Masking: true\r\n");
-    if (r->path == WEBSOCKET_MQTT)
-        put(&out, "Sec-Websocket-Protocol: mqtt\r\n");
+    if (r->protocol != NULL) {
+        put(&out, "Sec-Websocket-Protocol: ");
+        put(&out, r->protocol);
+        put(&out, "\r\n");
+    }
     codec_out_put(&out, s->headers);
     put(&out, "\r\n");
     return out.len;

@@ -9,7 +9,7 @@
 enum websocket_path {
     WEBSOCKET_CLIENT,
     WEBSOCKET_LEAF, /* the path ends in /leafnode */
-    WEBSOCKET_MQTT, /* ... in /mqtt */
+    WEBSOCKET_MQTT, /* the path ends in /mqtt, or the request offers an MQTT sub-protocol */
 };
 
 enum websocket_cookie {
@@ -47,6 +47,8 @@ struct websocket_request {
     char reason[WEBSOCKET_REASON_MAX]; /* of an error, for the log */
     bool keep_alive;                   /* another request may follow an error */
     enum websocket_path path;
+    const char *protocol; /* the sub-protocol to confirm; NULL: none */
+    bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
     struct websocket_terms terms;
     slice forwarded; /* X-Forwarded-For when it is an address; or empty */

@@ -1,42 +1,75 @@
+/* Compressed messages are inflated straight into the reader's buffer, one read at a time. A message of any
+ * size therefore costs one inflater and one read's worth of input; limits on packets are the reader's. */
 #include "websocket/layer_i.h"
 
 #include <stdlib.h>
 
-#define PIECE 16384
+#define NO_MEMORY "out of memory"
 
-/* Every message is a stream of its own (no context takeover), without the end that RFC 7692 leaves out. */
+/* RFC 7692 leaves this end out of every message. */
 static const uint8_t last_block[] = {0x00, 0x00, 0xff, 0xff, 0x01, 0x00, 0x00, 0xff, 0xff};
 
-/* What the input has, to `plain`; the stream's last answer. -1: more than may be, -2: no memory. */
-static int run(struct websocket *w, const uint8_t *in, size_t len)
+void websocket_inflater_free(z_stream *z)
 {
-    z_stream *z = &w->shared->inflate;
-    uint8_t out[PIECE];
-    int rc;
-    z->next_in = (Bytef *)(uintptr_t)in;
-    z->avail_in = (uInt)len;
-    do {
-        z->next_out = out;
-        z->avail_out = sizeof out;
-        rc = inflate(z, Z_SYNC_FLUSH);
-        size_t n = sizeof out - z->avail_out;
-        if (w->plain.len + n > w->terms.max_payload)
-            return -1;
-        if (!websocket_bytes_add(&w->plain, out, n))
-            return -2;
-    } while (rc == Z_OK && (z->avail_in > 0 || z->avail_out == 0));
-    return rc;
+    if (z != NULL)
+        inflateEnd(z);
+    free(z);
 }
 
-const char *websocket_inflate(struct websocket *w)
+static z_stream *borrow_inflater(struct websocket_loop *l)
 {
-    inflateReset(&w->shared->inflate);
-    int rc = run(w, w->packed.ptr, w->packed.len);
-    if (rc == Z_OK || rc == Z_BUF_ERROR)
-        rc = run(w, last_block, sizeof last_block);
-    if (rc == -1)
-        return "maximum payload exceeded";
-    if (rc == -2 || rc == Z_MEM_ERROR)
-        return "out of memory";
-    return rc == Z_STREAM_END || rc == Z_OK || rc == Z_BUF_ERROR ? NULL : "flate: corrupt input";
+    z_stream *z = l->spare_inflater;
+    l->spare_inflater = NULL;
+    if (z != NULL) {
+        inflateReset(z); /* no context takeover */
+        return z;
+    }
+    z = calloc(1, sizeof *z);
+    if (z != NULL && inflateInit2(z, -MAX_WBITS) == Z_OK)
+        return z;
+    free(z);
+    return NULL;
+}
+
+static void return_inflater(struct websocket *w)
+{
+    websocket_inflater_free(w->shared->spare_inflater);
+    w->shared->spare_inflater = w->inflater;
+    w->inflater = NULL;
+}
+
+const char *websocket_inflate_add(struct websocket *w, const struct codec_ws_event *e)
+{
+    if (w->inflater == NULL)
+        w->inflater = borrow_inflater(w->shared);
+    if (w->inflater == NULL || !websocket_bytes_add(&w->packed, e->payload.ptr, e->payload.len))
+        return NO_MEMORY;
+    if (e->masked && e->payload.len > 0)
+        codec_ws_mask(w->packed.ptr, w->packed.ptr, e->payload.len, e->mask, e->payload_at);
+    w->packed_ends = e->fin && e->payload_at + e->payload.len == e->length;
+    if (w->packed_ends && !websocket_bytes_add(&w->packed, last_block, sizeof last_block))
+        return NO_MEMORY;
+    w->inflater->next_in = w->packed.ptr;
+    w->inflater->avail_in = (uInt)w->packed.len;
+    w->inflating = true;
+    return NULL;
+}
+
+const char *websocket_inflate(struct websocket *w, struct websocket_target *to)
+{
+    z_stream *z = w->inflater;
+    z->next_out = to->at;
+    z->avail_out = (uInt)(to->room < UINT32_MAX ? to->room : UINT32_MAX);
+    int rc = inflate(z, Z_SYNC_FLUSH);
+    to->room -= (size_t)(z->next_out - to->at);
+    to->at = z->next_out;
+    if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
+        return rc == Z_MEM_ERROR ? NO_MEMORY : "flate: corrupt input";
+    if (rc != Z_STREAM_END && z->avail_out == 0)
+        return NULL;
+    w->inflating = false;
+    websocket_bytes_clear(&w->packed);
+    if (w->packed_ends)
+        return_inflater(w);
+    return NULL;
 }

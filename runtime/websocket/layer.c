@@ -7,9 +7,6 @@
 
 #define EMPTY_READS 16 /* reads without a byte of data before others have their turn */
 
-#define TOO_LARGE      "maximum payload exceeded"
-#define PACKED_TIMES   8 /* a compressed message may be that many times max_payload ... */
-#define PACKED_MAX     ((size_t)64 << 20)
 #define BAD_CLOSE_TEXT "invalid utf8 body in close frame"
 
 /* ---- bytes ---- */
@@ -54,6 +51,7 @@ static void destroy(struct net_layer *layer)
     websocket_bytes_clear(&w->packed);
     websocket_bytes_clear(&w->control);
     websocket_bytes_clear(&w->bye);
+    websocket_inflater_free(w->inflater);
     free(w);
 }
 
@@ -62,13 +60,9 @@ struct websocket_loop *websocket_loop_new(void)
     struct websocket_loop *l = malloc(sizeof *l);
     if (l == NULL)
         return NULL;
-    l->deflate = l->inflate = (z_stream){.next_in = NULL};
+    l->deflate = (z_stream){.next_in = NULL};
+    l->spare_inflater = NULL;
     if (deflateInit2(&l->deflate, Z_BEST_SPEED, Z_DEFLATED, -15, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
-        free(l);
-        return NULL;
-    }
-    if (inflateInit2(&l->inflate, -15) != Z_OK) {
-        deflateEnd(&l->deflate);
         free(l);
         return NULL;
     }
@@ -80,7 +74,7 @@ void websocket_loop_free(struct websocket_loop *l)
     if (l == NULL)
         return;
     deflateEnd(&l->deflate);
-    inflateEnd(&l->inflate);
+    websocket_inflater_free(l->spare_inflater);
     free(l);
 }
 
@@ -152,38 +146,29 @@ static void on_close(struct websocket *w, const struct codec_ws_event *e)
 
 /* ---- reading ---- */
 
-/* Where a read puts what it finds. */
-struct target {
-    uint8_t *at;
-    size_t room;
-};
-
-static size_t packed_limit(const struct websocket *w)
+/* Pings of a peer that does not read its pongs go unanswered, so that they cost no memory. */
+static const char *take_ping(struct websocket *w, const struct codec_ws_event *e)
 {
-    size_t most = w->terms.max_payload;
-    return most >= PACKED_MAX / PACKED_TIMES ? PACKED_MAX : PACKED_TIMES * most;
+    uint8_t payload[CODEC_WS_CONTROL_MAX];
+    if (w->pong_bytes > WEBSOCKET_PONGS_MAX)
+        return NULL;
+    w->pong_bytes += CODEC_WS_HEAD_MAX + e->payload.len;
+    memcpy(payload, slice_ptr(e->payload), e->payload.len);
+    if (e->masked)
+        codec_ws_mask(payload, payload, e->payload.len, e->mask, 0);
+    return add_control(w, CODEC_WS_OP_PONG, slice_make(payload, e->payload.len)) ? NULL : "out of memory";
 }
 
-/* Collect a compressed message; its end inflates it. NULL, or what is wrong. */
-static const char *take_packed(struct websocket *w, const struct codec_ws_event *e)
+static void note_sent_pongs(struct websocket *w, struct net_conn *c)
 {
-    if (w->packed.len + e->payload.len > packed_limit(w))
-        return TOO_LARGE;
-    size_t at = w->packed.len;
-    if (!websocket_bytes_add(&w->packed, e->payload.ptr, e->payload.len))
-        return "out of memory";
-    if (e->masked && e->payload.len > 0)
-        codec_ws_mask(w->packed.ptr + at, w->packed.ptr + at, e->payload.len, e->mask, e->payload_at);
-    if (!e->fin || e->payload_at + e->payload.len < e->length)
-        return NULL;
-    w->in_packed = false;
-    const char *wrong = websocket_inflate(w);
-    websocket_bytes_clear(&w->packed);
-    return wrong;
+    outbox_lock(&c->out);
+    if (c->out.pending == 0 && w->control.len == 0)
+        w->pong_bytes = 0;
+    outbox_unlock(&c->out);
 }
 
 /* Unmask to the target, what does not fit to `plain`. */
-static const char *take_data(struct websocket *w, const struct codec_ws_event *e, struct target *to)
+static const char *take_data(struct websocket *w, const struct codec_ws_event *e, struct websocket_target *to)
 {
     static const uint8_t none[4];
     const uint8_t *mask = e->masked ? e->mask : none;
@@ -201,21 +186,17 @@ static const char *take_data(struct websocket *w, const struct codec_ws_event *e
     return NULL;
 }
 
-static const char *take(struct websocket *w, const struct codec_ws_event *e, struct target *to)
+static const char *take(struct websocket *w, const struct codec_ws_event *e, struct websocket_target *to)
 {
-    uint8_t payload[CODEC_WS_CONTROL_MAX];
     switch (e->kind) {
     case CODEC_WS_FRAME:
         if (e->opcode != CODEC_WS_CONTINUATION)
             w->in_packed = e->compressed;
         /* fall through */
     case CODEC_WS_PAYLOAD:
-        return w->in_packed ? take_packed(w, e) : take_data(w, e, to);
+        return w->in_packed ? websocket_inflate_add(w, e) : take_data(w, e, to);
     case CODEC_WS_PING:
-        memcpy(payload, slice_ptr(e->payload), e->payload.len);
-        if (e->masked)
-            codec_ws_mask(payload, payload, e->payload.len, e->mask, 0);
-        return add_control(w, CODEC_WS_OP_PONG, slice_make(payload, e->payload.len)) ? NULL : "out of memory";
+        return take_ping(w, e);
     case CODEC_WS_CLOSE:
         on_close(w, e);
         break;
@@ -239,11 +220,15 @@ static const char *hold(struct websocket *w, slice in)
  * told behind the bytes before it. */
 static ssize_t parse(struct websocket *w, slice in, uint8_t *buf, size_t len)
 {
-    struct target to = {buf, len};
+    struct websocket_target to = {buf, len};
     struct codec_ws_event e;
     enum codec_rc rc = CODEC_EVENT;
     const char *wrong = NULL;
     while (wrong == NULL && !w->ended && w->plain.len == 0 && to.room > 0 && rc == CODEC_EVENT) {
+        if (w->inflating) {
+            wrong = websocket_inflate(w, &to);
+            continue;
+        }
         rc = codec_ws_next(&w->parser, &in, &e);
         if (rc == CODEC_EVENT)
             wrong = take(w, &e, &to);
@@ -288,6 +273,8 @@ static ssize_t read_more(struct websocket *w, struct net_conn *c, slice *in)
 static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf, size_t len)
 {
     struct websocket *w = of(layer);
+    if (w->pong_bytes > 0)
+        note_sent_pongs(w, c);
     for (int i = 0; i < EMPTY_READS; i++) {
         if (w->plain.len > 0)
             return give_plain(w, buf, len);

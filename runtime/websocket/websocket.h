@@ -4,7 +4,7 @@
  * nothing. What a turn has queued goes out as one binary frame, as several of 4096 bytes to a browser, or
  * compressed. Ping is answered, close is echoed, and the end of the connection is told by a close frame.
  *
- * Bounds: a compressed message of 8 times max_payload (64 MiB at most), inflated to max_payload at most.
+ * Bounds: a connection holds one read of input, one inflater and 64 KiB of pongs, however large a message is.
  * Facts: docs/spec/client-protocol.md, section 24. */
 #ifndef WEBSOCKET_WEBSOCKET_H
 #define WEBSOCKET_WEBSOCKET_H
