@@ -23,11 +23,19 @@ static enum codec_mqtt_error judge_topic(slice text)
     return wild ? CODEC_MQTT_WILDCARD_IN_TOPIC : CODEC_MQTT_OK;
 }
 
-static enum codec_mqtt_error judge_protocol(slice name)
+static enum codec_mqtt_error judge_protocol(struct mqtt_reader *r, slice name)
 {
-    if (slice_eq_str(name, "MQTT"))
-        return CODEC_MQTT_OK;
-    return slice_eq_str(name, "MQIsdp") ? CODEC_MQTT_OLD_PROTOCOL : CODEC_MQTT_BAD_PROTOCOL;
+    r->old_name = slice_eq_str(name, "MQIsdp");
+    if (r->old_name)
+        return r->accept_legacy ? CODEC_MQTT_OK : CODEC_MQTT_OLD_PROTOCOL;
+    return slice_eq_str(name, "MQTT") ? CODEC_MQTT_OK : CODEC_MQTT_BAD_PROTOCOL;
+}
+
+static bool level_valid(const struct mqtt_reader *r, uint8_t level)
+{
+    if (level == 5)
+        return r->accept_v5 && !r->old_name;
+    return (r->accept_legacy ? level & ~CODEC_MQTT_BRIDGE : level) == (r->old_name ? 3 : 4);
 }
 
 /* The flags of CONNECT in the order in which the Go server looks at them. */
@@ -49,7 +57,7 @@ static enum codec_mqtt_error read_connect_flags(uint8_t flags, struct codec_mqtt
         return CODEC_MQTT_WILL_RETAIN_NO_WILL;
     if (c->will_qos == 3)
         return CODEC_MQTT_BAD_WILL_QOS;
-    return c->has_password && !c->has_user && c->level == 4 ? CODEC_MQTT_PASSWORD_NO_USER : CODEC_MQTT_OK;
+    return c->has_password && !c->has_user && c->level != 5 ? CODEC_MQTT_PASSWORD_NO_USER : CODEC_MQTT_OK;
 }
 
 /* QoS 0 to 2; 5.0: no local (4), retain as published (8), retain handling 0 to 2 (bits 4 and 5). */
@@ -118,16 +126,17 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
     action in_properties   { r->fault.field = CODEC_MQTT_PROPERTIES; number = 0; shift = 0; }
 
     action protocol {
-        error = judge_protocol(text);
+        error = judge_protocol(r, text);
         if (error != CODEC_MQTT_OK) { r->fault.text = text; fbreak; }
     }
     action level {
         c->level = e->version = *p;
-        if (*p != 4 && !(*p == 5 && r->accept_v5)) {
+        if (!level_valid(r, *p)) {
             r->fault.value = *p;
             error = CODEC_MQTT_BAD_LEVEL;
             fbreak;
         }
+        e->version = *p == 5 ? 5 : 4;
     }
     action flags      { error = read_connect_flags(*p, c, &r->fault.value); if (error != CODEC_MQTT_OK) fbreak; }
     action keep_alive { c->keep_alive = bytes_u16be(p - 1); }

@@ -56,7 +56,7 @@ static bool sends(enum codec_mqtt_side side, unsigned type, uint8_t version)
 }
 
 /* PUBREL, SUBSCRIBE and UNSUBSCRIBE carry 2, PUBLISH what it means, the others 0. */
-static bool flags_valid(unsigned type, unsigned flags)
+static bool flags_valid(unsigned type, unsigned flags, bool v31)
 {
     switch (type) {
     case CODEC_MQTT_PUBLISH:
@@ -64,7 +64,7 @@ static bool flags_valid(unsigned type, unsigned flags)
     case CODEC_MQTT_PUBREL:
     case CODEC_MQTT_SUBSCRIBE:
     case CODEC_MQTT_UNSUBSCRIBE:
-        return flags == 2;
+        return flags == 2 || (v31 && flags == 10);
     default:
         return flags == 0;
     }
@@ -79,7 +79,7 @@ static enum codec_mqtt_error judge_first_byte(const struct codec_mqtt *ps, unsig
         return CODEC_MQTT_UNKNOWN_TYPE;
     if (type == CODEC_MQTT_CONNECT && ps->connected && ps->side == CODEC_MQTT_FROM_CLIENT)
         return CODEC_MQTT_SECOND_CONNECT;
-    if (!flags_valid(type, flags))
+    if (!flags_valid(type, flags, ps->v31))
         return CODEC_MQTT_BAD_FLAGS;
     if (type != CODEC_MQTT_PUBLISH)
         return CODEC_MQTT_OK;
@@ -337,7 +337,7 @@ static enum codec_mqtt_error judge_whole(const struct codec_mqtt_event *e, struc
 
 static enum codec_rc read_body(struct codec_mqtt *ps, slice body, size_t head, struct codec_mqtt_event *e)
 {
-    struct mqtt_reader r = {.event = e, .accept_v5 = ps->accept_v5};
+    struct mqtt_reader r = {.event = e, .accept_v5 = ps->accept_v5, .accept_legacy = ps->accept_legacy};
     enum codec_mqtt_error error = mqtt_body_read(&r, body);
     if (error == CODEC_MQTT_OK) {
         r.fault = (struct codec_mqtt_fault){.type = e->type};
@@ -389,6 +389,7 @@ static enum codec_rc next_whole(struct codec_mqtt *ps, slice *in, size_t head, s
         return fail_value(ps, e, CODEC_MQTT_BAD_VARINT, head - 1, 0);
     if (e->type == CODEC_MQTT_CONNECT) {
         ps->connected = true;
+        ps->v31 = (e->connect.level & ~CODEC_MQTT_BRIDGE) == 3;
         ps->version = e->version;
     }
     advance(ps, in, total);

@@ -8,7 +8,8 @@
  * of PUBLISH go into the event; what several packets have is left here. */
 struct mqtt_reader {
     struct codec_mqtt_event *event; /* type, version, and of PUBLISH qos are set */
-    bool accept_v5;
+    bool accept_v5, accept_legacy;
+    bool old_name; /* the protocol name of a CONNECT is MQIsdp */
     slice body;
     uint16_t packet_id;
     uint8_t reason;

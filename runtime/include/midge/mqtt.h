@@ -25,6 +25,7 @@ extern "C" {
 #endif
 
 #define CODEC_MQTT_LENGTH_MAX 268435455u /* of the remaining length: four groups of 7 bits */
+#define CODEC_MQTT_BRIDGE     0x80       /* in the protocol level of a mosquitto bridge */
 #define CODEC_MQTT_HEAD_MAX   5          /* type byte and remaining length */
 
 enum codec_mqtt_type {
@@ -170,7 +171,7 @@ CODEC_API const char *codec_mqtt_property_name(uint8_t id);
  */
 
 struct codec_mqtt_connect {
-    uint8_t level;    /* 4 is 3.1.1, 5 is 5.0 */
+    uint8_t level;    /* 4 is 3.1.1, 5 is 5.0; see accept_legacy for others */
     uint8_t flags;    /* as on the wire */
     bool clean_start; /* 3.1.1: clean session */
     bool has_will, has_user, has_password;
@@ -288,10 +289,14 @@ struct codec_mqtt {
         max_packet;  /* bytes of a whole packet, PUBLISH payload included; default all that MQTT can say */
     uint8_t version; /* 0: not known, read as 4. Set by a CONNECT that is read */
     bool accept_v5;  /* default true; false: a CONNECT of level 5 is CODEC_MQTT_BAD_LEVEL */
+    /* Default false. true: a CONNECT may also be of MQTT 3.1 (name MQIsdp, level 3) or of a bridge (level 3
+     * or 4 with CODEC_MQTT_BRIDGE set). Such a connection is read as version 4. */
+    bool accept_legacy;
     /* The parser's. */
     enum codec_mqtt_side side;
     bool connected; /* a CONNECT was read */
-    uint32_t left;  /* payload bytes that were neither reported nor taken */
+    bool v31; /* it was of MQTT 3.1, where a repeated PUBREL, SUBSCRIBE or UNSUBSCRIBE has the DUP flag */
+    uint32_t left; /* payload bytes that were neither reported nor taken */
     uint64_t offset;
     struct codec_error failure;
 };
