@@ -30,7 +30,7 @@ static void put_properties(const struct client *to, const struct mqtt_out *p, st
 {
     const struct codec_mqtt_property id = {
         .id = CODEC_MQTT_SUBSCRIPTION_ID, .value = CODEC_MQTT_VARINT, .number = p->options & MQTT_OPTIONS_ID};
-    mqtt_properties_write(p->hdr, p->reply, now_ms(to), out);
+    mqtt_properties_write(p->hdr, p->reply, p->stored, now_ms(to), out);
     if (id.number != 0)
         mqtt_property_put(out, &id);
     if (!codec_out_ok(out))
@@ -170,11 +170,23 @@ static void trace(struct client *to, const struct mqtt_out *p)
     free(topic);
 }
 
+/* With allow_responses, an MQTT 5 client may publish to the response topic that it is sent. */
+static void note_reply(struct client *to, const struct mqtt_out *p)
+{
+    slice reply = p->reply;
+    if (mqtt_is_v5(to) && (reply.len > 0 || codec_headers_get(p->hdr, SLICE_LIT("Nmqtt-Reply"), &reply)))
+        client_note_reply(to, reply, env_mono_ns(to->host->env));
+}
+
 bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t)
 {
     struct mqtt_out out = *p;
     const struct sparkplug kind = sparkplug_of(p->subject);
     bool fits;
+    if (!mqtt_has_topic(p->subject))
+        return false;
+    if (p->reply.len > 0 || p->hdr.len > 0)
+        note_reply(to, p);
     if (kind.death && !kind.certificate && put_death(to, p, t, &fits))
         return fits;
     if (kind.birth && kind.certificate && out.id == 0)
@@ -204,8 +216,7 @@ static uint8_t retain_flag(uint32_t options, const struct message *m)
 
 static bool denies(const struct client *to, const struct sub *sub, slice subject)
 {
-    return (sub->flags & CLIENT_SUB_CHECK_DENY) && to->perms != NULL &&
-           !permissions_deliver(to->perms, subject, SLICE_EMPTY);
+    return (sub->flags & CLIENT_SUB_CHECK_DENY) && !client_may_receive(to, subject, sub_queue(sub));
 }
 
 static bool begins(slice s, const char *with)
@@ -352,6 +363,7 @@ static enum delivery_verdict deliver_stored(struct mqtt_feed *f, struct client *
         .subject = subject,
         .payload = m->data,
         .hdr = m->hdr,
+        .stored = true,
         .options = f->options,
         .flags = (uint8_t)(qos << 1 | (ack->delivered > 1 ? 8 : 0) | retain_flag(f->options, m)),
         .id = p->id};
@@ -374,7 +386,16 @@ static bool is_unwanted(const struct mqtt_feed *f, const struct client *to, cons
         return true;
     return mqtt_has_expired(m->hdr, now_ms(to)) ||
            (f->reserved && subject.len > 0 && subject.ptr[0] == '$') ||
-           (to->perms != NULL && !permissions_deliver(to->perms, subject, SLICE_EMPTY));
+           !client_may_receive(to, subject, SLICE_EMPTY);
+}
+
+/* The connection's user may differ from the one who subscribed, or may have lost the permission since. */
+static bool is_allowed(const struct mqtt_feed *f, const struct client *to)
+{
+    slice filter = slice_str(f->id);
+    if (filter.len > 4 && slice_eq_str(slice_from(filter, filter.len - 4), " fwc"))
+        filter.len -= 4;
+    return f->pubrel || client_may_subscribe(to, filter, SLICE_EMPTY);
 }
 
 enum delivery_verdict mqtt_feed_take(struct delivery_service *service, struct delivery *d,
@@ -392,8 +413,9 @@ enum delivery_verdict mqtt_feed_take(struct delivery_service *service, struct de
     if (to != NULL) {
         struct outbox *o = &to->conn.out;
         outbox_lock(o);
-        unwanted = is_unwanted(f, to, m);
-        if (o->state != OUTBOX_OPEN || unwanted)
+        bool allowed = is_allowed(f, to);
+        unwanted = allowed && is_unwanted(f, to, m);
+        if (o->state != OUTBOX_OPEN || unwanted || !allowed)
             verdict = DELIVERY_NO;
         else if (o->stalls && from->patient)
             verdict = DELIVERY_NOT_NOW;
