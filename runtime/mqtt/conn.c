@@ -24,8 +24,8 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
         struct codec_mqtt_property p;
     } all[] = {
         {true, {.id = CODEC_MQTT_TOPIC_ALIAS_MAXIMUM, .value = CODEC_MQTT_U16, .number = MQTT_ALIASES}},
-        {c->max_payload < CODEC_MQTT_LENGTH_MAX,
-         {.id = CODEC_MQTT_MAXIMUM_PACKET, .value = CODEC_MQTT_U32, .number = c->max_payload}},
+        {client_max_payload(c) < CODEC_MQTT_LENGTH_MAX,
+         {.id = CODEC_MQTT_MAXIMUM_PACKET, .value = CODEC_MQTT_U32, .number = client_max_payload(c)}},
         {mqtt_settings_now(m->host).reject_qos2_publish,
          {.id = CODEC_MQTT_MAXIMUM_QOS, .value = CODEC_MQTT_BYTE, .number = 1}},
         {m->named,
@@ -91,7 +91,7 @@ static void on_error(struct client *c, const struct codec_mqtt_event *ev, slice 
 {
     char text[MQTT_FAULT_MAX];
     if (ev->error.kind == CODEC_MQTT_PACKET_TOO_LONG) {
-        client_log(c, LOG_ERR, "maximum payload exceeded: %u vs %u", ev->fault.value, c->max_payload);
+        client_log(c, LOG_ERR, "maximum payload exceeded: %u vs %u", ev->fault.value, client_max_payload(c));
         client_close(c, CLOSE_MAX_PAYLOAD);
         return;
     }
@@ -210,10 +210,10 @@ static size_t on_bytes(struct client *c, slice all)
     c->last_active = c->conn.loop->now;
     while (!c->conn.closing && c->conn.parked == 0 && in.len > 0) {
         struct codec_mqtt_event ev;
-        m->parser.max_packet =
-            m->parser.connected && !mqtt_is_v5(c) && c->max_payload < CODEC_MQTT_LENGTH_MAX - TOPIC_ROOM
-                ? c->max_payload + TOPIC_ROOM
-                : c->max_payload; /* as CONNACK has told MQTT 5 */
+        m->parser.max_packet = m->parser.connected && !mqtt_is_v5(c) &&
+                                       client_max_payload(c) < CODEC_MQTT_LENGTH_MAX - TOPIC_ROOM
+                                   ? client_max_payload(c) + TOPIC_ROOM
+                                   : client_max_payload(c); /* as CONNACK has told MQTT 5 */
         slice before = in;
         struct codec_mqtt parser = m->parser;
         enum codec_rc rc = codec_mqtt_next(&m->parser, &in, &ev);

@@ -417,7 +417,7 @@ static void run_login(struct mqtt_job *j)
 void mqtt_begin_session(struct client *c)
 {
     struct mqtt *m = mqtt_of(c);
-    m->account = mqtt_account_of(m->host, c->account, &c->conn.loop->reader);
+    m->account = mqtt_account_of(m->host, client_account(c), &c->conn.loop->reader);
     struct mqtt_job *j = m->account == NULL ? NULL : mqtt_job_new(c, run_login);
     if (j != NULL)
         run_login(j);

@@ -6,7 +6,7 @@
 #ifndef MQTT_MQTT_I_H
 #define MQTT_MQTT_I_H
 
-#include "client/client_internal.h"
+#include "client/client_principal.h"
 #include "mqtt/alias.h"
 #include "mqtt/fault.h"
 #include "mqtt/mqtt.h"
@@ -399,6 +399,7 @@ struct mqtt_out {
     slice subject; /* its topic is made of it */
     slice payload;
     slice hdr, reply; /* for MQTT 5 */
+    bool stored;      /* it comes from one of MQTT's streams */
     uint32_t options; /* of the subscription */
     uint8_t flags;    /* of the first byte */
     uint16_t id;      /* 0: QoS 0 */
@@ -431,6 +432,8 @@ void mqtt_spread(const struct mqtt_speaker *s, const struct mqtt_publication *p,
 
 /* publish.c */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
+/* Counts a message and checks the client's permission to publish it. Logs a refusal. */
+bool mqtt_admit(struct client *c, struct message *m);
 void mqtt_on_pubrel(struct client *c, uint16_t id);
 void mqtt_drop_acks(struct client *c);
 /* The client as who publishes now. */

@@ -130,11 +130,25 @@ struct mqtt_speaker mqtt_speaker_of(struct client *c)
                                  .client = c};
 }
 
+/* The server's own subjects lead into the streams that all users of the account share. */
+static bool is_internal(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$MQTT."));
+}
+
+bool mqtt_admit(struct client *c, struct message *m)
+{
+    if (!is_internal(m->subject))
+        return client_admit(c, m);
+    client_refuse_subject(c, m->subject);
+    return false;
+}
+
 /* Publish what is allowed; what JetStream keeps of it is waited for by `a`, which hears of a refusal. */
 static void publish(struct client *c, const struct mqtt_publication *said, struct mqtt_ack *a)
 {
     struct message m = {.subject = said->subject, .hdr = MQTT_COUNTED_HDR, .data = said->payload};
-    if (client_admit(c, &m)) {
+    if (mqtt_admit(c, &m)) {
         const struct mqtt_speaker speaker = mqtt_speaker_of(c);
         struct mqtt_publication p = *said;
         p.subject = m.subject;
@@ -172,7 +186,7 @@ static void on_staged(void *ctx, const struct mqtt_reply *r)
 /* MQTT 5 learns at once that it may not publish there; 3.1.1 never does. */
 static bool is_refused(struct client *c, slice subject)
 {
-    return mqtt_is_v5(c) && c->perms != NULL && !permissions_publish(c->perms, &c->publish_cache, subject);
+    return mqtt_is_v5(c) && (is_internal(subject) || !client_could_publish(c, subject));
 }
 
 static void put_line(struct codec_out *out, const char *name, slice value)
@@ -323,9 +337,10 @@ static bool fits(struct client *c, const struct codec_mqtt_publish *p, slice sai
 {
     uint64_t names = said.ptr == subject.ptr ? subject.len : subject.len + 15 + said.len;
     uint64_t total = p->payload.len + (p->qos < 2 ? (uint64_t)HDR_SIZE : 42 + names);
-    if (mqtt_is_v5(c) || total <= c->max_payload)
+    if (mqtt_is_v5(c) || total <= client_max_payload(c))
         return true;
-    client_log(c, LOG_ERR, "maximum payload exceeded: %llu vs %u", (unsigned long long)total, c->max_payload);
+    client_log(c, LOG_ERR, "maximum payload exceeded: %llu vs %u", (unsigned long long)total,
+               client_max_payload(c));
     client_close(c, CLOSE_MAX_PAYLOAD);
     return false;
 }

@@ -278,6 +278,7 @@ static void send_one(struct mqtt_job *j, const struct mqtt_found *f, int qos, sl
     const struct mqtt_out out = {.subject = f->subject,
                                  .payload = payload,
                                  .hdr = j->answer.message.hdrs,
+                                 .stored = true,
                                  .options = j->wishes[f->wish].options,
                                  .flags = (uint8_t)(1 | (id != 0 ? qos << 1 : 0)),
                                  .id = id};
@@ -318,8 +319,7 @@ void mqtt_retained_send(struct mqtt_job *j)
         client_log(j->client, LOG_WRN,
                    "Rejecting retained message with QoS2 for subscription \"%.*s\", as configured",
                    LOG_SLICE(w->subject));
-    else if (flags >= 0 && !late &&
-             (c->perms == NULL || permissions_deliver(c->perms, f->subject, SLICE_EMPTY)))
+    else if (flags >= 0 && !late && client_may_receive(c, f->subject, SLICE_EMPTY))
         send_one(j, f, qos, payload);
     free(memory);
 }

@@ -5,16 +5,28 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static slice pub_header(const struct mqtt_publication *p, const char *msg_id, const char *session,
+/* A trace is published in the name of the client, so its permissions decide. A will has none. */
+static bool may_trace(void *client, slice destination)
+{
+    return client != NULL && client_could_publish(client, destination);
+}
+
+/* Builds the header block of the stored copy, or of the copy for live subscribers. The caller frees out->ptr.
+ */
+static slice pub_header(const struct mqtt_speaker *s, const struct mqtt_publication *p, bool stored,
                         struct codec_out *out)
 {
+    const char *msg_id = stored ? p->msg_id : "", *session = stored ? s->session : "";
     *out = (struct codec_out){.grow = delivery_text_grow};
     codec_out_put(out, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:"));
     codec_out_byte(out, (char)('0' + p->qos));
     codec_out_put(out, SLICE_LIT("\r\n"));
     if (p->tells_retain)
         codec_out_put(out, SLICE_LIT(MQTT_RETAIN_LINE));
-    codec_out_put(out, p->lines);
+    if (stored)
+        codec_out_put(out, p->lines);
+    else
+        mqtt_properties_expose(p->lines, may_trace, s->client, out);
     if (session[0] != '\0') {
         codec_out_put(out, SLICE_LIT("Nmqtt-From:"));
         codec_out_put(out, slice_str(session));
@@ -119,12 +131,13 @@ static void retain(const struct mqtt_speaker *s, const struct mqtt_publication *
         mqtt_topic_of(subject, topic);
         snprintf(flags, sizeof flags, "%s%x", p->payload.len == 0 ? "-" : "", 1u | (unsigned)p->qos << 1);
         codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-RTopic:"));
-        codec_out_put(&hdr, slice_make(topic, topic_len));
+        codec_out_put(&hdr, mqtt_fits_header(slice_make(topic, topic_len)) ? slice_make(topic, topic_len)
+                                                                           : subject);
         codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RFlags:"));
         codec_out_put(&hdr, slice_str(flags));
         codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-ROrigin:"));
         codec_out_put(&hdr, slice_str(s->account->host->node));
-        if (s->user.len > 0) {
+        if (s->user.len > 0 && mqtt_fits_header(s->user)) {
             codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RSource:"));
             codec_out_put(&hdr, s->user);
         }
@@ -171,7 +184,7 @@ static void store(const struct mqtt_speaker *s, const struct mqtt_publication *p
 {
     struct codec_out hdr;
     const struct mqtt_question q = {
-        .kind = "MS", .subject = to, .hdr = pub_header(p, p->msg_id, s->session, &hdr), .body = p->payload};
+        .kind = "MS", .subject = to, .hdr = pub_header(s, p, true, &hdr), .body = p->payload};
     if (a != NULL)
         mqtt_ack_ask(a, &q);
     else
@@ -201,7 +214,7 @@ void mqtt_spread(const struct mqtt_speaker *s, const struct mqtt_publication *sa
     }
     struct message m = {.subject = p.subject,
                         .reply = permissions_reserved_reply(p.reply) ? SLICE_EMPTY : p.reply,
-                        .hdr = pub_header(&p, "", "", &hdr),
+                        .hdr = pub_header(s, &p, false, &hdr),
                         .data = p.payload};
     tell_all(s, &m);
     if (p.qos > 0)

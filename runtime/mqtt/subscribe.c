@@ -92,7 +92,7 @@ bool mqtt_feed_listen(struct mqtt_feed *f, struct client *c)
     pthread_mutex_lock(&f->session->lock);
     f->sub = sub;
     pthread_mutex_unlock(&f->session->lock);
-    if (sublist_insert(c->account->sublist, &c->conn.loop->reader, sub) == 0)
+    if (sublist_insert(client_account(c)->sublist, &c->conn.loop->reader, sub) == 0)
         return true;
     pthread_mutex_lock(&f->session->lock);
     f->sub = NULL;
@@ -384,7 +384,7 @@ static uint32_t options_of(const struct codec_mqtt_filter *f, uint32_t id)
 static bool take_wishes(struct mqtt_job *j, const struct codec_mqtt_filters *p, bool with_options)
 {
     struct mqtt_settings s = mqtt_settings_now(mqtt_of(j->client)->host);
-    size_t room = p->count * (sizeof *j->wishes + 2) + 2 * p->filters.len;
+    size_t room = p->count * (sizeof *j->wishes + 2) + 3 * p->filters.len;
     slice rest = p->filters;
     struct codec_mqtt_filter f;
     struct codec_mqtt_property q;

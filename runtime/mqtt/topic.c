@@ -1,8 +1,30 @@
 #include "mqtt/topic.h"
 
-static bool unsupported(uint8_t b)
+#include "codec/utf8.h"
+
+static const char hex_digits[] = "0123456789ABCDEF";
+
+/* No subject may contain these bytes. */
+static bool is_white(uint8_t b)
 {
     return b == ' ' || b == '\t' || b == '\n' || b == '\r' || b == '\f' || b == 0x7f;
+}
+
+static bool needs_escape(slice topic, size_t at)
+{
+    uint8_t b = topic.ptr[at];
+    if (b != '*' && b != '>')
+        return is_white(b);
+    return (at == 0 || topic.ptr[at - 1] == '/') && (at + 1 == topic.len || topic.ptr[at + 1] == '/');
+}
+
+/* Returns the byte for which the two digits at the front stand, or 0 when they are no escape. */
+static uint8_t escaped_byte(slice digits)
+{
+    const char *high = digits.len < 2 ? NULL : memchr(hex_digits, digits.ptr[0], 16);
+    const char *low = high == NULL ? NULL : memchr(hex_digits, digits.ptr[1], 16);
+    uint8_t b = low == NULL ? 0 : (uint8_t)((high - hex_digits) << 4 | (low - hex_digits));
+    return is_white(b) || b == '*' || b == '>' ? b : 0;
 }
 
 /* A separator: between two levels a dot, and an empty level beside it is a slash. */
@@ -23,13 +45,17 @@ size_t mqtt_subject_of(slice topic, bool filter, uint8_t *out)
     size_t n = 0;
     for (size_t i = 0; i < topic.len; i++) {
         uint8_t b = topic.ptr[i];
-        if (unsupported(b) || (!filter && (b == '+' || b == '#')))
+        if (!filter && (b == '+' || b == '#'))
             return 0;
         if (b == '/') {
             n = put_separator(topic, i, out, n);
         } else if (b == '.') {
             out[n++] = '/';
             out[n++] = '/';
+        } else if (needs_escape(topic, i)) {
+            out[n++] = '/';
+            out[n++] = (uint8_t)hex_digits[b >> 4];
+            out[n++] = (uint8_t)hex_digits[b & 15];
         } else {
             out[n++] = b == '+' ? '*' : b == '#' ? '>' : b;
         }
@@ -68,17 +94,53 @@ size_t mqtt_topic_of(slice subject, uint8_t *out)
         uint8_t b = subject.ptr[i], next = i + 1 < subject.len ? subject.ptr[i + 1] : 0;
         if (b == '.') {
             b = '/';
-        } else if (b == '/') {
-            if (next != '.' && next != '/')
-                continue;
+        } else if (b == '/' && (next == '.' || next == '/')) {
             b = next == '.' ? '/' : '.';
             i++;
+        } else if (b == '/') {
+            b = escaped_byte(slice_from(subject, i + 1));
+            if (b == 0)
+                continue;
+            i += 2;
         }
         if (out != NULL)
             out[n] = b;
         n++;
     }
     return n;
+}
+
+bool mqtt_is_string(slice text)
+{
+    return text.len == 0 ||
+           (text.len <= UINT16_MAX && memchr(text.ptr, 0, text.len) == NULL && utf8_valid(text));
+}
+
+bool mqtt_has_topic(slice subject)
+{
+    uint8_t all = 0;
+    for (size_t i = 0; i < subject.len; i++) {
+        uint8_t b = subject.ptr[i];
+        if (b == '+' || b == '#' || b == 0)
+            return false;
+        all |= b;
+    }
+    if (subject.len == 0 || slice_eq_str(subject, "/") || (all >= 0x80 && !utf8_valid(subject)))
+        return false;
+    return subject.len <= UINT16_MAX || mqtt_topic_of(subject, NULL) <= UINT16_MAX;
+}
+
+slice mqtt_take_group(slice *subject)
+{
+    const slice share = SLICE_LIT("$share.");
+    if (!slice_starts(*subject, share))
+        return SLICE_EMPTY;
+    slice rest = slice_from(*subject, share.len);
+    const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
+    if (dot == NULL || dot == rest.ptr)
+        return SLICE_EMPTY;
+    *subject = slice_from(rest, (size_t)(dot - rest.ptr) + 1);
+    return slice_first(rest, (size_t)(dot - rest.ptr));
 }
 
 slice mqtt_parent_of(slice subject)

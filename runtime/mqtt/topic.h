@@ -1,30 +1,47 @@
-/* topic.h: MQTT's topics and filters as NATS subjects, and back. Pure; any thread.
+/* topic.h: MQTT topics and filters as NATS subjects, and back. Pure; any thread.
  *
- * Levels become tokens. A level that no token can be (an empty one, one with a dot) is written with slashes:
- * docs/spec/mqtt.md, section 7, has the rules and a table. */
+ * | in a topic | in a subject |
+ * | "/" between levels | "." |
+ * | an empty level | "/" |
+ * | "." | "//" |
+ * | space, tab, LF, FF, CR, DEL | "/20", "/09", "/0A", "/0C", "/0D", "/7F" |
+ * | a level that is just "*" or ">" | "/2A", "/3E" |
+ *
+ * The first three rows are the Go server's. They never put a single slash before a digit, so the others are
+ * reversible and change no topic that the Go server can carry. */
 #ifndef MQTT_TOPIC_H
 #define MQTT_TOPIC_H
 
 #include <midge/slice.h>
 
 /* The most bytes that the subject of a topic of n bytes takes. */
-#define MQTT_SUBJECT_ROOM(n) (2 * (n) + 2)
+#define MQTT_SUBJECT_ROOM(n) (3 * (n) + 2)
 
-/* The subject of a topic, or of a filter with its wildcards. 0: it has a character that no subject may have
- * (white space, DEL) or, in a topic, a wildcard. */
+/* Writes the subject of a topic, or of a filter with its wildcards, and returns its length. Returns 0 for a
+ * topic with a wildcard. */
 size_t mqtt_subject_of(slice topic, bool filter, uint8_t *out);
 
-/* The topic of a subject; `out` has room for subject.len bytes, or is NULL: only its length is asked. */
+/* Writes the topic of a subject and returns its length. `out` has room for subject.len bytes, or is NULL. */
 size_t mqtt_topic_of(slice subject, uint8_t *out);
 
-/* The parent that "foo.>" stands for, too, since MQTT's "foo/#" matches "foo"; empty: there is none. */
+/* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. */
+bool mqtt_has_topic(slice subject);
+
+/* Returns whether the text is a valid MQTT string: at most 65,535 bytes of UTF-8 without NUL. */
+bool mqtt_is_string(slice text);
+
+/* Returns "foo" for "foo.>", since MQTT's "foo/#" matches "foo" too. Empty: the subject has no such parent.
+ */
 slice mqtt_parent_of(slice subject);
 
-/* Filters that begin with a wildcard do not match topics that begin with "$". */
+/* Returns whether the filter begins with a wildcard. Such a filter does not match topics that begin with "$".
+ */
 bool mqtt_is_reserved(slice subject);
 
-/* By the rules of MQTT 5: wildcards are whole levels, # is the last one, and a shared filter names its group.
- * The Go server, and so 3.1.1 here, takes others for words. */
+/* Returns the group of "$share.GROUP.subject" and leaves the rest in *subject. Empty: it is not shared. */
+slice mqtt_take_group(slice *subject);
+
+/* Returns whether wildcards are whole levels, "#" is the last level, and a shared filter names its group. */
 bool mqtt_filter_is_valid(slice filter);
 
 #endif

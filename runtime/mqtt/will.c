@@ -239,7 +239,7 @@ void mqtt_absence_begin(struct client *c, struct mqtt_session *s, bool stays)
     struct message message = {.subject = w == NULL ? SLICE_EMPTY : w->subject, .hdr = MQTT_COUNTED_HDR};
     if (w != NULL) {
         message.data = w->payload;
-        if (!client_admit(c, &message))
+        if (!mqtt_admit(c, &message))
             mqtt_free_will(c);
         w = m->will;
     }

@@ -3,6 +3,8 @@
 #include "mqtt/topic.h"
 #include "unit.h"
 
+#include <midge/subject.h>
+
 static const struct {
     const char *topic, *subject;
 } topics[] = {{"foo", "foo"},
@@ -36,7 +38,7 @@ static const struct {
                {"foo//#", "foo./.>"},
                {"foo//+//bar", "foo./.*./.bar"},
                {"foo.bar/#", "foo//bar.>"},
-               {"foo/*/bar/>", "foo.*.bar.>"}},
+               {"foo/*/bar/>", "foo./2A.bar./3E"}},
   lossy[] = {{"foobar", "foo/bar"}, {"foo", "foo/"},         {"foo", "/foo"},
              {"abc", "a/b/c"},      {"foo/bar", "foo/.bar"}, {"a.b", "a///b"}};
 
@@ -68,13 +70,23 @@ static void test_topics(void)
     CU_ASSERT_TRUE(comes_from(lossy[i].topic, lossy[i].subject));
 }
 
-static void test_refused(void)
+static void test_escapes(void)
 {
-    static const char *const texts[] = {"a b", "a\tb", "a\nb", "a\rb", "a\fb", "a\x7f", "a/+", "#"};
-    uint8_t out[64];
-    EACH(texts)
-    CU_ASSERT_EQUAL(mqtt_subject_of(slice_str(texts[i]), false, out), 0);
-    CU_ASSERT_EQUAL(mqtt_subject_of(SLICE_LIT("a b"), true, out), 0);
+    CU_ASSERT_TRUE(becomes("Living Room/*/a*b/\t\x7f", false, "Living/20Room./2A.a*b./09/7F"));
+    CU_ASSERT_TRUE(becomes("a/+", false, "") && becomes("#", false, ""));
+    CU_ASSERT_TRUE(comes_from("a41", "a/41")); /* no escape: as lossy as with the Go server */
+    /* Every topic of up to five of these characters comes back from a subject without wildcards or blanks. */
+    static const char letters[] = "/. *>20";
+    for (unsigned n = 1; n < 8 * 8 * 8 * 8 * 8; n++) {
+        char topic[6] = "", subject[MQTT_SUBJECT_ROOM(5) + 1] = "";
+        for (unsigned rest = n, i = 0; rest > 0; rest /= 8)
+            topic[i++] = letters[rest % 8 % 7];
+        slice s = slice_make(subject, mqtt_subject_of(slice_str(topic), false, (uint8_t *)subject));
+        CU_ASSERT_TRUE_FATAL(codec_subject_is_literal(s) && mqtt_has_topic(s) && comes_from(topic, subject));
+    }
+    static const char *const no_topics[] = {"", "/", "c++", "a.#", "a\xff"};
+    EACH(no_topics)
+    CU_ASSERT_FALSE(mqtt_has_topic(slice_str(no_topics[i])));
 }
 
 static void test_filters_of_5(void)
@@ -99,6 +111,6 @@ static void test_kinds(void)
     CU_ASSERT_FALSE(mqtt_is_reserved(SLICE_LIT("$SYS.>")) || mqtt_is_reserved(SLICE_LIT("a.*")));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_topics), UNIT_TEST(test_refused),
+static const struct unit_test tests[] = {UNIT_TEST(test_topics), UNIT_TEST(test_escapes),
                                          UNIT_TEST(test_filters_of_5), UNIT_TEST(test_kinds)};
 UNIT_MAIN("mqtt topics", tests)
