@@ -11,6 +11,7 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 set(MIDGE_SANITIZE "" CACHE STRING "empty, 'address' (with undefined), 'thread' or 'coverage'")
 option(MIDGE_TESTS "build tests, benches and fuzz harnesses" ON)
+option(MIDGE_WERROR "treat compiler warnings as errors" OFF)
 option(MIDGE_FUZZ "build the libFuzzer harnesses (clang)" OFF)
 
 include(cmake/grammar.cmake)
@@ -50,4 +51,8 @@ endif()
 # After the tests: these folders have some of their own.
 add_subdirectory(server/store)
 add_subdirectory(server/creds)
+include(cmake/version.cmake)
 include(cmake/install.cmake)
+
+add_custom_target(programs DEPENDS midge midge-decode midge-capture midge-store-tool midge-creds)
+add_custom_target(product DEPENDS programs midge-codec-shared midge-codec-static)

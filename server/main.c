@@ -14,6 +14,7 @@
 #include "server/service_notify.h"
 #include "server/settings.h"
 #include "server/signal_cmd.h"
+#include "server/version.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -414,7 +415,8 @@ static int run(struct program *p)
     slice error = SLICE_EMPTY;
     switch (flags_action(&p->flags, p->arena, &error)) {
     case FLAGS_VERSION:
-        printf("nats-server: v%s\n", OPTIONS_VERSION);
+        /* Scripts parse the first line, so it stays as the Go server prints it. */
+        printf("nats-server: v%s\nmidge %s (%s)\n", OPTIONS_VERSION, version_release(), version_commit());
         return 0;
     case FLAGS_HELP:
         fputs(flags_usage, stdout);

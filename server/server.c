@@ -9,6 +9,7 @@
 #include "server/cull.h"
 #include "server/files.h"
 #include "server/peer_watch.h"
+#include "server/version.h"
 #include "store/format/hash.h"
 
 #include <stdio.h>
@@ -151,7 +152,8 @@ static void log_banner(struct server *s)
     const struct options *o = s->options;
     log_inf(log, "Starting nats-server");
     log_inf(log, "  Version:  %s", OPTIONS_VERSION);
-    log_inf(log, "  Git:      [not set]");
+    log_inf(log, "  Git:      [%s]", version_commit());
+    log_inf(log, "  midge:    %s", version_release());
     if (o->cluster.name.len > 0)
         log_inf(log, "  Cluster:  %.*s", LOG_SLICE(o->cluster.name));
     log_inf(log, "  Name:     %.*s", LOG_SLICE(s->settings->info.server_name));

@@ -8,6 +8,7 @@
 #include "server/monitor/listeners.h"
 #include "server/monitor/subsz.h"
 #include "server/processors.h"
+#include "server/version.h"
 
 #include <stdio.h>
 
@@ -93,6 +94,8 @@ static void put_identity(struct ask *a, const struct options *o)
     codec_json_put_string(w, "version", s->info.version);
     codec_json_put_int(w, "proto", s->info.proto);
     codec_json_put_string(w, "go", s->info.go);
+    codec_json_put_string(w, "midge_version", slice_str(version_release()));
+    codec_json_put_string(w, "midge_commit", slice_str(version_commit()));
     codec_json_put_string(w, "host", o->host);
     codec_json_put_int(w, "port", atomic_load(a->monitor->config.port));
     put_true(w, "auth_required", accounts_auth_required(accounts_now(&a->monitor->config.host->accounts)));

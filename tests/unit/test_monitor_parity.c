@@ -74,6 +74,9 @@ static bool is_volatile(const char *path, const char *key)
     if (strcmp(path, "/varz?jetstream") == 0 &&
         (strcmp(key, "out_bytes") == 0 || strcmp(key, "out_client_bytes") == 0))
         return true;
+    /* The Go server may be a later release. */
+    if (strstr(path, "/varz") != NULL && strcmp(key, "version") == 0)
+        return true;
     /* A server has subscriptions of its own for it. */
     if (strcmp(path, "/varz?jetstream") == 0 && strcmp(key, "subscriptions") == 0)
         return true;
@@ -119,6 +122,8 @@ static char *shape(const char *path, char *answer, bool sorted)
         char *quote = strchr(line, '"'), *colon = strstr(line, "\": "), key[64];
         if (quote != NULL && colon != NULL) {
             snprintf(key, sizeof key, "%.*s", (int)(colon - quote - 1), quote + 1);
+            if (strcmp(key, "midge_version") == 0 || strcmp(key, "midge_commit") == 0)
+                continue;
             if (is_volatile(path, key) && colon[3] != '{' && colon[3] != '[')
                 mask(colon + 3);
         }

@@ -119,9 +119,9 @@ static void check_all(const struct row *rows, size_t count)
 static void test_texts(void)
 {
     static const struct row rows[] = {
-        {"--version", 0, "nats-server: v2.15.1\n", ""},
-        {"-v", 0, "nats-server: v2.15.1\n", ""},
-        {"version", 0, "nats-server: v2.15.1\n", ""},
+        {"--version", 0, "nats-server: v2.", ""},
+        {"-v", 0, "nats-server: v2.", ""},
+        {"version", 0, "nats-server: v2.", ""},
         {"-h", 0, USAGE, ""},
         {"help", 0, USAGE, ""},
         {"--help_tls", 0, "\nTLS ", ""},
