@@ -1,8 +1,11 @@
-# How modules, programs and tests are compiled. Warnings are errors everywhere; generated code is exempt from
-# those that Ragel and re2c output cannot meet.
+# How modules, programs and tests are compiled. MIDGE_WERROR makes warnings errors; generated code is exempt from
+# the warnings that Ragel and re2c output cannot meet.
+if(MIDGE_WERROR)
+    set(werror -Werror)
+endif()
 set(MIDGE_WARNINGS -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
-    -Wvla -Wpointer-arith -Wwrite-strings -Wundef -Werror)
-set(MIDGE_GEN_WARNINGS -Wall -Wextra -Werror -Wno-implicit-fallthrough -Wno-unused-const-variable
+    -Wvla -Wpointer-arith -Wwrite-strings -Wundef ${werror})
+set(MIDGE_GEN_WARNINGS -Wall -Wextra ${werror} -Wno-implicit-fallthrough -Wno-unused-const-variable
     -Wno-unused-label -Wno-unused-variable -Wno-sign-compare)
 add_compile_definitions(_GNU_SOURCE)
 if(MIDGE_SANITIZE STREQUAL "address")
@@ -112,6 +115,16 @@ function(midge_program name folder)
     endif()
 endfunction()
 
+# The unit tests that `./build.sh check` leaves out: they take several seconds, or need the Go server.
+set(MIDGE_SLOW_UNIT_TESTS test_raft_shard test_store_recovery test_server_sim test_store_windows test_codec_fabric
+    test_store_interop test_raft_interop test_config_parity test_monitor_parity)
+
+# midge_quick(TEST TARGET...): `./build.sh check` builds these targets and runs the test.
+function(midge_quick test)
+    set_property(TEST ${test} APPEND PROPERTY LABELS quick)
+    add_dependencies(quick-tests ${ARGN})
+endfunction()
+
 # tests/unit/test_*.c: a CUnit program each. Other folders of tests/, fuzz/ and tools that have a
 # CMakeLists.txt of their own say what they add.
 function(midge_tests)
@@ -124,9 +137,13 @@ function(midge_tests)
     target_link_libraries(midge-unit INTERFACE midge-server midge-unit-codec)
     file(GLOB sources CONFIGURE_DEPENDS tests/unit/test_*.c)
     midge_warnings_for(${sources})
+    add_custom_target(quick-tests)
     foreach(src ${sources})
         get_filename_component(name ${src} NAME_WE)
         midge_test(${name} ${src})
+        if(NOT name IN_LIST MIDGE_SLOW_UNIT_TESTS)
+            midge_quick(${name} ${name})
+        endif()
     endforeach()
     foreach(folder tests/sim tests/scenarios tests/clients tests/differential tests/raft_process tests/tools tests/bench fuzz)
         if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

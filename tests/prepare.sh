@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # What the tests compare and talk with, beyond the packages of cmake/packages.txt:
 #
-#   build/peer/nats-server   the Go server 2.15, from the newest suite of the Debian archive that this machine is
+#   build/peer/nats-server   the Go server, 2.15 or later, from the newest suite of the Debian archive that this machine is
 #                            configured for; downloaded and unpacked, never installed. The package file is kept:
-#                            when the suite moves on, a kept one of the right version still serves.
+#                            when the suite moves on, a kept one still serves. NATS_SERVER names another program.
 #   build/peer/promtool      which judges metrics, from the Debian package prometheus: unpacked, too, since that one
 #                            would run a server
 #   build/npm/node_modules   the JavaScript clients
@@ -15,7 +15,7 @@ cd "$(dirname "$0")/.." || exit
 
 top=$PWD
 suite=sid
-version=2.15
+oldest=2.15
 peer=build/peer
 npm_dir=build/npm
 npm_packages=(@nats-io/transport-node@3 @nats-io/nats-core@3 @nats-io/jetstream@3 @nats-io/kv@3 @nats-io/obj@3 mqtt@5)
@@ -86,37 +86,44 @@ download_peer() {
     (cd "$peer" && private_apt download nats-server >&2) || { say "cannot download nats-server"; return 1; }
 }
 
+is_recent() { [ "$(printf '%s\n' "$oldest" "$1" | sort -V | head -n 1)" = "$oldest" ]; }
+
+# Prints the newest package file in $peer, if its version is recent enough.
 kept_package() {
-    local f
-    for f in "$peer"/nats-server_"$version".*.deb; do
-        [ -f "$f" ] && echo "$f" && return 0
-    done
-    return 1
+    local file
+    file=$(find "$peer/" -maxdepth 1 -name 'nats-server_*.deb' | sort -V | tail -n 1)
+    [ -n "$file" ] && is_recent "${file##*/nats-server_}" && echo "$file"
 }
 
+# peer_works PROGRAM: it is a Go server that is recent enough. midge prints a second line and does not count.
 peer_works() {
     local answer
-    [ -x "$peer/nats-server" ] || return 1
-    answer=$("$peer/nats-server" --version 2>/dev/null) || return 1
-    case $answer in "nats-server: v$version."*) return 0 ;; esac
-    say "the peer says '$answer', wanted v$version"
+    answer=$("$1" --version 2>/dev/null) || return 1
+    if [[ $answer =~ ^nats-server:\ v([0-9][^[:space:]]*)$ ]] && is_recent "${BASH_REMATCH[1]}"; then
+        say "the Go server is v${BASH_REMATCH[1]}"
+        return 0
+    fi
+    say "$1 reports '$answer', but the tests need the Go server $oldest or later"
     return 1
 }
 
 prepare_peer() {
-    peer_works && return 0
+    if [ -n "${NATS_SERVER:-}" ]; then
+        peer_works "$NATS_SERVER"
+        return
+    fi
+    peer_works "$peer/nats-server" && return 0
     mkdir -p "$peer"
     kept_package >/dev/null || { say "downloading the Go server from '$suite'"; download_peer || return 1; }
     local package
     package=$(kept_package) || {
-        say "'$suite' no longer carries nats-server $version: $(cd "$peer" && ls ./*.deb 2>/dev/null)"
-        say "put a nats-server_$version.*.deb into $peer"
+        say "'$suite' has no nats-server $oldest or later; put such a package into $peer, or set NATS_SERVER"
         return 1
     }
     rm -rf "$peer/root" "$peer/nats-server"
     dpkg-deb -x "$package" "$peer/root" || return 1
     ln -s root/usr/sbin/nats-server "$peer/nats-server"
-    peer_works
+    peer_works "$peer/nats-server"
 }
 
 prepare_promtool() {
@@ -149,7 +156,7 @@ prepare_npm() {
 }
 
 rc=0
-prepare_peer || { say "without the Go server: parity tests will be skipped"; rc=1; }
-prepare_promtool || { say "without promtool: nobody but the tests judges the metrics"; rc=1; }
-prepare_npm || { say "without the JavaScript clients: their tests will be skipped"; rc=1; }
+prepare_peer || { say "the Go server is missing"; rc=1; }
+prepare_promtool || { say "promtool is missing"; rc=1; }
+prepare_npm || { say "the JavaScript clients are missing"; rc=1; }
 exit $rc

@@ -7,11 +7,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 out=build/coverage floor=${FLOOR:-95}
 
-[ -f "$out/build.ninja" ] ||
-    cmake -S . -B "$out" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=coverage -DCMAKE_C_COMPILER=clang-14 >&2
 tests=(test_capture test_event_data test_s2)
 for src in tests/unit/test_codec_*.c; do tests+=("$(basename "$src" .c)"); done
-ninja -C "$out" "${tests[@]}" >&2
+./build.sh build coverage "${tests[@]}"
 rm -rf "$out/profiles"
 objects=()
 for t in "${tests[@]}"; do

@@ -18,8 +18,8 @@ for argument; do
     *) die 'usage: ./build.sh dist deb [BUILD=DIR]' ;;
     esac
 done
+./build.sh deps package
 command -v dpkg-buildpackage >/dev/null || die 'needs Debian, with dpkg-dev'
-./build.sh deps
 if [ -z "$build" ]; then
     ./build.sh build deb
     build=build/deb

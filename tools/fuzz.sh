@@ -10,9 +10,7 @@ keep=""
 name=${1:-}
 seconds=${2:-60}
 case $name in '' | *[!0-9]*) ;; *) seconds=$name && name="" ;; esac
-[ -f build/fuzz/build.ninja ] ||
-    cmake -S . -B build/fuzz -G Ninja -DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address -DMIDGE_FUZZ=ON \
-        -DCMAKE_C_COMPILER=clang-14 >&2
+./build.sh build fuzz gen
 # A harness frees what it makes, so a short quarantine and short stacks are enough, and fresh pages cost much.
 # A unit may wait long on a busy machine: it gets a minute. Long inputs say little that short ones do not.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-quarantine_size_mb=8:malloc_context_size=4:max_malloc_fill_size=0}

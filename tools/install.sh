@@ -19,8 +19,7 @@ for argument; do
     esac
 done
 if [ -z "$build" ]; then
-    ./build.sh deps
-    ./build.sh build release
+    ./build.sh build release product
     build=build/release
 fi
 case $prefix in /*) ;; *) prefix=$PWD/$prefix ;; esac

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # lint.sh: everything that is judged without running it. Prints the findings; exit status 1 when there are any.
 #
-#   C        layout (clang-format), suspicious code (clang-tidy, cppcheck)
+#   C        layout (clang-format), the layering of runtime/ (layers.py), suspicious code (clang-tidy, cppcheck)
 #   shell    shellcheck
 #   Python   flake8; mypy, strict outside tests
 #
@@ -19,8 +19,8 @@ check() {
     printf 'lint: %s, %d s\n' "$name" $((SECONDS - start)) >&2
 }
 
-./build.sh deps
-./build.sh gen # the compile commands, and what sources include
+./build.sh deps lint || exit
+./build.sh gen || exit # the compile commands, and what sources include
 mkdir -p build/lint/cppcheck
 mapfile -t c_files < <(git ls-files 'runtime/*.c' 'server/*.c') # what runs at a user's; the rest has tests, or is one
 mapfile -t layout_files < <(git ls-files '*.c' '*.h')
@@ -34,6 +34,7 @@ check shellcheck shellcheck -x -e SC2317,SC2015,SC2016 "${shell_files[@]}"
 check flake8 flake8 --max-line-length 120 "${python_files[@]}"
 check mypy mypy --cache-dir build/lint/mypy "${python_files[@]}"
 check 'mypy, strict' mypy --cache-dir build/lint/mypy --strict "${typed_files[@]}"
+check layers tools/layers.py
 check clang-format clang-format-14 --dry-run -Werror "${layout_files[@]}"
 check cppcheck cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
     --suppress=missingIncludeSystem --cppcheck-build-dir=build/lint/cppcheck -j "$(nproc)" \

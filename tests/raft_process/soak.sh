@@ -8,6 +8,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export RAFT_PROCESS_SECONDS=${1:-1200} RAFT_PROCESS_SEED=${2:-1} RAFT_NODE=$PWD/build/release/raft-node
-[ -f build/release/build.ninja ] || ./build.sh build release
-ninja -C build/release raft-node test_raft_process >&2
+./build.sh build release raft-node test_raft_process
 exec build/release/tests/test_raft_process nothing_acknowledged_is_lost

@@ -21,6 +21,12 @@ endforeach()
 add_executable(scenario ${scenario_sources})
 target_include_directories(scenario PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/include)
 target_link_libraries(scenario PRIVATE PkgConfig::OPENSSL)
+# The interpreter itself, since a wrapper on the PATH would add its own start-up to every cell of the matrix.
+execute_process(COMMAND python3 -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE python
+    COMMAND_ERROR_IS_FATAL ANY)
+set_property(SOURCE verb_server.c PROPERTY COMPILE_DEFINITIONS TOPOLOGY_PYTHON="${python}"
+    TOPOLOGY_MAIN="${CMAKE_CURRENT_SOURCE_DIR}/topology/main.py" TOPOLOGY_CACHE="${CMAKE_BINARY_DIR}/pycache")
+set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS SCENARIO_SANITIZED=$<BOOL:${MIDGE_SANITIZE}>)
 set_target_properties(scenario PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 add_test(NAME certs COMMAND ${CMAKE_SOURCE_DIR}/tests/certs.sh ${CMAKE_BINARY_DIR}/certs)
@@ -37,7 +43,7 @@ foreach(loops ${loop_counts})
         string(APPEND test s)
     endif()
     add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-        COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops ${loops} --certs ${CMAKE_BINARY_DIR}/certs --again
+        COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops ${loops} --certs ${CMAKE_BINARY_DIR}/certs
             --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios)
     set_tests_properties(${test} PROPERTIES TIMEOUT 1500 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
     if(MIDGE_SANITIZE)
@@ -45,12 +51,18 @@ foreach(loops ${loop_counts})
     endif()
 endforeach()
 
+# A few quick files for `./build.sh check`. A full run has played them already.
+add_test(NAME scenarios_quick CONFIGURATIONS Quick WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/scenarios
+    COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops 2 client/delivery.scn client/permissions.scn
+        accounts/streams.scn jetstream/publish.scn jetstream/gets.scn fabric/imports.scn)
+midge_quick(scenarios_quick scenario midge)
+
 # Servers of both kinds in one system, each in both places.
 foreach(first midge go)
     set(test fabric_${first}_first)
     add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
         COMMAND tests/scenarios/peers.sh ${first} $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge
-            --certs ${CMAKE_BINARY_DIR}/certs --again --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios/fabric)
+            --certs ${CMAKE_BINARY_DIR}/certs --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios/fabric)
     set_tests_properties(${test} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
     if(MIDGE_SANITIZE)
         set_tests_properties(${test} PROPERTIES ENVIRONMENT "SCENARIO_TIMEOUT_SCALE=4")
@@ -59,5 +71,6 @@ endforeach()
 
 # The runner itself: what it must not let pass.
 add_test(NAME scenario_selftest WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-    COMMAND tests/scenarios/selftest.sh $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge ${CMAKE_BINARY_DIR}/certs)
+    COMMAND tests/scenarios/selftest.sh $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge ${CMAKE_BINARY_DIR}/certs
+        $<IF:$<BOOL:${MIDGE_SANITIZE}>,${MIDGE_SANITIZE},none>)
 set_tests_properties(scenario_selftest PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)

@@ -1,13 +1,12 @@
-/* main.c: the scenario runner.
+/* main.c: the scenario runner. README.md describes its flags.
  *
- *     scenario --server PATH [--other PATH] [--loops N] [--jobs N] [--only TEXT] [--results FILE] [--keep]
- *              [--again] [--list] FILE...
+ * Each cell (a scenario in a topology) is played in a forked process with a directory, ports and servers of
+ * its own, several at a time. The runner prints one line a cell, then "N passed, N failed, N skipped".
  *
- * FILE may be a folder: all its *.scn files, in the order of their names. Each scenario is played in a forked
- * process with a folder, ports and servers of its own, several at a time. One line a scenario, then "N
- * passed, N failed, N skipped". With --again what fails is played once more, alone, when all others are done:
- * servers and clocks are real, and a busy machine may be late. A sanitizer's finding stays a failure. Exit
- * code 0 when at least one passed and none failed; 77 when there is no server program. */
+ * A failed scenario is played once more, alone, only if it has a `retry:` line, no server crashed, and this
+ * is not a sanitizer build. The exit code is 0 if at least one cell passed and none failed, and 77 if there
+ * is no server program. */
+#include "matrix.h"
 #include "play.h"
 
 #include <dirent.h>
@@ -27,14 +26,22 @@
 #define MAX_JOBS        32u
 #define STEP_TIMEOUT_MS 20000u
 #define PLAY_TIMEOUT_MS 120000u
+#define TOPOLOGY_SCALE  2u /* of timeouts: starting a topology includes elections */
 #define EXIT_SKIPPED    77
 
-enum outcome { OUTCOME_PASS, OUTCOME_FAIL, OUTCOME_SKIP };
+enum outcome {
+    OUTCOME_PASS,
+    OUTCOME_FAIL,
+    OUTCOME_SKIP,
+    OUTCOME_NOT_APPLICABLE,
+    OUTCOME_KNOWN,
+    OUTCOME_COUNT
+};
 
 struct job {
     pid_t pid; /* 0: free */
     int pipe;
-    const struct scenario *scenario;
+    struct cell cell;
     struct bytes report;
     uint64_t started_ms;
     char work_dir[PATH_MAX];
@@ -48,26 +55,38 @@ struct runner {
     const char *only;
     const char *results_path;
     FILE *results;
-    bool keep, list, again;
+    bool keep, list, retrying;
+    unsigned topologies; /* a bit for each that is played */
+    unsigned sample;     /* one cell in so many is played */
+    struct bytes known;  /* the list of known failures */
     unsigned jobs;
     unsigned scale; /* of all timeouts: SCENARIO_TIMEOUT_SCALE */
     struct script *scripts;
     size_t script_count;
-    const struct scenario **failed; /* those to be played once more */
-    size_t failed_count;
-    unsigned long counts[3];
+    struct cell *retries;
+    size_t retry_count;
+    unsigned long counts[OUTCOME_COUNT];
     struct job running[MAX_JOBS];
 };
 
 /* ---- one scenario ---- */
 
-static void tell(struct runner *r, const struct scenario *s, enum outcome outcome, const char *detail,
-                 uint64_t ms)
+/* Prints the start of a cell's line. */
+static void print_cell(const char *word, struct cell cell)
 {
-    static const char *const names[] = {"PASS", "FAIL", "SKIP"};
+    const struct scenario *s = cell.scenario;
+    printf("%s %s:%u %.*s", word, s->file, s->line, (int)s->title.len, (const char *)s->title.ptr);
+    if (cell.topology != TOPOLOGY_SINGLE)
+        printf(" [%s]", topology_names[cell.topology]);
+}
+
+static void record(struct runner *r, struct cell cell, enum outcome outcome, const char *detail, uint64_t ms)
+{
+    static const char *const names[] = {"PASS", "FAIL", "SKIP", "N/A", "KNOWN"};
+    const struct scenario *s = cell.scenario;
     r->counts[outcome]++;
-    printf("%s %s:%u %.*s", names[outcome], s->file, s->line, (int)s->title.len, (const char *)s->title.ptr);
-    if (outcome == OUTCOME_SKIP)
+    print_cell(names[outcome], cell);
+    if (outcome == OUTCOME_SKIP || outcome == OUTCOME_NOT_APPLICABLE)
         printf(" (%s)\n", detail);
     else
         printf(" (%" PRIu64 ".%02" PRIu64 " s)\n", ms / 1000, ms % 1000 / 10);
@@ -75,25 +94,42 @@ static void tell(struct runner *r, const struct scenario *s, enum outcome outcom
         fputs(detail, stdout);
     fflush(stdout);
     if (r->results != NULL) {
-        fprintf(r->results, "%s\t%s:%u\t%.*s\t%.*s\n", names[outcome], s->file, s->line, (int)s->title.len,
-                (const char *)s->title.ptr, (int)s->covers.len, (const char *)s->covers.ptr);
+        fprintf(r->results, "%s\t%s:%u\t%.*s\t%.*s\t%s\n", names[outcome], s->file, s->line,
+                (int)s->title.len, (const char *)s->title.ptr, (int)s->covers.len,
+                (const char *)s->covers.ptr, topology_names[cell.topology]);
         fflush(r->results);
     }
 }
 
-/* False: this failure counts. */
-static bool gets_another_try(struct runner *r, const struct scenario *s, const char *report, uint64_t ms)
+/* Queues a failed cell for its one retry. Returns false if it gets none. */
+static bool queue_retry(struct runner *r, struct cell cell, const char *report)
 {
-    if (!r->again || strstr(report, "Sanitizer") != NULL)
+    slice reason = cell.scenario->retry;
+    if (SCENARIO_SANITIZED || r->retrying || reason.len == 0)
         return false;
-    const struct scenario **more = realloc(r->failed, (r->failed_count + 1) * sizeof(*more));
+    struct cell *more = realloc(r->retries, (r->retry_count + 1) * sizeof *more);
     if (more == NULL)
         return false;
-    r->failed = more;
-    r->failed[r->failed_count++] = s;
-    printf("LATE %s:%u %.*s (%" PRIu64 " s), to be played again\n%s", s->file, s->line, (int)s->title.len,
-           (const char *)s->title.ptr, ms / 1000, report);
+    r->retries = more;
+    r->retries[r->retry_count++] = cell;
+    print_cell("RETRY", cell);
+    printf(" (%.*s)\n%s", (int)reason.len, (const char *)reason.ptr, report);
     return true;
+}
+
+/* A known failure that passes fails the run, so that the list shrinks. A crash is never a known failure. */
+static void conclude(struct runner *r, struct cell cell, enum play_result result, const char *report,
+                     uint64_t ms)
+{
+    bool known = r->options.peer == PEER_MIDGE && matrix_lists(bytes_slice(&r->known), cell);
+    if (result == PLAY_PASSED && known)
+        record(r, cell, OUTCOME_FAIL, "  this cell passes: remove it from the list of known failures\n", ms);
+    else if (result == PLAY_PASSED)
+        record(r, cell, OUTCOME_PASS, "", ms);
+    else if (result == PLAY_FAILED && known)
+        record(r, cell, OUTCOME_KNOWN, "", ms);
+    else if (result == PLAY_CRASHED || !queue_retry(r, cell, report))
+        record(r, cell, OUTCOME_FAIL, report, ms);
 }
 
 static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *ftw)
@@ -109,8 +145,11 @@ static void play_in_child(struct runner *r, struct job *job, int out)
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     options.work_dir = job->work_dir;
-    bool ok = play_scenario(job->scenario, &options, &report);
-    bytes_add_byte(&report, ok ? '+' : '-');
+    options.topology = job->cell.topology;
+    if (options.topology != TOPOLOGY_SINGLE)
+        options.timeout_ms *= TOPOLOGY_SCALE;
+    enum play_result result = play_scenario(job->cell.scenario, &options, &report);
+    bytes_add_byte(&report, (uint8_t)result);
     for (size_t at = 0; at < report.len;) {
         ssize_t n = write(out, report.ptr + at, report.len - at);
         if (n <= 0)
@@ -121,13 +160,13 @@ static void play_in_child(struct runner *r, struct job *job, int out)
     _exit(0);
 }
 
-static bool start_job(struct runner *r, struct job *job, const struct scenario *s)
+static bool start_job(struct runner *r, struct job *job, struct cell cell)
 {
     int ends[2];
     snprintf(job->work_dir, sizeof job->work_dir, "%.*s/XXXXXX", PATH_MAX - 10, r->work_root);
     if (mkdtemp(job->work_dir) == NULL || pipe2(ends, O_CLOEXEC) != 0)
         return false;
-    job->scenario = s;
+    job->cell = cell;
     job->started_ms = io_now_ms();
     fflush(NULL);
     job->pid = fork();
@@ -148,18 +187,18 @@ static void finish_job(struct runner *r, struct job *job)
     kill(-job->pid, SIGKILL); /* whatever it left behind */
     close(job->pipe);
     struct bytes *report = &job->report;
-    bool passed = report->len > 0 && report->ptr[report->len - 1] == '+';
-    if (report->len > 0 && (passed || report->ptr[report->len - 1] == '-'))
-        report->len--;
+    enum play_result result = PLAY_CRASHED;
+    if (WIFEXITED(status) && report->len > 0 && report->ptr[report->len - 1] <= PLAY_CRASHED)
+        result = (enum play_result)report->ptr[--report->len];
     else
         bytes_add_str(report, "  the scenario took too long or its player crashed\n");
+    bool passed = result == PLAY_PASSED;
     if (!passed && r->keep) {
         bytes_add_str(report, "  kept: ");
         bytes_add_str(report, job->work_dir);
         bytes_add_str(report, "\n");
     }
-    if (passed || !gets_another_try(r, job->scenario, bytes_str(report), ms))
-        tell(r, job->scenario, passed ? OUTCOME_PASS : OUTCOME_FAIL, bytes_str(report), ms);
+    conclude(r, job->cell, result, bytes_str(report), ms);
     if (passed || !r->keep)
         nftw(job->work_dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
     bytes_free(report);
@@ -188,7 +227,7 @@ static void serve_jobs(struct runner *r)
                 job->report.len += (size_t)n;
             else
                 finish_job(r, job);
-        } else if (io_now_ms() - job->started_ms > time_limit(r, job->scenario)) {
+        } else if (io_now_ms() - job->started_ms > time_limit(r, job->cell.scenario)) {
             kill(-job->pid, SIGKILL);
             kill(job->pid, SIGKILL);
         }
@@ -221,9 +260,11 @@ static bool is_wanted(const struct runner *r, const struct scenario *s)
            (s->covers.len > 0 && memmem(s->covers.ptr, s->covers.len, r->only, strlen(r->only)) != NULL);
 }
 
-static void run_one(struct runner *r, const struct scenario *s)
+static void run_one(struct runner *r, struct cell cell)
 {
     char reason[300];
+    const struct scenario *s = cell.scenario;
+    slice excluded = s->not_in[cell.topology];
     if (r->list) {
         printf("%s:%u\t%.*s\t%.*s\n", s->file, s->line, (int)s->title.len, (const char *)s->title.ptr,
                (int)s->covers.len, (const char *)s->covers.ptr);
@@ -232,15 +273,30 @@ static void run_one(struct runner *r, const struct scenario *s)
     if ((s->only != PEER_ANY && s->only != r->options.peer) ||
         (s->beside != PEER_ANY && s->beside != r->options.beside)) {
         snprintf(reason, sizeof reason, "%.*s", (int)s->reason.len, (const char *)s->reason.ptr);
-        tell(r, s, OUTCOME_SKIP, reason, 0);
+        record(r, cell, OUTCOME_SKIP, reason, 0);
+        return;
+    }
+    if (excluded.len > 0) {
+        snprintf(reason, sizeof reason, "%.*s", (int)excluded.len, (const char *)excluded.ptr);
+        record(r, cell, OUTCOME_NOT_APPLICABLE, reason, 0);
         return;
     }
     struct job *job = free_job(r, s->serial);
-    if (!start_job(r, job, s))
-        tell(r, s, OUTCOME_FAIL, "  cannot start a process\n", 0);
+    if (!start_job(r, job, cell))
+        record(r, cell, OUTCOME_FAIL, "  cannot start a process\n", 0);
     else if (s->serial)
         while (job->pid != 0)
             serve_jobs(r);
+}
+
+static void run_topologies(struct runner *r, const struct scenario *s)
+{
+    for (unsigned t = 0; t < TOPOLOGY_COUNT; t++) {
+        struct cell cell = {s, (enum topology)t};
+        bool applies = s->in_matrix || r->topologies == 1u << TOPOLOGY_SINGLE;
+        if (applies && (r->topologies & 1u << t) != 0 && matrix_samples(cell, r->sample))
+            run_one(r, cell);
+    }
 }
 
 /* First those that may share the machine, then the serial ones. */
@@ -251,21 +307,21 @@ static void run_all(struct runner *r)
             for (size_t j = 0; j < r->scripts[i].count; j++) {
                 const struct scenario *s = &r->scripts[i].scenarios[j];
                 if (s->serial == (serial == 1) && is_wanted(r, s))
-                    run_one(r, s);
+                    run_topologies(r, s);
             }
         }
     }
     free_job(r, true); /* the last one is done */
 }
 
-static void run_failed_again(struct runner *r)
+static void run_retries(struct runner *r)
 {
-    r->again = false;
-    for (size_t i = 0; i < r->failed_count; i++) {
-        run_one(r, r->failed[i]);
+    r->retrying = true;
+    for (size_t i = 0; i < r->retry_count; i++) {
+        run_one(r, r->retries[i]);
         free_job(r, true);
     }
-    free(r->failed);
+    free(r->retries);
 }
 
 /* ---- files ---- */
@@ -316,10 +372,9 @@ static bool add_path(struct runner *r, const char *path)
 
 static int usage(void)
 {
-    fputs("usage: scenario --server PATH [--other PATH] [--kind midge|go] [--loops N] [--jobs N] [--certs "
-          "FOLDER] [--only "
-          "TEXT]\n"
-          "                [--results FILE] [--keep] [--again] [--list] FILE...\n",
+    fputs("usage: scenario --server PATH [--other PATH] [--kind midge|go] [--loops N] [--jobs N]\n"
+          "                [--certs DIRECTORY] [--topologies all|NAME,...] [--sample N] [--known FILE]\n"
+          "                [--only TEXT] [--results FILE] [--keep] [--list] FILE...\n",
           stderr);
     return 2;
 }
@@ -332,7 +387,8 @@ static bool parse_flags(struct runner *r, int argc, char **argv, const char **se
         {"jobs", required_argument, NULL, 'j'},   {"certs", required_argument, NULL, 'c'},
         {"only", required_argument, NULL, 'o'},   {"results", required_argument, NULL, 'r'},
         {"kind", required_argument, NULL, 'k'},   {"keep", no_argument, NULL, 'K'},
-        {"list", no_argument, NULL, 'L'},         {"again", no_argument, NULL, 'A'},
+        {"list", no_argument, NULL, 'L'},         {"topologies", required_argument, NULL, 'T'},
+        {"sample", required_argument, NULL, 'S'}, {"known", required_argument, NULL, 'N'},
         {"other", required_argument, NULL, 'O'},  {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", flags, NULL)) != -1;) {
         switch (c) {
@@ -366,8 +422,16 @@ static bool parse_flags(struct runner *r, int argc, char **argv, const char **se
         case 'L':
             r->list = true;
             break;
-        case 'A':
-            r->again = true;
+        case 'T':
+            if (!matrix_read_topologies(optarg, &r->topologies))
+                return false;
+            break;
+        case 'S':
+            r->sample = (unsigned)strtoul(optarg, NULL, 10);
+            break;
+        case 'N':
+            if (!file_read(optarg, &r->known))
+                return false;
             break;
         default:
             return false;
@@ -446,6 +510,7 @@ int main(int argc, char **argv)
     if (r->scale == 0)
         r->scale = 1;
     r->jobs = (cpus < 1 ? 1 : cpus > 8 ? 8 : (unsigned)cpus) * (r->scale > 1 ? 2 : 3); /* most of them wait */
+    r->topologies = 1u << TOPOLOGY_SINGLE;
     if (!parse_flags(r, argc, argv, &server, &other, &kind))
         return free(r), usage();
     raise_descriptor_limit();
@@ -454,7 +519,7 @@ int main(int argc, char **argv)
         ok = add_path(r, argv[i]);
     if (ok) {
         run_all(r);
-        run_failed_again(r);
+        run_retries(r);
     }
     if (r->work_root[0] != '\0')
         rmdir(r->work_root); /* kept when a failed scenario's folder is */
@@ -463,6 +528,11 @@ int main(int argc, char **argv)
     free(r->scripts);
     if (r->results != NULL)
         fclose(r->results);
+    bytes_free(&r->known);
+    if (ok && !r->list && r->topologies != 1u << TOPOLOGY_SINGLE)
+        printf("matrix: %lu cells played, %lu known failures, %lu not applicable\n",
+               r->counts[OUTCOME_PASS] + r->counts[OUTCOME_FAIL] + r->counts[OUTCOME_KNOWN],
+               r->counts[OUTCOME_KNOWN], r->counts[OUTCOME_NOT_APPLICABLE]);
     if (ok && !r->list)
         printf("%lu passed, %lu failed, %lu skipped\n", r->counts[OUTCOME_PASS], r->counts[OUTCOME_FAIL],
                r->counts[OUTCOME_SKIP]);

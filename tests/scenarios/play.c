@@ -250,9 +250,11 @@ static bool servers_live(struct play *p)
 {
     for (size_t i = 0; i < p->server_count; i++) {
         struct server *s = p->servers[i];
-        if (!s->may_be_gone && process_ended(&s->process))
+        if (!s->may_be_gone && process_ended(&s->process)) {
+            p->crashed = true;
             return play_fail(p, "server %.*s ended by itself, exit code %d", (int)s->name.len,
                              (const char *)s->name.ptr, s->process.exit_code);
+        }
     }
     return true;
 }
@@ -426,7 +428,8 @@ static void play_free(struct play *p)
     bytes_free(&p->run.err);
 }
 
-bool play_scenario(const struct scenario *scenario, const struct play_options *options, struct bytes *report)
+enum play_result play_scenario(const struct scenario *scenario, const struct play_options *options,
+                               struct bytes *report)
 {
     struct play p = {.scenario = scenario, .options = options, .report = report};
     signal(SIGPIPE, SIG_IGN);
@@ -439,5 +442,5 @@ bool play_scenario(const struct scenario *scenario, const struct play_options *o
     if (!ok)
         report_state(&p);
     play_free(&p);
-    return ok;
+    return ok ? PLAY_PASSED : p.crashed ? PLAY_CRASHED : PLAY_FAILED;
 }

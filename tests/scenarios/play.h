@@ -19,10 +19,18 @@ struct play_options {
     const char *certs;           /* folder made by tests/certs.sh */
     const char *work_dir;        /* an empty folder of its own */
     unsigned timeout_ms;         /* of one step */
+    enum topology topology;      /* what stands in for each server of the scenario */
 };
 
-/* True when the scenario passed; otherwise *report says where and why, and shows the end of the logs. */
-bool play_scenario(const struct scenario *scenario, const struct play_options *options, struct bytes *report);
+enum play_result {
+    PLAY_PASSED,
+    PLAY_FAILED,
+    PLAY_CRASHED, /* a server ended when it should not have, or with a wrong exit code */
+};
+
+/* Unless the scenario passed, *report says where and why it failed, and shows the end of the logs. */
+enum play_result play_scenario(const struct scenario *scenario, const struct play_options *options,
+                               struct bytes *report);
 
 /* ---- inner parts ---- */
 
@@ -77,6 +85,7 @@ struct play {
     struct port *ports;
     size_t port_count;
     uint64_t mark_ms;
+    bool crashed; /* see PLAY_CRASHED */
     struct publisher publisher;
     struct {
         bool done;

@@ -218,6 +218,30 @@ static slice join_words(struct script *script, slice first, const struct step *s
     return slice_make(out, at);
 }
 
+const char *const topology_names[TOPOLOGY_COUNT] = {"single", "cluster", "operator", "leaf", "gateway"};
+
+enum topology topology_named(slice name)
+{
+    unsigned i = 0;
+    while (i < TOPOLOGY_COUNT && !slice_eq_str(name, topology_names[i]))
+        i++;
+    return (enum topology)i;
+}
+
+/* not: TOPOLOGY... : REASON */
+static bool take_exclusion(struct reader *r, struct scenario *scenario, const struct step *step)
+{
+    slice reason = step->op == OP_TEXT ? trim(step->text) : SLICE_EMPTY;
+    bool ok = step->word_count > 1 && reason.len > 0;
+    for (size_t i = 1; ok && i < step->word_count; i++) {
+        enum topology topology = topology_named(step->words[i]);
+        ok = topology != TOPOLOGY_COUNT && topology != TOPOLOGY_SINGLE;
+        if (ok)
+            scenario->not_in[topology] = reason;
+    }
+    return ok || fail(r, step->line, "write: not: cluster|operator|leaf|gateway... : REASON");
+}
+
 /* Attribute lines stand between the title and the first step. True when the step was one. */
 static bool take_attribute(struct reader *r, struct scenario *scenario, const struct step *step, bool *ok)
 {
@@ -240,6 +264,12 @@ static bool take_attribute(struct reader *r, struct scenario *scenario, const st
         if (strcmp(unit, "s") != 0 || seconds == 0 || seconds > 3600)
             *ok = fail(r, step->line, "write: timeout: Ns");
         scenario->timeout_ms = (unsigned)seconds * 1000;
+    } else if (is_word(step, 0, "not:")) {
+        *ok = take_exclusion(r, scenario, step);
+    } else if (is_word(step, 0, "retry:")) {
+        scenario->retry = join_words(r->script, SLICE_EMPTY, step, 1);
+        if (scenario->retry.len == 0)
+            *ok = fail(r, step->line, "write: retry: REASON");
     } else if (is_word(step, 0, "serial")) {
         scenario->serial = true;
     } else {
@@ -275,7 +305,7 @@ static bool read_all(struct reader *r)
 {
     struct script *script = r->script;
     struct step_list list = {0};
-    bool ok = true, end = false;
+    bool ok = true, end = false, in_matrix = false;
     while (ok && !end) {
         struct step step;
         ok = read_step(r, &step, &end);
@@ -284,6 +314,11 @@ static bool read_all(struct reader *r)
         if (is_word(&step, 0, "scenario")) {
             finish_scenario(script, &list);
             ok = add_scenario(r, &step);
+            script->scenarios[script->count - 1].in_matrix = in_matrix;
+            continue;
+        }
+        if (script->count == 0 && is_word(&step, 0, "matrix")) {
+            in_matrix = true;
             continue;
         }
         if (script->count == 0) {

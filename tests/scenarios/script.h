@@ -1,7 +1,7 @@
 /* script.h: the text of scenario files, read into steps.
  *
  * A file holds any number of scenarios. `scenario TITLE` starts one; attribute lines (`covers:`, `only:`,
- * `timeout:`, `serial`) may follow; then come steps, one a line:
+ * `not:`, `retry:`, `timeout:`, `serial`) may follow; then come steps, one a line:
  *
  *     words...                  a statement               server s
  *     words... OP text          with the rest of the line a > PUB foo 5\r\nhello
@@ -36,6 +36,19 @@ enum step_op {
 
 enum peer_kind { PEER_ANY, PEER_GO, PEER_MIDGE };
 
+enum topology {
+    TOPOLOGY_SINGLE,
+    TOPOLOGY_CLUSTER,
+    TOPOLOGY_OPERATOR,
+    TOPOLOGY_LEAF,
+    TOPOLOGY_GATEWAY,
+    TOPOLOGY_COUNT
+};
+extern const char *const topology_names[TOPOLOGY_COUNT];
+
+/* Returns TOPOLOGY_COUNT for an unknown name. */
+enum topology topology_named(slice name);
+
 struct step {
     unsigned line;
     enum peer_kind peer; /* PEER_ANY, or the only server kind that takes the step */
@@ -57,8 +70,11 @@ struct scenario {
     enum peer_kind only;   /* PEER_ANY, or the kind of server it is for, with the reason */
     enum peer_kind beside; /* likewise of the servers called `other` */
     slice reason;
-    unsigned timeout_ms; /* 0: the default */
-    bool serial;         /* must not share the machine with other scenarios */
+    bool in_matrix;               /* its file begins with the line `matrix` */
+    slice not_in[TOPOLOGY_COUNT]; /* why a topology does not apply; empty if it does */
+    slice retry;                  /* why it may be played a second time; empty if it may not */
+    unsigned timeout_ms;          /* 0: the default */
+    bool serial;                  /* must not share the machine with other scenarios */
     struct step *steps;
     size_t step_count;
 };

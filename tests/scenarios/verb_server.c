@@ -218,6 +218,19 @@ static bool launch_and_wait(struct play *p, struct server *server)
     return true;
 }
 
+/* Begins the command line with the server program, or with the topology that runs it. */
+static bool add_program(struct play *p, struct server *server, const char *program)
+{
+    char port[8];
+    if (p->options->topology == TOPOLOGY_SINGLE)
+        return add_arg(p, server, program);
+    snprintf(port, sizeof port, "%u", server->port);
+    return add_arg(p, server, TOPOLOGY_PYTHON) && add_arg(p, server, "-SXpycache_prefix=" TOPOLOGY_CACHE) &&
+           add_arg(p, server, TOPOLOGY_MAIN) && add_arg(p, server, topology_names[p->options->topology]) &&
+           add_arg(p, server, program) && add_arg(p, server, (const char *)server->name.ptr) &&
+           add_arg(p, server, port);
+}
+
 /* server NAME [other] [log=PATH] [listen=config] [flags=none] [ready=port] [nofile=N] [roots=PATH] [tmp=PATH]
  * [-- ARG...] [<<< config] */
 bool verb_server(struct play *p)
@@ -231,7 +244,7 @@ bool verb_server(struct play *p)
     if (p->step->op == OP_HERE)
         server->config_path = path_in(p, server->name, ".conf");
     const char *program = play_is(p, 2, "other") ? p->options->other_path : p->options->server_path;
-    return read_options(p, server) && add_arg(p, server, program) && add_default_args(p, server) &&
+    return read_options(p, server) && add_program(p, server, program) && add_default_args(p, server) &&
            add_own_args(p, server) && launch_and_wait(p, server);
 }
 
@@ -264,9 +277,10 @@ static bool wait_exit(struct play *p, struct server *server, int code)
         if (!play_wait(p, deadline, "the server to exit"))
             return false;
     }
-    if (server->process.exit_code != code)
-        return play_fail(p, "the server exited with %d, not %d", server->process.exit_code, code);
-    return true;
+    if (server->process.exit_code == code)
+        return true;
+    p->crashed = true;
+    return play_fail(p, "the server exited with %d, not %d", server->process.exit_code, code);
 }
 
 bool server_end(struct play *p, struct server *server)
@@ -275,6 +289,7 @@ bool server_end(struct play *p, struct server *server)
         kill(server->process.pid, SIGINT);
         return wait_exit(p, server, 0);
     }
+    p->crashed |= !server->may_be_gone;
     return server->may_be_gone ||
            play_fail(p, "server %.*s ended by itself, exit code %d", (int)server->name.len,
                      (const char *)server->name.ptr, server->process.exit_code);
