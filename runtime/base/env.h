@@ -59,6 +59,7 @@ struct env_job {
     bool waits;  /* for another machine, perhaps long: it runs beside the pool and holds up no other job */
     bool yields; /* it computes long, and nobody hurries: loops and other jobs get the processor first. With
                     `waits` it counts as one of those. */
+    bool disk;   /* it does file I/O: it runs in a queue of its own, and never waits for jobs that compute */
 };
 
 /* What the process takes. */

@@ -1,11 +1,14 @@
 #include "net/env_uv.h"
 
+#include "net/disk_pool.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +28,8 @@
 
 struct real_env {
     struct env base;
-    atomic_int jobs, waits, yields;
+    atomic_int jobs, waits, yields, disk_jobs;
+    struct disk_pool *disk_pool;
 };
 
 struct real_loop {
@@ -674,9 +678,68 @@ static int job_aside(struct real_loop *r, const struct env_job *job, atomic_int 
     return rc;
 }
 
+/* A job in the queue for file I/O. */
+struct real_disk_job {
+    struct disk_task task; /* first */
+    uv_async_t back;
+    struct env_job job;
+    struct real_loop *loop;
+    pthread_mutex_t
+        sending; /* held while the pool's thread signals `back`, which must not be freed meanwhile */
+};
+
+static void disk_job_run(struct disk_task *task)
+{
+    struct real_disk_job *j = (struct real_disk_job *)task;
+    if (!atomic_load(&j->loop->stopping)) /* else it is cancelled, as the jobs of libuv's pool are */
+        j->job.work(j->job.ctx);
+    pthread_mutex_lock(&j->sending);
+    uv_async_send(&j->back);
+    pthread_mutex_unlock(&j->sending);
+}
+
+static void disk_job_close(struct real_disk_job *j)
+{
+    pthread_mutex_destroy(&j->sending);
+    atomic_fetch_sub(&j->loop->env->disk_jobs, 1);
+    uv_close((uv_handle_t *)&j->back, free_data);
+}
+
+static void disk_job_done(uv_async_t *back)
+{
+    struct real_disk_job *j = back->data;
+    pthread_mutex_lock(&j->sending);
+    pthread_mutex_unlock(&j->sending);
+    disk_job_close(j);
+    j->job.done(j->job.ctx);
+}
+
+static int job_on_disk(struct real_loop *r, const struct env_job *job)
+{
+    bool room = atomic_fetch_add(&r->env->disk_jobs, 1) < JOBS_MAX;
+    struct real_disk_job *j = room ? calloc(1, sizeof *j) : NULL;
+    int rc = !room ? -EAGAIN : j == NULL ? -ENOMEM : uv_async_init(&r->uv, &j->back, disk_job_done);
+    if (j == NULL || rc < 0) {
+        atomic_fetch_sub(&r->env->disk_jobs, 1);
+        free(j);
+        return rc;
+    }
+    j->task.run = disk_job_run;
+    j->back.data = j;
+    j->job = *job;
+    j->loop = r;
+    pthread_mutex_init(&j->sending, NULL);
+    rc = disk_pool_submit(r->env->disk_pool, &j->task);
+    if (rc < 0)
+        disk_job_close(j);
+    return rc;
+}
+
 static int real_job(struct env_loop *l, const struct env_job *job)
 {
     struct real_loop *r = loop_of(l);
+    if (job->disk)
+        return job_on_disk(r, job);
     if (job->waits)
         return job_aside(r, job, &r->env->waits, WAITS_MAX);
     if (job->yields)
@@ -805,6 +868,11 @@ struct env *env_uv_new(void)
     struct real_env *e = calloc(1, sizeof *e);
     if (e == NULL)
         return NULL;
+    e->disk_pool = disk_pool_new();
+    if (e->disk_pool == NULL) {
+        free(e);
+        return NULL;
+    }
     e->base.ops = &real_ops;
     e->base.disk = disk_posix();
     return &e->base;
@@ -812,5 +880,7 @@ struct env *env_uv_new(void)
 
 void env_uv_free(struct env *e)
 {
+    if (e != NULL)
+        disk_pool_free(((struct real_env *)e)->disk_pool);
     free(e);
 }

@@ -159,7 +159,7 @@ static struct fetch *fetch_new(struct block *b)
 /* When the pool has too much to do, what is under way already will say when to ask again. */
 static bool fetch_send(struct file_store *fs, struct fetch *f)
 {
-    struct env_job job = {.work = work, .done = done, .ctx = f};
+    struct env_job job = {.work = work, .done = done, .ctx = f, .disk = true};
     if (f->path == NULL || env_job(fs->loop, &job) < 0) {
         fetch_free(f);
         return fs->fetches != NULL;
