@@ -42,7 +42,9 @@ struct disk_stat {
 struct disk;
 struct disk_file;
 
-/* Called for each name in a folder ("." and ".." left out, no order promised); return non-zero to stop. */
+/* Called for each name in a folder ("." and ".." left out, no order promised); return non-zero to stop.
+ * Symbolic links are followed. A link whose target cannot be reached counts as a directory, so that a stream
+ * on a disk that is not mounted is reported instead of skipped. */
 typedef int (*disk_list_fn)(void *ctx, const char *name, bool is_dir);
 
 struct disk_ops {
@@ -60,6 +62,7 @@ struct disk_ops {
     int (*sync)(struct disk_file *); /* fdatasync */
     int (*file_stat)(struct disk_file *, struct disk_stat *out);
     int (*stat)(struct disk *, const char *path, struct disk_stat *out);
+    bool (*is_link)(struct disk *, const char *path); /* NULL: this disk has no symbolic links */
     int (*rename)(struct disk *, const char *from, const char *to);
     int (*unlink)(struct disk *, const char *path);
     int (*mkdir)(struct disk *, const char *path); /* mode 0700; -EEXIST when present */
@@ -135,6 +138,10 @@ static inline int disk_file_stat(struct disk_file *f, struct disk_stat *out)
 static inline int disk_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
     return d->ops->stat(d, path, out);
+}
+static inline bool disk_is_link(struct disk *d, const char *path)
+{
+    return d->ops->is_link != NULL && d->ops->is_link(d, path);
 }
 static inline int disk_rename(struct disk *d, const char *from, const char *to)
 {

@@ -269,9 +269,18 @@ static int posix_rmdir(struct disk *d, const char *path)
 static bool entry_is_dir(DIR *dir, const struct dirent *e)
 {
     struct stat st;
-    if (e->d_type != DT_UNKNOWN)
+    if (e->d_type != DT_UNKNOWN && e->d_type != DT_LNK)
         return e->d_type == DT_DIR;
-    return fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISDIR(st.st_mode);
+    if (fstatat(dirfd(dir), e->d_name, &st, 0) == 0)
+        return S_ISDIR(st.st_mode);
+    return fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
+}
+
+static bool posix_is_link(struct disk *d, const char *path)
+{
+    (void)d;
+    struct stat st;
+    return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
 }
 
 static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
@@ -305,7 +314,8 @@ static int posix_sync_dir(struct disk *d, const char *path)
         return -errno;
     int rc = result(fsync(fd));
     close(fd);
-    return rc;
+    /* Some network and shared file systems cannot sync a directory. They offer nothing stronger. */
+    return rc == -EINVAL || rc == -EOPNOTSUPP ? 0 : rc;
 }
 
 static int posix_lock(struct disk_file *f)
@@ -336,6 +346,7 @@ static const struct disk_ops posix_ops = {
     .sync = posix_sync,
     .file_stat = posix_file_stat,
     .stat = posix_stat,
+    .is_link = posix_is_link,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .mkdir = posix_mkdir,

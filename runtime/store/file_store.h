@@ -33,6 +33,15 @@ struct store_host {
 /* A cache that keeps at most about `budget` bytes of block contents (one block more while it is being read).
  */
 struct store_cache *store_cache_new(size_t budget);
+
+/* A budget that the caches of several threads share. It outlives them. */
+struct store_cache_pool {
+    size_t budget;
+    atomic_size_t used;
+};
+/* Lets an empty cache grow beyond its own budget into the part of the pool that the other caches do not use.
+ * It shrinks again, at the latest in store_cache_rest, when they need their share. */
+void store_cache_join(struct store_cache *, struct store_cache_pool *);
 void store_cache_free(struct store_cache *);
 size_t store_cache_memory(const struct store_cache *);
 /* Once a second: contents that nobody has read for some seconds are forgotten. */

@@ -27,14 +27,19 @@ enum store_rc files_rc(int rc)
     case ENOENT:
         return STORE_NOT_FOUND;
     case ENOSPC:
-    case EDQUOT:
-    case EFBIG:
         return STORE_NO_SPACE;
     case ENOMEM:
         return STORE_NO_MEMORY;
-    default:
+    case EIO:
         return STORE_IO;
+    default:
+        return -rc <= STORE_ERRNO_LAST - STORE_ERRNO ? (enum store_rc)(STORE_ERRNO - rc) : STORE_IO;
     }
+}
+
+bool files_full(enum store_rc rc)
+{
+    return rc == STORE_NO_SPACE || rc == files_rc(-EDQUOT) || rc == files_rc(-EFBIG);
 }
 
 int files_errno(enum store_rc rc)
@@ -53,7 +58,7 @@ int files_errno(enum store_rc rc)
     case STORE_NO_SPACE:
         return -ENOSPC;
     default:
-        return -EIO;
+        return rc > STORE_ERRNO ? STORE_ERRNO - (int)rc : -EIO;
     }
 }
 
@@ -337,6 +342,8 @@ void files_free_list(struct files_list *l)
 static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth)
 {
     struct files_list l;
+    if (disk_is_link(d, dir))
+        return files_rc(disk_unlink(d, dir));
     enum store_rc rc = files_list_dir(d, dir, &l);
     if (rc == STORE_NOT_FOUND)
         return STORE_OK;

@@ -13,8 +13,10 @@ bool files_path(char out[DISK_PATH_MAX], const char *dir, const char *name);
 /* The disk (or the memory) is in trouble: what lies there is not known, as opposed to being wrong. */
 static inline bool files_trouble(enum store_rc rc)
 {
-    return rc == STORE_IO || rc == STORE_NO_SPACE || rc == STORE_NO_MEMORY;
+    return store_rc_is_io(rc) || rc == STORE_NO_MEMORY;
 }
+/* Returns true if a write failed for lack of space: a full disk, a quota or the file size limit. */
+bool files_full(enum store_rc rc);
 enum store_rc files_rc(int disk_rc); /* -errno -> store_rc */
 int files_errno(enum store_rc rc);   /* ... and back, for callers who speak errno */
 
@@ -52,7 +54,8 @@ enum store_rc files_finish_set(struct disk *, const char *dir, const char *suffi
  * name of the folder itself. */
 enum store_rc files_create_set(struct disk *, const char *dir, const struct files_entry *, size_t count);
 
-/* A folder with all in it, folders at most 8 deep. Absent is fine. */
+/* Removes a directory tree of at most 8 levels. A symbolic link is removed, not followed. A missing directory
+ * is no error. */
 enum store_rc files_remove_tree(struct disk *, const char *dir);
 /* Sync the names in a folder and in those below it, at most 8 deep. */
 enum store_rc files_sync_tree(struct disk *, const char *dir);

@@ -205,7 +205,7 @@ static int load_leftovers(struct journal *j, const struct files_list *l)
         x->generation = generation;
         enum store_rc rc = files_read(j->disk, path, SEGMENT_MAX, &x->bytes);
         if (rc != STORE_OK)
-            return rc == STORE_NO_MEMORY ? -ENOMEM : -EIO;
+            return files_errno(rc);
         forget_zeros(&x->bytes);
     }
     qsort(j->left, j->left_count, sizeof j->left[0], rising);
@@ -256,7 +256,7 @@ int journal_open(struct disk *d, const char *dir, uint64_t segment_bytes, struct
         rc = load_leftovers(j, &names);
         files_free_list(&names);
     } else if (listed != STORE_NOT_FOUND) {
-        rc = -EIO;
+        rc = files_errno(listed);
     }
     if (rc == 0)
         rc = drop_leftovers(j);

@@ -1,42 +1,43 @@
-/* store.h: a stream's messages, in memory or in files.
+/* store.h: the messages of one stream, in memory or in files.
  *
- * One interface with two implementations: mem_store.h (nothing survives) and file_store.h (the Go server's
- * file format). A store keeps messages by rising sequence, knows which subjects it holds, enforces the
+ * The interface has two implementations: mem_store.h (nothing survives a restart) and file_store.h (the Go
+ * server's file format). A store keeps messages in sequence order, indexes their subjects, enforces the
  * stream's limits and reports every change of its totals. It knows nothing of networks, consumers or
  * clusters.
  *
- * Owner thread. A store belongs to one thread (the shard); every call and every callback happens on it.
+ * Owner thread. A store belongs to one thread, its shard. Every call and every hook runs on that thread.
  *
- * The disk. A call reads what it needs itself, unless the store was opened with a loop whose pool does that
- * (file_store.h). Then store_load, store_load_last, store_next, store_prev, store_batch, store_subject_at and
- * the calls with a cursor return STORE_AGAIN when something is not in memory: it is being fetched, nothing
- * was handed out, and hooks.ready says when to ask again. All others still read a little themselves. A memory
- * store never returns STORE_AGAIN.
+ * Reads. A file store that was opened with a loop (file_store.h) reads from disk in jobs of that loop.
+ * store_load, store_load_last, store_next, store_prev, store_batch, store_subject_at and the calls that take
+ * a cursor then return STORE_AGAIN when they need data that is not cached, or when a search has run for too
+ * long. The caller repeats the call after hooks.ready; a repeated search resumes where it stopped. All other
+ * calls read synchronously. A memory store never returns STORE_AGAIN.
  *
- * Long work. What can take long on a large stream has a second form with a cursor and a budget, which does a
- * piece and comes back (see "long work in pieces").
+ * Long work. An operation that can take long on a large stream has a second form with a cursor and a budget
+ * (see "long work in pieces").
  *
- * Time is an argument: nanoseconds of the Unix epoch, never read from a clock here.
+ * Time. The store never reads a clock. Times are arguments, in nanoseconds since the Unix epoch.
  *
- * Lifetime of slices. Messages and subjects that a call hands out point into the store's memory and are valid
- * until the next call on the same store, or on another store that shares its cache; with a loop that reads
- * for them, also no longer than the loop's present turn.
+ * Lifetime of slices. Returned messages and subjects point into the store's memory. They are valid until the
+ * next call on this store or on another store that shares its cache, and at most until the loop's turn ends.
  *
- * Sequences. Rise by one from the first; 0 is "none". `last` never falls but by store_truncate. A store that
- * was emptied has first = last + 1. A deleted sequence is never used again.
+ * Sequences. Sequences increase by one, and 0 means "none". Only store_truncate lowers `last`. An emptied
+ * store has first = last + 1. The sequence of a removed message is never reused.
  *
- * Durability. An append is visible to reads of the owner at once and durable later. Every operation that
- * changes the store moves its write mark (store_progress); when the durable mark has reached the mark that
- * was seen after an operation, a power cut cannot undo it. In STORE_SYNC_ALWAYS nobody outside may be told of
- * a message or of its removal before that. If a write or sync fails, everything behind the durable mark is
- * undone, the store is loaded anew from its files, and the `progress` callback reports the error; it keeps
- * serving reads, and takes appends again once the disk does. A memory store is durable at once.
+ * Durability. The owner can read an appended message at once; the message becomes durable later. Every change
+ * advances the counter `written` (store_progress). The change survives a power cut once the durable watermark
+ * has reached the value that `written` had after it. That holds for removals too, whatever their cause. In
+ * STORE_SYNC_ALWAYS the owner must not acknowledge a change before it is durable. If a write or fsync fails,
+ * every operation after the durable watermark is rolled back, hooks.progress reports the error, and the store
+ * is reloaded from disk. It keeps serving reads, and accepts writes again when the disk does. Changes of a
+ * memory store count as durable at once.
  *
- * Errors. Calls return STORE_OK or another store_rc; none aborts on bad input or bad files. A refused call
- * has changed nothing. store_rc_text gives the text that the Go server sends for it.
+ * Errors. Calls return STORE_OK or another store_rc; none aborts on bad input or damaged files. A refused
+ * call has changed nothing. A failed system call keeps its errno: test for that class with store_rc_is_io,
+ * not with == STORE_IO. store_rc_text returns the text for logs and clients.
  *
- * Limits. STORE_RECORD_MAX bytes a record, STORE_SUBJECT_MAX a subject, STORE_SEQUENCE_MAX the last sequence.
- */
+ * Limits. A record has at most STORE_RECORD_MAX bytes and a subject STORE_SUBJECT_MAX. The highest sequence
+ * is STORE_SEQUENCE_MAX. */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
@@ -59,8 +60,8 @@ enum store_rc {
     STORE_TOO_LARGE,    /* record above STORE_RECORD_MAX or subject above STORE_SUBJECT_MAX */
     STORE_BAD_SEQUENCE, /* an explicit sequence is not last + 1 */
     STORE_TOO_MANY,     /* more results than allowed */
-    STORE_NO_SPACE,     /* the disk is full: try again when there is space */
-    STORE_IO,           /* the disk failed */
+    STORE_NO_SPACE,     /* ENOSPC */
+    STORE_IO,           /* EIO */
     STORE_WRITE_FAILED, /* an earlier write failed and the store could not be loaded anew */
     STORE_CORRUPT,      /* bytes that make no sense where they are needed */
     STORE_NO_MEMORY,
@@ -73,8 +74,17 @@ enum store_rc {
     STORE_WRONG_KEY,     /* encrypted, and none of the keys opens it */
     STORE_AGAIN,         /* not in memory, but being fetched: ask again after hooks.ready */
     STORE_MORE,          /* a piece is done, and there is more to do: call again with the same cursor */
-    STORE_RC_COUNT
+    STORE_RC_COUNT,
+    /* STORE_ERRNO + errno: a system call failed with an error that has no name above. */
+    STORE_ERRNO = 1000,
+    STORE_ERRNO_LAST = STORE_ERRNO + 4095
 };
+
+/* Returns true if the result is that of a failed file operation, a full disk included. */
+static inline bool store_rc_is_io(enum store_rc rc)
+{
+    return rc == STORE_IO || rc == STORE_NO_SPACE || rc > STORE_ERRNO;
+}
 
 enum store_kind { STORE_FILE, STORE_MEMORY };
 enum store_discard { STORE_DISCARD_OLD, STORE_DISCARD_NEW };
@@ -94,6 +104,9 @@ struct store_limits {
     bool discard_new_per_subject;
     bool allow_ttl;        /* honour per-message TTLs */
     int64_t marker_ttl_ns; /* subject delete markers: expiry is handed to hooks.expired instead of done */
+    /* For store_update: these are the limits that the messages were stored under, and the store was opened
+     * without them. The limit per subject is then enforced first, as it is after an append. */
+    bool restored;
 };
 
 /* Whole messages in and out. `hdr` is the complete header block or empty. */
@@ -152,15 +165,22 @@ struct store_lost {
 };
 
 struct store_progress {
-    uint64_t written;     /* mark behind the last change */
-    uint64_t durable;     /* mark behind the last change that a power cut cannot undo */
+    uint64_t written;     /* counts changes */
+    uint64_t durable;     /* the durable watermark: changes up to here survive a power cut */
     uint64_t durable_seq; /* the highest sequence that may be shown when nothing undurable may be */
+};
+
+struct store_status {
+    /* The error with which writes fail, or STORE_OK. store_maintain probes the disk and clears it. */
+    enum store_rc failure;
+    /* store_maintain has more blocks to compact or compress: call it again in the next turn. */
+    bool backlog;
 };
 
 enum store_remove_how {
     STORE_REMOVE,       /* on request: remembered by a tombstone */
     STORE_REMOVE_ERASE, /* as REMOVE, and the bytes are overwritten (not in encrypted stores) */
-    STORE_REMOVE_LIMIT, /* as a limit would: no tombstone */
+    STORE_REMOVE_LIMIT, /* as a limit would: the oldest message needs no tombstone of its own */
 };
 
 enum store_expire_why { STORE_EXPIRED_AGE, STORE_EXPIRED_TTL };
@@ -212,8 +232,9 @@ struct store_ops {
     enum store_rc (*truncate)(struct store *, uint64_t last, int64_t now, size_t budget,
                               struct store_cursor *);
     enum store_rc (*sync_deletes)(struct store *, slice blocks);
-    enum store_rc (*update)(struct store *, const struct store_limits *, slice meta, int64_t now);
     void (*enforce_limits)(struct store *, slice subject);
+    enum store_rc (*update)(struct store *, const struct store_limits *, slice meta, int64_t now,
+                            size_t budget, struct store_cursor *);
     enum store_rc (*expire)(struct store *, int64_t now, size_t max, int64_t *next_due);
     enum store_rc (*repair)(struct store *, const struct store_msg *);
 
@@ -246,6 +267,7 @@ struct store_ops {
     enum store_rc (*commit)(struct store *);
     enum store_rc (*sync)(struct store *);
     void (*progress)(struct store *, struct store_progress *);
+    void (*status)(struct store *, struct store_status *);
     enum store_rc (*maintain)(struct store *, int64_t now);
     void (*utilization)(struct store *, uint64_t *total, uint64_t *live);
     enum store_rc (*close)(struct store *, int64_t now);
@@ -258,7 +280,8 @@ struct store {
     enum store_kind kind;
 };
 
-/* The Go server's text for an rc, e.g. "no message found". */
+/* Returns the Go server's text for a result, e.g. "no message found" or "permission denied". Any thread; the
+ * string is static. */
 const char *store_rc_text(enum store_rc rc);
 
 /* ---- changing --------------------------------------------------------------------------------------------
@@ -323,7 +346,8 @@ static inline enum store_rc store_sync_deletes(struct store *s, slice blocks)
 static inline enum store_rc store_update(struct store *s, const struct store_limits *l, slice meta,
                                          int64_t now)
 {
-    return s->ops->update(s, l, meta, now);
+    struct store_cursor c = {0};
+    return s->ops->update(s, l, meta, now, STORE_AT_ONCE, &c);
 }
 /* Does what appends with `more` have put off: enforces the limit of one subject or, when `subject` is empty,
  * max_msgs and max_bytes. A failure is logged, and store_maintain tries again. */
@@ -331,8 +355,8 @@ static inline void store_enforce_limits(struct store *s, slice subject)
 {
     s->ops->enforce_limits(s, subject);
 }
-/* Remove (or hand up) at most `max` messages whose age or TTL has passed. *next_due: when to call again
- * (STORE_TIME_NONE: not before the next append). */
+/* Remove (or hand up) at most `max` messages whose age or TTL has passed. *next_due is when to call again:
+ * `now` if more messages are due, STORE_TIME_NONE if none will be before the next append. */
 static inline enum store_rc store_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
 {
     return s->ops->expire(s, now, max, next_due);
@@ -469,6 +493,14 @@ static inline enum store_rc store_purge_piece(struct store *s, slice filter, uin
 {
     return s->ops->purge(s, filter, below, keep, budget, c);
 }
+/* As store_update. The first piece sets the limits, and only that piece can fail. Later pieces remove what
+ * exceeds the limits. The store may be used for everything between the pieces; a change first completes the
+ * removals by count and size, so that the result does not depend on the size of the pieces. */
+static inline enum store_rc store_update_piece(struct store *s, const struct store_limits *l, slice meta,
+                                               int64_t now, size_t budget, struct store_cursor *c)
+{
+    return s->ops->update(s, l, meta, now, budget, c);
+}
 /* As store_pending. The store may be used for everything between the pieces: the count is right at the moment
  * of the call that returns STORE_OK, whatever was stored and removed before. */
 static inline enum store_rc store_pending_piece(struct store *s, struct store_filter f, uint64_t from,
@@ -514,6 +546,11 @@ static inline enum store_rc store_sync_now(struct store *s)
 static inline void store_progress(struct store *s, struct store_progress *p)
 {
     s->ops->progress(s, p);
+}
+/* Reports whether writes fail and whether background work is waiting. Reads no file. */
+static inline void store_status(struct store *s, struct store_status *st)
+{
+    s->ops->status(s, st);
 }
 /* Background work: compress, compact, write index.db, close idle files, sync by interval. Call about once a
  * second; each call does a bounded piece. */

@@ -1,5 +1,11 @@
 #include "store/store.h"
 
+#include "base/errtext.h"
+
+#include <pthread.h>
+
+#define ERRNO_COUNT 134 /* Linux defines none above 133 */
+
 /* In the order of enum store_rc; the Go server's words where it has some. */
 static const char *const texts[STORE_RC_COUNT] = {
     [STORE_OK] = "ok",
@@ -28,7 +34,20 @@ static const char *const texts[STORE_RC_COUNT] = {
     [STORE_MORE] = "not finished yet",
 };
 
+static char errno_texts[ERRNO_COUNT][ERRTEXT_MAX];
+
+static void fill_errno_texts(void)
+{
+    for (int i = 0; i < ERRNO_COUNT; i++)
+        errtext(i, errno_texts[i]);
+}
+
 const char *store_rc_text(enum store_rc rc)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    if (rc > STORE_ERRNO && rc - STORE_ERRNO < ERRNO_COUNT) {
+        pthread_once(&once, fill_errno_texts);
+        return errno_texts[rc - STORE_ERRNO];
+    }
     return (unsigned)rc < STORE_RC_COUNT ? texts[rc] : "unknown error";
 }

@@ -141,7 +141,7 @@ int tool_bench(struct tool *t)
         return TOOL_TROUBLE;
     }
     struct storage_options so = {.disk = disk_posix(), .dir = top};
-    enum store_rc rc = storage_open(&so, &storage) == 0 ? STORE_OK : STORE_IO;
+    enum store_rc rc = files_rc(storage_open(&so, &storage));
     if (rc == STORE_OK) {
         r.host = (struct store_host){.disk = so.disk,
                                      .port = storage_port_new(storage, NULL, NULL),

@@ -91,7 +91,7 @@ slice crash_meta_text(uint64_t number, char *buf)
 
 bool crash_is_disk_trouble(enum store_rc rc)
 {
-    return rc == STORE_IO || rc == STORE_NO_SPACE || rc == STORE_WRITE_FAILED;
+    return store_rc_is_io(rc) || rc == STORE_WRITE_FAILED;
 }
 
 void crash_wrong(struct crash_stream *t, const char *what, enum store_rc rc)

@@ -431,7 +431,7 @@ static void test_failed_writes(void)
                  {SIM_OP(SIM_SYNC), -5, STORE_IO},
                  {SIM_OP(SIM_WRITE) | SIM_OP(SIM_SYNC), -28, STORE_NO_SPACE},
                  /* the file system has become read-only */
-                 {SIM_CHANGING_OPS & ~SIM_OP(SIM_OPEN), -30, STORE_IO}};
+                 {SIM_CHANGING_OPS & ~SIM_OP(SIM_OPEN), -30, STORE_ERRNO + 30}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct failing x;
         struct file_store_options o;

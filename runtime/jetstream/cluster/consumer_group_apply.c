@@ -46,7 +46,7 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
     enum store_rc rc = consumer_apply(g->options.state, e, now);
     if (g->options.keeps_interest && (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET))
         g->sink.settled(g->sink.ctx, 0); /* it may have passed over some */
-    if (rc == STORE_NO_MEMORY || rc == STORE_IO || rc == STORE_NO_SPACE)
+    if (rc == STORE_NO_MEMORY || store_rc_is_io(rc))
         consumer_group_stop(g, store_rc_text(rc));
 }
 

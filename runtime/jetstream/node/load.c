@@ -85,7 +85,7 @@ void js_view_lost(const struct js_node *n, void (*fn)(void *ctx, slice account, 
 /* `consumer` is empty when it is about the stream. */
 static void warn(const struct hosted_stream *h, slice consumer, const char *why)
 {
-    log_wrn(h->shard->node->options.log, "JetStream could not take up '%.*s > %s%s%.*s': %s",
+    log_wrn(h->shard->node->options.log, "JetStream could not recover '%.*s > %s%s%.*s': %s",
             LOG_SLICE(h->account->name), h->name, consumer.len > 0 ? " > " : "", (int)consumer.len,
             consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
@@ -263,6 +263,17 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice fold
     return true;
 }
 
+/* Lists a directory. A missing one is empty; any other failure is logged and returns false. */
+static bool list_dir(const struct js_node *n, const char *dir, struct files_list *list)
+{
+    enum store_rc rc = files_list_dir(n->options.env->disk, dir, list);
+    if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(n->options.env->disk, dir)))
+        return true;
+    log_err(n->options.log, "JetStream could not read the directory \"%s\": %s", dir,
+            rc == STORE_NOT_FOUND ? "broken symbolic link" : store_rc_text(rc));
+    return false;
+}
+
 /* All that can be read, known to meta. `why` NULL: they are ours. */
 static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
                                              struct js_failure *why)
@@ -271,7 +282,9 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     struct files_list list = {0};
     struct found_consumer *all = NULL;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(m->name));
-    if (files_path(obs, dir, "obs") && files_list_dir(l->node->options.env->disk, obs, &list) == STORE_OK) {
+    bool listed = files_path(obs, dir, "obs") && list_dir(l->node, obs, &list);
+    l->incomplete |= !listed;
+    if (listed) {
         for (size_t i = 0; i < list.count && (why == NULL || why->error == JS_OK); i++) {
             struct found_consumer *c =
                 list.is_dir[i] ? load_consumer(l->account, obs, name, list.names[i]) : NULL;
@@ -515,8 +528,9 @@ bool js_load_begin(struct js_account *a)
     js_load_regained(a, SLICE_EMPTY);
     remove_leftovers(a);
     if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/streams", n->dir, LOG_SLICE(a->account->name)) <
-        sizeof dir)
-        files_list_dir(n->options.env->disk, dir, &l->streams);
+            sizeof dir &&
+        !list_dir(n, dir, &l->streams))
+        lose(a, "*");                             /* any number of streams, for the health check */
     for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             lose(a, l->streams.names[i]);

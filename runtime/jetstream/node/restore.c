@@ -78,8 +78,8 @@ static enum store_rc open_shop(struct workshop *s)
     const struct storage_options so = {.disk = s->host.disk, .dir = journal, .journal_above = UINT_MAX};
     enum store_rc rc = files_path(journal, s->root, "journal") ? files_make_dirs(s->host.disk, journal, false)
                                                                : STORE_INVALID;
-    if (rc == STORE_OK && storage_open(&so, &s->storage) < 0)
-        rc = STORE_IO;
+    if (rc == STORE_OK)
+        rc = files_rc(storage_open(&so, &s->storage));
     if (rc != STORE_OK)
         return rc;
     s->host.port = storage_port_new(s->storage, NULL, NULL);

@@ -93,7 +93,7 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     return n > 4 * TAIL_MOST ? n : 4 * TAIL_MOST; /* with room for what is on its way: it need not grow */
 }
 
-enum store_rc fs_room(struct file_store *fs, size_t n, struct block **out)
+static enum store_rc make_room(struct file_store *fs, size_t n, struct block **out)
 {
     struct block *b = last_block(fs);
     if (b->raw > 0 && b->raw + n > fs->block_size) {
@@ -115,6 +115,16 @@ enum store_rc fs_room(struct file_store *fs, size_t n, struct block **out)
         return STORE_NO_MEMORY;
     *out = b;
     return STORE_OK;
+}
+
+enum store_rc fs_room(struct file_store *fs, size_t n, struct block **out)
+{
+    enum store_rc rc = make_room(fs, n, out);
+    if (rc == STORE_OK && n >= fs->refused)
+        fs->refused = 0;
+    else if (rc != STORE_OK && rc != STORE_NO_MEMORY)
+        fs_note_failure(fs, rc, n);
+    return rc;
 }
 
 /* The last block has grown by a record of `seq` that was put into its image. */
@@ -238,8 +248,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
         fs->over_limits = true;
     }
     fs_relieve(fs);
-    return fs->generation == generation ? STORE_OK
-                                        : STORE_IO; /* a write has failed, and the message is gone */
+    return fs->generation == generation ? STORE_OK : fs_rollback_cause(fs);
 }
 
 /* A record without subject and body at the end of the last block. */

@@ -7,6 +7,7 @@
 #define SPARE_MIN    (1u << 20)
 #define JUMP_TO_FULL (2u << 20) /* an image that grew so far will fill its block */
 #define HUGE_PAGE    (2u << 20)
+#define POOL_STEP    (64u << 10)
 #define RESTS_MAX    5     /* store_cache_rest: what nobody has read for so long goes */
 #define RESTED_MAX   128   /* images that one call looks at */
 #define DEAD_MAX     8192u /* less than this may stay when no message is left in it */
@@ -22,10 +23,33 @@ struct store_cache *store_cache_new(size_t budget)
     return c;
 }
 
+void store_cache_join(struct store_cache *c, struct store_cache_pool *pool)
+{
+    c->pool = pool;
+}
+
+/* Enters the cache's size in its pool, and returns how many bytes it may hold now. Small changes are not
+ * entered, so that the threads seldom write to the shared counter. */
+static size_t budget_now(struct store_cache *c)
+{
+    if (c->pool == NULL)
+        return c->budget;
+    size_t used = c->rings[0].used + c->rings[1].used;
+    size_t rounded = used - used % POOL_STEP;
+    if (rounded != c->pooled)
+        atomic_fetch_add_explicit(&c->pool->used, rounded - c->pooled, memory_order_relaxed);
+    c->pooled = rounded;
+    size_t others = atomic_load_explicit(&c->pool->used, memory_order_relaxed) - c->pooled;
+    size_t unused = c->pool->budget > others ? c->pool->budget - others : 0;
+    return unused > c->budget ? unused : c->budget;
+}
+
 void store_cache_free(struct store_cache *c)
 {
     if (c == NULL)
         return;
+    if (c->pool != NULL)
+        atomic_fetch_sub_explicit(&c->pool->used, c->pooled, memory_order_relaxed);
     if (c->spare != NULL)
         image_buf_release(c->spare);
     free(c);
@@ -245,8 +269,11 @@ static void trim_ring(struct store_cache *c, struct store_ring *r, size_t most, 
 static void trim(struct store_cache *c, const struct image *keep)
 {
     struct store_ring *passing = &c->rings[0], *lasting = &c->rings[1];
-    trim_ring(c, passing, c->budget / 4, keep);
-    trim_ring(c, lasting, c->budget > passing->used ? c->budget - passing->used : 0, keep);
+    size_t budget = budget_now(c);
+    /* All threads that read sequentially share a quarter of the pool. */
+    size_t most = c->pool != NULL && budget > c->pool->budget / 4 * 3 ? budget - c->pool->budget / 4 * 3 : 0;
+    trim_ring(c, passing, most > c->budget / 4 ? most : c->budget / 4, keep);
+    trim_ring(c, lasting, budget > passing->used ? budget - passing->used : 0, keep);
 }
 
 void image_grown(struct store_cache *c, struct image *m)
@@ -299,6 +326,8 @@ void store_cache_rest(struct store_cache *c)
     c->rests++;
     for (int i = 0; i < 2; i++)
         rest_ring(c, &c->rings[i].ends);
+    if (c->pool != NULL)
+        trim(c, NULL);
     if (c->spare != NULL && c->rests - c->spared > RESTS_MAX) {
         image_buf_release(c->spare);
         c->spare = NULL;

@@ -75,6 +75,7 @@ static void note_cuts(struct file_store *fs)
 static void start_again(struct file_store *fs, enum store_rc rc)
 {
     fs_log(fs, 3, "Write failed: %s", store_rc_text(rc));
+    fs_note_failure(fs, rc, 0);
     tell(fs, rc);
     fs->failed = rc;
     fs->loaded = false;
@@ -98,6 +99,7 @@ static bool take_result(struct file_store *fs, int rc)
     const struct storage_job *job = &c->job;
     struct block *b = c->block;
     uint64_t end = c->end, mark = c->mark, last_seq = c->last_seq;
+    bool grew = job->write_count > 0 && c->write.len > 0;
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
     release_job(fs);
@@ -109,6 +111,8 @@ static bool take_result(struct file_store *fs, int rc)
         start_again(fs, files_rc(rc));
         return false;
     }
+    if (grew && fs->refused == 0)
+        fs->failure = STORE_OK;
     if (wrote) /* else its file took no part in the sync */
         b->needs_sync = journaled || (!synced && (b->needs_sync || end > 0));
     fs->journaled |= journaled;
@@ -348,7 +352,7 @@ static enum store_rc outcome(const struct file_store *fs, unsigned generation)
 {
     if (fs->failed != STORE_OK)
         return fs->failed;
-    return fs->generation == generation ? STORE_OK : STORE_IO;
+    return fs->generation == generation ? STORE_OK : fs_rollback_cause(fs);
 }
 
 enum store_rc fs_commit(struct store *s)
@@ -425,7 +429,7 @@ enum store_rc fs_sync_blocks(struct file_store *fs)
         if (b == doubtful && b->needs_sync && b->file == NULL)
             rc = fs_renew_block(fs, b->index, UINT64_MAX);
         /* Damage, which is reported elsewhere; or a full disk, where streams must open to be emptied. */
-        if (rc == STORE_NOT_FOUND || rc == STORE_NO_SPACE)
+        if (rc == STORE_NOT_FOUND || files_full(rc))
             rc = STORE_OK;
         if (rc == STORE_OK)
             rc = sync_block(b);

@@ -52,9 +52,22 @@ static void drop_last_block(struct file_store *fs)
     char path[DISK_PATH_MAX];
     struct block *b = last_block(fs);
     block_path(b, ".blk", path);
-    (void)disk_unlink(fs->host.disk, path);
     fs->block_count--;
     block_free(b);
+    (void)disk_unlink(fs->host.disk, path);
+}
+
+/* The files are closed first: NFS and FUSE keep a removed file that is still open under a hidden name. The
+ * stream is gone already, so leftovers under the hidden name are no error; the next start removes them. */
+static enum store_rc remove_files(struct file_store *fs)
+{
+    fs_forget_all(fs);
+    if (disk_is_link(fs->host.disk, fs->dir)) /* the messages on the other disk are deleted too */
+        (void)files_remove_tree(fs->host.disk, fs->msgs);
+    enum store_rc rc = files_remove_tree(fs->host.disk, fs->dir);
+    if (rc != STORE_OK && fs->hidden)
+        fs_log(fs, 2, "%s could not be removed: %s", fs->dir, store_rc_text(rc));
+    return fs->hidden ? STORE_OK : rc;
 }
 
 enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
@@ -77,7 +90,7 @@ enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
     if (!subject_index_free_some(fs->subjects, &budget))
         return STORE_MORE;
     fs->subjects = NULL;
-    enum store_rc rc = files_remove_tree(fs->host.disk, fs->dir);
+    enum store_rc rc = remove_files(fs);
     fs_free(fs);
     return rc;
 }

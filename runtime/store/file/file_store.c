@@ -377,6 +377,7 @@ static const struct store_ops file_ops = {
     .commit = fs_commit,
     .sync = fs_sync_now,
     .progress = fs_progress,
+    .status = fs_status,
     .maintain = fs_maintain,
     .utilization = fs_utilization,
     .close = fs_close,

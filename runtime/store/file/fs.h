@@ -84,9 +84,11 @@ struct store_ring {
 
 struct store_cache {
     size_t budget;
-    unsigned rests;             /* how often store_cache_rest was called */
-    unsigned spared;            /* ... when `spare` came */
-    struct store_ring rings[2]; /* by `lasting`; the first gets a quarter of the budget at most */
+    struct store_cache_pool *pool; /* or NULL */
+    size_t pooled;                 /* bytes that it has entered in pool->used */
+    unsigned rests;                /* how often store_cache_rest was called */
+    unsigned spared;               /* ... when `spare` came */
+    struct store_ring rings[2];    /* by `lasting`; the first gets a quarter of the budget at most */
     struct image_buf *spare;
 };
 
@@ -282,9 +284,13 @@ struct file_store {
     size_t unlink_count;
     size_t unlink_cap;
 
-    unsigned generation;  /* of the blocks: counts reloads */
-    enum store_rc failed; /* why appends are refused; STORE_OK: they are not */
-    bool loaded;          /* ... but what is durable is loaded since: only the disk is missing */
+    unsigned generation;        /* of the blocks: counts reloads */
+    enum store_rc failed;       /* why appends are refused; STORE_OK: they are not */
+    bool loaded;                /* ... but what is durable is loaded since: only the disk is missing */
+    enum store_rc failure;      /* store_status.failure */
+    enum store_rc last_failure; /* the same, but never cleared */
+    size_t refused;             /* size of a record for which there was no space; 0: none */
+    bool backlog_of_blocks;     /* store_status.backlog */
     bool closed;
     bool hidden;           /* its folder has another name, and is being removed */
     bool index_stale;      /* something changed since index.db was written */
@@ -488,7 +494,8 @@ enum store_rc fs_enforce_subject(struct file_store *, slice subject);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
 enum store_rc fs_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
 void fs_enforce_limits(struct store *, slice subject);
-enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now);
+enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
+                        struct store_cursor *);
 
 /* ttl.c */
 bool ttl_add(struct file_store *, int64_t expires, uint64_t seq);
@@ -552,6 +559,15 @@ static inline void fs_changed(struct file_store *fs)
     fs->written++;
     fs->index_stale = true;
 }
+
+/* failure.c */
+/* Records that a write has failed. `refused` is the size of the record that found no space, or 0. */
+void fs_note_failure(struct file_store *, enum store_rc, size_t refused);
+/* Returns the error for an operation that a reload has rolled back. */
+enum store_rc fs_rollback_cause(const struct file_store *);
+/* After a failure: tests whether the disk accepts writes again, and if so clears the failure. */
+void fs_probe_disk(struct file_store *);
+void fs_status(struct store *, struct store_status *);
 
 /* replay.c */
 /* At open: bytes that only the journal of a crashed process has go into their blocks. */

@@ -146,8 +146,11 @@ enum store_rc fs_enforce_all_subjects(struct file_store *fs)
     return STORE_OK;
 }
 
-enum store_rc fs_update(struct store *s, const struct store_limits *l, slice meta, int64_t now)
+enum store_rc fs_update(struct store *s, const struct store_limits *l, slice meta, int64_t now, size_t budget,
+                        struct store_cursor *c)
 {
+    (void)budget;
+    (void)c;
     struct file_store *fs = fs_of(s);
     if (fs->closed)
         return STORE_CLOSED;

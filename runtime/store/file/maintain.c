@@ -129,6 +129,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return STORE_CLOSED;
     if (fs->failed != STORE_OK)
         return fs_reload(fs);
+    fs_probe_disk(fs);
     enum store_rc rc = fs_renew_suspects(fs);
     if (rc == STORE_OK)
         rc = enforce_again(fs);

@@ -15,9 +15,11 @@ static int swap_folders(struct file_store *fs, struct block *b, bool keep_old)
     char fresh[DISK_PATH_MAX], old[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX], name[32];
     files_path(fresh, fs->dir, "__new_msgs__");
     files_path(old, fs->dir, "__msgs__");
-    if (files_remove_tree(d, fresh) != STORE_OK || files_remove_tree(d, old) != STORE_OK)
-        return -EIO;
-    int rc = disk_mkdir(d, fresh);
+    int rc = files_errno(files_remove_tree(d, fresh));
+    if (rc == 0)
+        rc = files_errno(files_remove_tree(d, old));
+    if (rc == 0)
+        rc = disk_mkdir(d, fresh);
     if (rc == 0)
         rc = disk_sync_dir(d, fs->dir);
     for (int step = 0; rc == 0 && step < 2; step++) {

@@ -351,7 +351,7 @@ static enum store_rc load_anew(struct file_store *fs)
         rc = fs_recover(fs, INT64_MIN);
     fs->loaded = rc == STORE_OK;
     if (rc != STORE_OK) {
-        fs_log(fs, 3, "Could not be loaded anew: %s", store_rc_text(rc));
+        fs_log(fs, 3, "Could not be reloaded: %s", store_rc_text(rc));
         /* There must be a last block for everything else to stand on. */
         if (fs->block_count == 0) {
             struct block *b = block_new(fs, 1);
@@ -392,7 +392,7 @@ enum store_rc fs_reload(struct file_store *fs)
     fs->failed = rc;
     work_anew(fs->works, fs->last);
     if (rc != STORE_OK)
-        fs_log(fs, 3, "Takes no messages: %s", store_rc_text(rc));
+        fs_log(fs, 3, "Cannot store messages: %s", store_rc_text(rc));
     if (fs->msg_count != msgs || fs->byte_count != bytes)
         fs_report(fs, (int64_t)(fs->msg_count - msgs), (int64_t)(fs->byte_count - bytes), 0, SLICE_EMPTY);
     return rc;

@@ -64,7 +64,7 @@ static int look_at(struct replay *rp, struct block *b)
             rc = STORE_NO_MEMORY;
     }
     rp->seen = files_trouble(rc) ? 0 : b->index;
-    return rc == STORE_NO_MEMORY ? -ENOMEM : files_trouble(rc) ? -EIO : 0;
+    return files_trouble(rc) ? files_errno(rc) : 0;
 }
 
 /* The sound record that covers the place; NULL: there is none. */
@@ -151,7 +151,7 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
         return -ENOMEM;
     block_path(b, ".blk", path);
     enum store_rc key = block_load_key(b);
-    int rc = files_trouble(key) ? -EIO : 0;
+    int rc = files_trouble(key) ? files_errno(key) : 0;
     if (rc == 0)
         rc = disk_open(rp->fs->host.disk, path, DISK_WRITE, &f);
     if (rc == -ENOENT) { /* the block was removed for good */

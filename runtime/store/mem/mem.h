@@ -94,7 +94,8 @@ enum store_rc mem_sync_deletes(struct store *, slice blocks);
 enum store_rc mem_check_new(struct mem_store *, const struct store_append *, uint64_t size);
 void mem_enforce(struct mem_store *);
 void mem_enforce_subject(struct mem_store *, slice subject);
-enum store_rc mem_update(struct store *, const struct store_limits *, slice meta, int64_t now);
+enum store_rc mem_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
+                         struct store_cursor *);
 enum store_rc mem_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
 /* Room for one more TTL; drops those of messages that are gone now and then. */
 bool mem_ttl_reserve(struct mem_store *);

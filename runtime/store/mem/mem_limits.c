@@ -216,8 +216,11 @@ enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next
 
 /* ---- new limits ---- */
 
-enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now)
+enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now,
+                         size_t budget, struct store_cursor *c)
 {
+    (void)budget;
+    (void)c;
     (void)meta;
     struct mem_store *ms = mem_of(s);
     struct store_limits old = ms->limits;

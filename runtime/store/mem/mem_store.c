@@ -213,6 +213,12 @@ static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cu
     return mem_close(s, 0);
 }
 
+static void mem_status(struct store *s, struct store_status *st)
+{
+    (void)s;
+    *st = (struct store_status){.failure = STORE_OK};
+}
+
 static void mem_abandon(struct store *s, struct store_cursor *c)
 {
     work_end(&mem_of(s)->works, c);
@@ -252,6 +258,7 @@ static const struct store_ops mem_ops = {
     .commit = mem_commit,
     .sync = mem_commit,
     .progress = mem_progress,
+    .status = mem_status,
     .maintain = mem_maintain,
     .utilization = mem_utilization,
     .close = mem_close,

@@ -1,0 +1,37 @@
+/* Whether the store can write, for health checks.
+ *
+ * A failure stays on record until a write succeeds. A server that reports itself unhealthy may get no more
+ * publishes, so maintenance also probes the disk. */
+#include "store/file/fs.h"
+
+void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
+{
+    fs->failure = fs->last_failure = rc;
+    fs->refused = refused;
+}
+
+enum store_rc fs_rollback_cause(const struct file_store *fs)
+{
+    return fs->last_failure != STORE_OK ? fs->last_failure : STORE_IO;
+}
+
+/* Reserves the space that was refused, and writes and syncs a scratch file. Recovery deletes a leftover. */
+void fs_probe_disk(struct file_store *fs)
+{
+    char path[DISK_PATH_MAX];
+    struct block *b;
+    if (fs->failure == STORE_OK || (fs->refused > 0 && fs_room(fs, fs->refused, &b) != STORE_OK))
+        return;
+    block_path(last_block(fs), ".blk.tmp", path);
+    fs->failure = files_write_plain(fs->host.disk, path, SLICE_LIT("probe"));
+    (void)disk_unlink(fs->host.disk, path);
+    if (fs->failure == STORE_OK)
+        fs_log(fs, 1, "The disk accepts writes again");
+}
+
+void fs_status(struct store *s, struct store_status *st)
+{
+    const struct file_store *fs = fs_of(s);
+    st->failure = fs->failed != STORE_OK ? fs->failed : fs->failure;
+    st->backlog = fs->backlog_of_blocks && st->failure == STORE_OK;
+}
