@@ -1,6 +1,7 @@
 /* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
 #include "server/store/tool.h"
 #include "store/consumer_store.h"
+#include "store/dir_lock.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
 
@@ -11,6 +12,7 @@ struct salvage_run {
     struct tool *tool;
     struct tree *tree;
     struct disk *disk; /* the real one */
+    struct dir_lock source, target;
     struct storage *storage;
     struct store_host host;
     struct progress progress;
@@ -300,6 +302,25 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
     opened_close(&o);
 }
 
+static bool check(int rc, const char *dir)
+{
+    if (rc < 0)
+        fprintf(stderr, "midge-store: %s: %s\n", dir,
+                rc == -EWOULDBLOCK ? "the directory is in use by another process"
+                                   : store_rc_text(files_rc(rc)));
+    return rc == 0;
+}
+
+/* A copy of a directory that a server is changing would lack messages. tool_open reports other errors. */
+static bool lock_source(struct salvage_run *r, const char *dir)
+{
+    char root[DISK_PATH_MAX];
+    int rc = files_path(root, dir, "jetstream") ? dir_lock_take_to_read(&r->source, disk_posix(), root) : 0;
+    if (rc == -ENOENT)
+        rc = dir_lock_take_to_read(&r->source, disk_posix(), dir);
+    return rc != -EWOULDBLOCK || check(rc, dir);
+}
+
 static bool start_target(struct salvage_run *r, const char *out_dir)
 {
     char root[DISK_PATH_MAX];
@@ -312,10 +333,13 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
         return false;
     }
     struct storage_options so = {.disk = r->disk, .dir = root};
-    if (files_make_dirs(r->disk, root, true) != STORE_OK || storage_open(&so, &r->storage) < 0) {
-        fprintf(stderr, "midge-store: %s: cannot be written\n", out_dir);
+    int rc = files_errno(files_make_dirs(r->disk, root, true));
+    if (rc == 0)
+        rc = dir_lock_take(&r->target, r->disk, root);
+    if (rc == 0)
+        rc = storage_open(&so, &r->storage);
+    if (!check(rc, out_dir))
         return false;
-    }
     r->host = (struct store_host){.disk = r->disk,
                                   .port = storage_port_new(r->storage, NULL, NULL),
                                   .cache = store_cache_new(TREE_CACHE),
@@ -323,25 +347,35 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     return r->host.port != NULL && r->host.cache != NULL;
 }
 
+static int repair_all(struct salvage_run *r)
+{
+    struct tool *t = r->tool;
+    struct tree *tree = r->tree;
+    if (!tool_open(t, tree))
+        return TOOL_TROUBLE;
+    if (!start_target(r, t->out_dir)) {
+        tree_close(tree);
+        return TOOL_TROUBLE;
+    }
+    tool_progress(t, &r->progress, tree_bytes(tree), true);
+    for (size_t i = 0; i < tree->count; i++)
+        repair_stream(r, &tree->streams[i]);
+    progress_end(&r->progress, true);
+    storage_port_free(r->host.port);
+    if (storage_close(r->storage) < 0)
+        t->write_failed = true;
+    store_cache_free(r->host.cache);
+    fprintf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r->streams, tree->count,
+            (unsigned long long)r->messages, t->out_dir);
+    return tool_end(t, tree);
+}
+
 int tool_repair(struct tool *t)
 {
     struct tree tree;
     struct salvage_run r = {.tool = t, .tree = &tree};
-    if (!tool_open(t, &tree))
-        return TOOL_TROUBLE;
-    if (!start_target(&r, t->out_dir)) {
-        tree_close(&tree);
-        return TOOL_TROUBLE;
-    }
-    tool_progress(t, &r.progress, tree_bytes(&tree), true);
-    for (size_t i = 0; i < tree.count; i++)
-        repair_stream(&r, &tree.streams[i]);
-    progress_end(&r.progress, true);
-    storage_port_free(r.host.port);
-    if (storage_close(r.storage) < 0)
-        t->write_failed = true;
-    store_cache_free(r.host.cache);
-    fprintf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r.streams, tree.count,
-            (unsigned long long)r.messages, t->out_dir);
-    return tool_end(t, &tree);
+    int code = lock_source(&r, t->tree.dir) ? repair_all(&r) : TOOL_TROUBLE;
+    dir_lock_release(&r.target);
+    dir_lock_release(&r.source);
+    return code;
 }

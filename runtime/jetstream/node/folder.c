@@ -2,6 +2,7 @@
  * instead of into it: they are moved there, when that is empty. */
 #include "jetstream/node/node_i.h"
 
+#include "base/errtext.h"
 #include "store/files.h"
 
 #include <errno.h>
@@ -12,12 +13,13 @@
 static bool is_empty(struct disk *d, const char *dir)
 {
     struct files_list list = {0};
-    bool empty = files_list_dir(d, dir, &list) != STORE_OK || list.count == 0;
+    bool empty = files_list_dir(d, dir, &list) == STORE_OK &&
+                 (list.count == 0 || (list.count == 1 && strcmp(list.names[0], DIR_LOCK_FILE) == 0));
     files_free_list(&list);
     return empty;
 }
 
-static bool move_in(const struct js_node *n, slice account)
+static int move_in(const struct js_node *n, slice account)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], streams[DISK_PATH_MAX];
     struct disk *d = n->options.env->disk;
@@ -25,9 +27,10 @@ static bool move_in(const struct js_node *n, slice account)
     if ((size_t)snprintf(from, sizeof from, "%s/%.*s", n->options.dir, LOG_SLICE(account)) >= sizeof from ||
         (size_t)snprintf(to, sizeof to, "%s/%.*s", n->dir, LOG_SLICE(account)) >= sizeof to ||
         !files_path(streams, from, "streams") || disk_stat(d, streams, &st) != 0 || !st.is_dir)
-        return true;
+        return 0;
     log_inf(n->options.log, "Moving the streams of account '%.*s' into \"%s\"", LOG_SLICE(account), n->dir);
-    return disk_rename(d, from, to) == 0 && disk_sync_dir(d, n->dir) == 0;
+    int rc = disk_rename(d, from, to);
+    return rc < 0 ? rc : disk_sync_dir(d, n->dir);
 }
 
 /* What everybody waits for who publishes alone: the best of some tries, in ns. Less than 0: it failed. */
@@ -58,15 +61,43 @@ void js_folder_tell_sync(const struct js_node *n)
         log_inf(n->options.log, "  Disk sync:       %.2f ms", (double)ns / 1e6);
 }
 
-enum store_rc js_folder_open(const struct js_node *n)
+static int move_accounts_in(const struct js_node *n)
+{
+    const struct accounts *t = accounts_now(n->options.accounts);
+    int rc = 0;
+    if (t == NULL || !is_empty(n->options.env->disk, n->dir))
+        return 0;
+    for (size_t i = 0; rc == 0 && accounts_at(t, i) != NULL; i++)
+        rc = move_in(n, accounts_at(t, i)->name);
+    return rc;
+}
+
+static bool fail(const struct js_node *n, const char *what, int rc, char err[256])
+{
+    char cause[ERRTEXT_MAX];
+    snprintf(err, 256, "%.40s: \"%.145s\": %s", what, n->dir, errtext(rc, cause));
+    return false;
+}
+
+bool js_folder_open(struct js_node *n, char err[256])
 {
     struct disk *d = n->options.env->disk;
-    const struct accounts *t = accounts_now(n->options.accounts);
-    bool empty = is_empty(d, n->dir);
-    enum store_rc rc = files_make_dirs(d, n->dir, false);
-    for (size_t i = 0; rc == STORE_OK && empty && t != NULL && accounts_at(t, i) != NULL; i++) {
-        if (!move_in(n, accounts_at(t, i)->name))
-            rc = STORE_IO;
+    struct disk_stat st;
+    int rc = files_errno(files_make_dirs(d, n->dir, false));
+    if (rc < 0)
+        return fail(n, "could not create storage directory", rc, err);
+    if (disk_stat(d, n->dir, &st) == 0 && !st.is_dir)
+        return fail(n, "could not open storage directory", -ENOTDIR, err);
+    rc = dir_lock_take(&n->writer.lock, d, n->dir);
+    if (rc == -EWOULDBLOCK) {
+        snprintf(err, 256, "storage directory \"%.200s\" is in use by another process", n->dir);
+        return false;
     }
-    return rc;
+    if (rc < 0)
+        return fail(n, "storage directory is not writable", rc, err);
+    if (!dir_lock_is_held(&n->writer.lock))
+        log_wrn(n->options.log,
+                "Storage directory \"%s\" cannot be locked: make sure that no other server uses it", n->dir);
+    rc = move_accounts_in(n);
+    return rc == 0 || fail(n, "could not move accounts into", rc, err);
 }

@@ -123,14 +123,6 @@ static bool make_dir_name(struct js_node *n)
     return n->dir != NULL;
 }
 
-static bool open_folder(const struct js_node *n, char err[256])
-{
-    enum store_rc rc = js_folder_open(n);
-    if (rc != STORE_OK)
-        snprintf(err, 256, "could not open the store directory \"%.150s\": %s", n->dir, store_rc_text(rc));
-    return rc == STORE_OK;
-}
-
 static bool make_shards(struct js_node *n)
 {
     unsigned count = n->shard_count = n->options.loops->count; /* which are gone when this is freed */
@@ -172,7 +164,7 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
     sem_init(&n->told, 0, 0);
     ledger_init(&n->atomic_batches, o->batches.total > 0 ? o->batches.total : ATOMIC_BATCHES);
     ledger_init(&n->fast_batches, o->batches.total > 0 ? o->batches.total : FAST_BATCHES);
-    if (!keep_options(n, o) || !make_dir_name(n) || !open_folder(n, err) ||
+    if (!keep_options(n, o) || !make_dir_name(n) || !js_folder_open(n, err) ||
         !js_writer_open(&n->writer, o, n->dir, err) || !make_shards(n) || !make_engines(n) ||
         !js_clustered_open(n, err)) {
         js_node_free(n);

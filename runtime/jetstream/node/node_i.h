@@ -52,7 +52,8 @@ struct js_account {
     struct js_lost *lost; /* load.c's: streams of the store directory that are not taken up (yet) */
     /* Bytes; of any loop. Limits: -1: none. */
     _Atomic int64_t memory, storage, max_memory, max_storage;
-    uint8_t told_usage[32]; /* clustered_usage.c's: what the other servers know */
+    _Atomic int64_t limit_logged; /* quota.c: when a refusal by those limits was last logged */
+    uint8_t told_usage[32];       /* clustered_usage.c's: what the other servers know */
     unsigned usage_turns;
     struct js_account *next;
 };
@@ -74,6 +75,7 @@ struct js_node {
     struct ledger atomic_batches, fast_batches;
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* now; -1: no limit */
+    _Atomic int64_t limit_logged;            /* quota.c: when a refusal by those limits was last logged */
     bool off;                                /* by a reload */
     struct js_cluster *cluster;              /* NULL: it is alone */
     struct js_clustered *clustered;          /* clustered.h: with it */
@@ -133,8 +135,8 @@ void js_confirm_close(struct hosted_stream *);
 
 /* ---- folder.c ---- */
 
-/* [at the start] The store directory is there, in today's order. */
-enum store_rc js_folder_open(const struct js_node *);
+/* [at the start] Creates and locks the store directory. Returns false with a sentence in err. */
+bool js_folder_open(struct js_node *, char err[256]);
 void js_folder_tell_sync(const struct js_node *); /* a line with what a sync costs on this disk */
 
 /* ---- start.c ---- */

@@ -1,6 +1,7 @@
 #include "jetstream/node/shard.h"
 
 #include "jetstream/node/node_i.h"
+#include "store/files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,7 +77,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
     w->bulk.run.fn = run_bulk;
     rc = storage_open(&so, &w->storage);
     if (rc < 0)
-        snprintf(err, 256, "could not open the journal in \"%.150s\": %s", dir, strerror(-rc));
+        snprintf(err, 256, "could not open the journal in \"%.150s\": %s", dir, store_rc_text(files_rc(rc)));
     return rc == 0;
 }
 
@@ -86,6 +87,7 @@ void js_writer_close(struct js_writer *w)
         net_loops_free(w->loops);
     if (w->storage != NULL)
         storage_close(w->storage);
+    dir_lock_release(&w->lock);
 }
 
 /* ---- one shard ---- */
@@ -117,6 +119,45 @@ void js_shard_arm(struct js_shard *s, struct net_timer *t, int64_t at, void (*fn
     net_arm(s->loop, t, wait > INT64_MAX - now ? INT64_MAX : now + wait, fn, ctx);
 }
 
+static struct store_status status_of(const struct hosted_stream *h)
+{
+    struct store_status st = {.failure = STORE_OK};
+    if (h->open)
+        store_status(stream_store(h->engine), &st);
+    return st;
+}
+
+/* Does one step for one of the stores that have a backlog, and continues in the next turn. */
+static void on_round(void *ctx)
+{
+    struct js_shard *s = ctx;
+    size_t count = 0;
+    for (const struct hosted_stream *h = s->streams; h != NULL; h = h->next)
+        count += status_of(h).backlog;
+    if (count == 0)
+        return;
+    size_t skip = s->rounds++ % count;
+    for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
+        if (status_of(h).backlog && skip-- == 0) {
+            hosted_stream_maintain(h, js_shard_now(s));
+            break;
+        }
+    }
+    net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
+}
+
+/* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. */
+static void retry_failed(struct js_shard *s, int64_t now)
+{
+    unsigned n = 0;
+    for (struct hosted_stream *h = s->streams; h != NULL && n < MAINTAINED_MAX; h = h->next) {
+        if (status_of(h).failure != STORE_OK) {
+            hosted_stream_maintain(h, now);
+            n++;
+        }
+    }
+}
+
 /* Compress, compact, write index.db ...: of some streams, then of the next ones. */
 static void on_tick(void *ctx)
 {
@@ -128,6 +169,9 @@ static void on_tick(void *ctx)
         h = h->next;
     }
     s->next_maintained = h;
+    retry_failed(s, now);
+    net_disarm(s->loop, &s->round);
+    on_round(s);
     store_cache_rest(s->host.cache);
     js_shard_arm(s, &s->tick, now + SECOND, on_tick, s);
 }
@@ -147,7 +191,8 @@ static void random_bytes(void *ctx, void *buf, size_t len)
 bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_node_options *o,
                    struct js_writer *w, unsigned index)
 {
-    size_t cache = (o->cache != 0 ? o->cache : CACHE) / o->loops->count;
+    w->cache.budget = o->cache != 0 ? o->cache : CACHE;
+    size_t cache = w->cache.budget / o->loops->count;
     s->node = node;
     s->loop = &o->loops->loops[index];
     s->delivery = &o->delivery->per_loop[index];
@@ -157,6 +202,8 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
                                   .cache = store_cache_new(cache),
                                   .random = random_bytes,
                                   .random_ctx = o->env};
+    if (s->host.cache != NULL)
+        store_cache_join(s->host.cache, &w->cache);
     return s->host.port != NULL && s->host.cache != NULL;
 }
 
@@ -173,6 +220,7 @@ void js_shard_stop(struct js_shard *s)
     s->stopped = true;
     atomic_store(&s->over, true);
     net_disarm(s->loop, &s->tick);
+    net_disarm(s->loop, &s->round);
     hosted_streams_stop_opening(s);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;

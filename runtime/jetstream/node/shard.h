@@ -5,6 +5,7 @@
 #define JETSTREAM_SHARD_H
 
 #include "jetstream/node/node.h"
+#include "store/dir_lock.h"
 #include "store/storage.h"
 
 struct hosted_stream;
@@ -19,9 +20,11 @@ struct js_shard {
     struct net_task poll; /* completions of the storage wait */
     atomic_bool poll_posted;
     struct net_timer tick;
+    struct net_timer round;        /* for the next step of a store's backlog of maintenance */
     struct hosted_stream *streams; /* all of this loop */
     struct hosted_stream *next_maintained;
     struct js_view_walk *walks; /* over the streams, under way: view.h */
+    size_t rounds;              /* counts them, so that the stores with a backlog take turns */
     bool stopped;               /* nothing is opened any more */
     atomic_bool over;           /* the same for the jobs that open stores */
     unsigned leaving;           /* raft groups whose files are about to go */
@@ -38,7 +41,9 @@ struct js_hand {
 
 /* The storage threads of all shards. */
 struct js_writer {
-    struct net_loops *loops; /* one each */
+    struct dir_lock lock;          /* on the store directory: taken first (folder.c), released last */
+    struct store_cache_pool cache; /* the budget that the shards' read caches share */
+    struct net_loops *loops;       /* one each */
     struct storage *storage;
     struct js_hand groups, bulk; /* storage_run, storage_run_bulk */
 };

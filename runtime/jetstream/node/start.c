@@ -30,7 +30,7 @@ static void tell(void *ctx)
     struct js_node *n = ctx;
     if (!is_busy(n))
         return;
-    log_inf(n->options.log, "JetStream is taking up its streams: %zu of %zu", n->opened,
+    log_inf(n->options.log, "JetStream is recovering its streams: %zu of %zu", n->opened,
             n->opened + n->opening);
     net_arm(n->home, &n->progress, n->home->now + SECOND, tell, n);
 }
