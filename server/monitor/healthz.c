@@ -178,11 +178,12 @@ static void note_lost(void *ctx, slice account, slice stream)
 static void note_behind(void *ctx, const struct js_view_name *n, const char *why)
 {
     char text[TROUBLE_MAX];
-    bool consumer = n->consumer.len > 0;
-    snprintf(text, sizeof text, "JetStream %s '%.*s > %.*s%s%.*s' is not current: %s",
-             consumer ? "consumer" : "stream", (int)n->account.len, (const char *)n->account.ptr,
-             (int)n->stream.len, (const char *)n->stream.ptr, consumer ? " > " : "", (int)n->consumer.len,
-             (const char *)slice_ptr(n->consumer), why);
+    const struct search *s = ctx;
+    bool consumer = n->consumer.len > 0, clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
+    snprintf(text, sizeof text, "JetStream %s '%.*s > %.*s%s%.*s' %s%s", consumer ? "consumer" : "stream",
+             (int)n->account.len, (const char *)n->account.ptr, (int)n->stream.len,
+             (const char *)n->stream.ptr, consumer ? " > " : "", (int)n->consumer.len,
+             (const char *)slice_ptr(n->consumer), clustered ? "is not current: " : "", why);
     note(ctx, n, text);
 }
 
@@ -263,7 +264,7 @@ static void search(struct net_task *task, struct net_loop *l)
         js_view_lost(s->ask->monitor->jetstream, note_lost, s);
         s->missing = js_view_missing(s->ask->monitor->jetstream, o->account, o->stream, o->consumer);
     }
-    bool all = c != NULL && s->trouble == NULL && !o->js_meta_only && s->missing == JS_VIEW_ALL_THERE;
+    bool all = s->trouble == NULL && (c == NULL || !o->js_meta_only) && s->missing == JS_VIEW_ALL_THERE;
     task->fn = all ? look_for_ill : on_found;
     net_post(all ? &s->ask->monitor->config.host->loops->loops[0] : s->ask->home, task);
 }

@@ -6,6 +6,7 @@
 #include "jetstream/node/consumer_replica.h"
 #include "jetstream/node/node_i.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- accounts ---- */
@@ -77,19 +78,32 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
     return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
 }
 
+/* Returns the reason why the stream's store cannot write, or NULL. */
+static const char *write_error(const struct hosted_stream *h, char text[128])
+{
+    struct store_status st;
+    store_status(stream_store(h->engine), &st);
+    if (st.failure == STORE_OK)
+        return NULL;
+    snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
+    return text;
+}
+
 void js_view_behind(const struct js_node *n, const struct net_loop *l,
                     void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
 {
-    const struct hosted_stream *h = n->clustered == NULL ? NULL : n->shards[l->index].streams;
-    for (; h != NULL; h = h->next) {
+    char text[128];
+    for (const struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         struct js_view_name name = {.account = h->account->name, .stream = slice_str(h->name)};
         const char *why = NULL;
         if (h->engine == NULL) /* it ends */
             continue;
         if (!h->open || !stream_ready(h->engine))
-            why = "stream not found";
+            why = n->clustered != NULL ? "stream not found" : NULL;
         else if (h->replica != NULL)
             why = replica_trouble(h->replica);
+        if (why == NULL && h->open)
+            why = write_error(h, text);
         if (why != NULL) {
             fn(ctx, &name, why);
             continue;

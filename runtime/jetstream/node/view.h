@@ -42,7 +42,8 @@ enum js_view_missing js_view_missing(const struct js_node *, slice account, slic
 void js_view_lost(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream), void *ctx);
 
 /* [the loop of those streams] Each stream there, and each consumer (empty: it is the stream), that can not
- * stand in for the others of its group now, with the reason. Nobody is in a server that is alone. */
+ * stand in for the others of its group now, with the reason. A standalone server reports the streams that
+ * cannot write. The reason is valid during the call of fn. */
 void js_view_behind(const struct js_node *, const struct net_loop *,
                     void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx);
 
