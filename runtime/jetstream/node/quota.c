@@ -1,9 +1,18 @@
 /* How much accounts and server store. Streams of many loops count here; nobody waits. */
 #include "jetstream/node/node_i.h"
 
+#define LOG_APART INT64_C(10000000000)
+
 static bool in_memory(const struct hosted_stream *h)
 {
     return stream_config(h->engine)->storage == STORE_MEMORY;
+}
+
+/* Returns true at most once in LOG_APART for each `logged`, on whichever loop. */
+static bool may_log(const struct hosted_stream *h, _Atomic int64_t *logged)
+{
+    int64_t now = env_mono_ns(h->shard->loop->env) | 1, last = atomic_load(logged);
+    return (last == 0 || now - last >= LOG_APART) && atomic_compare_exchange_strong(logged, &last, now);
 }
 
 static bool server_has_room(void *ctx)
@@ -12,7 +21,12 @@ static bool server_has_room(void *ctx)
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
-    return limit < 0 || atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed) < limit;
+    if (limit < 0 || atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed) < limit)
+        return true;
+    if (may_log(h, &n->limit_logged))
+        log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
+                memory ? "memory" : "file", memory ? "max_memory_store" : "max_file_store", (long long)limit);
+    return false;
 }
 
 static void changed(void *ctx, int64_t bytes)
@@ -31,8 +45,13 @@ static enum js_error reserve(void *ctx, int64_t bytes)
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &a->max_memory : &a->max_storage, memory_order_relaxed);
     _Atomic int64_t *used = memory ? &a->memory : &a->storage;
-    if (limit >= 0 && atomic_load_explicit(used, memory_order_relaxed) + bytes > limit)
+    if (limit >= 0 && atomic_load_explicit(used, memory_order_relaxed) + bytes > limit) {
+        if (may_log(h, &a->limit_logged))
+            log_wrn(h->shard->node->options.log,
+                    "JetStream %s resource limits exceeded for account: \"%.*s\"", memory ? "memory" : "file",
+                    LOG_SLICE(h->account->name));
         return JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
+    }
     changed(ctx, bytes);
     return JS_OK;
 }
