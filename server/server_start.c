@@ -89,6 +89,12 @@ void server_write_ports_file(struct server *s)
             .port = monitor_port(s->monitor),
         },
         {
+            .kind = "cluster",
+            .scheme = s->options->cluster.tls != NULL ? "tls" : "nats",
+            .host = s->options->cluster.host,
+            .port = s->fabric != NULL ? (uint16_t)fabric_port(s->fabric) : 0,
+        },
+        {
             .kind = "profile",
             .scheme = "http",
             .host = s->options->host,
@@ -231,11 +237,11 @@ static void run_start(struct net_task *task, struct net_loop *l)
         cannot_start(s);
         return;
     }
-    server_write_ports_file(s);
     if (!start_cluster(s, port)) {
         cannot_start(s);
         return;
     }
+    server_write_ports_file(s);
     log_inf(server_log(s), "Server is ready");
     if (s->config.ready != NULL)
         s->config.ready(s->config.ctx);
