@@ -3,6 +3,7 @@
 #include "fabric/gateways.h"
 #include "fabric/leaf_nodes.h"
 #include "jetstream/node/view.h"
+#include "server/processors.h"
 
 #include <midge/subject.h>
 
@@ -19,11 +20,11 @@
 #define BUFFERED_SIZE  ((size_t)128 << 20)
 #define SYNC_INTERVAL  (INT64_C(120) * 1000000000)
 
-/* Three quarters of what the machine has. */
+/* Three quarters of what the process may use. */
 static int64_t memory_for_streams(void)
 {
-    long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
-    return pages <= 0 || size <= 0 ? MEMORY_UNKNOWN : (int64_t)pages * size / 4 * 3;
+    int64_t usable = memory_usable("");
+    return usable == 0 ? MEMORY_UNKNOWN : usable / 4 * 3;
 }
 
 static _Thread_local int64_t taken; /* nftw has no place for it */
@@ -36,7 +37,8 @@ static int add_size(const char *path, const struct stat *st, int type, struct FT
     return 0;
 }
 
-/* What the disk has free now, and what streams have of it; the nearest folder that exists counts. */
+/* Three quarters of the disk's free space and of what the streams occupy already, so that a restart does not
+ * lower the limit. The nearest directory that exists counts. */
 static int64_t storage_for_streams(const char *dir)
 {
     char path[DISK_PATH_MAX];
@@ -44,14 +46,17 @@ static int64_t storage_for_streams(const char *dir)
     snprintf(path, sizeof path, "%s", dir);
     while (statvfs(path, &fs) != 0) {
         char *slash = strrchr(path, '/');
-        if (slash == NULL || slash == path)
+        if (strcmp(path, ".") == 0 || strcmp(path, "/") == 0)
             return INT64_MAX;
-        *slash = '\0';
+        if (slash == NULL)
+            snprintf(path, sizeof path, ".");
+        else
+            slash[slash == path] = '\0';
     }
     taken = 0;
     if (strcmp(path, dir) == 0)
         nftw(dir, add_size, 16, FTW_PHYS);
-    return (int64_t)(fs.f_bavail * fs.f_frsize) + taken;
+    return ((int64_t)(fs.f_bavail * fs.f_frsize) + taken) / 4 * 3;
 }
 
 /* Go's rule for those who name none. */
@@ -219,7 +224,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .server = limits_of(js),
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
-        log_wrn(log, "JetStream stays in \"%s\" until the server is started anew", now->dir);
+        log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);
     if (!js_node_limit(n, &limits))
         log_err(log, "out of memory: JetStream keeps its old limits");
 }

@@ -115,7 +115,10 @@ static void save_pages(void)
 static unsigned loop_count(void)
 {
     const char *text = getenv("MIDGE_LOOPS");
-    long n = text != NULL ? strtol(text, NULL, 10) : processors_usable("");
+    const char *go =
+        getenv("GOMAXPROCS"); /* deployments of the Go server set it; Go ignores what is no number */
+    long procs = go != NULL ? strtol(go, NULL, 10) : 0;
+    long n = text != NULL ? strtol(text, NULL, 10) : procs > 0 ? procs : processors_usable("");
     return n < 1 ? 1 : n > LOOPS_MAX ? LOOPS_MAX : (unsigned)n;
 }
 

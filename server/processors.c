@@ -3,10 +3,12 @@
 #include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PATH_SIZE  4096
-#define NO_LIMIT   1e9
+#define NO_LIMIT   1e18
 #define CGROUPS    "/proc/self/cgroup"
 #define CGROUP_DIR "/sys/fs/cgroup"
 
@@ -67,14 +69,20 @@ static double least_quota(const char *mount, const char *group, double (*quota)(
     }
 }
 
-static bool controls_cpu(const char *controllers)
+/* Returns true if the comma-separated list names the controller. */
+static bool controls(const char *list, const char *controller)
 {
-    return strcmp(controllers, "cpu") == 0 || strncmp(controllers, "cpu,", 4) == 0 ||
-           strstr(controllers, ",cpu,") != NULL;
+    for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
+        len = strcspn(list, ",");
+        if (len == strlen(controller) && memcmp(list, controller, len) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Lines are "0::/group" (version 2) and "4:cpu,cpuacct:/group". */
-static double quota(const char *root)
+static double cgroup_limit(const char *root, const char *controller, double (*version_1)(const char *),
+                           double (*version_2)(const char *))
 {
     char path[PATH_SIZE], line[PATH_SIZE], mount[PATH_SIZE];
     double least = NO_LIMIT;
@@ -88,10 +96,10 @@ static double quota(const char *root)
             continue;
         *group++ = '\0';
         bool old = controllers[1] != '\0';
-        if (old && !controls_cpu(controllers + 1))
+        if (old && !controls(controllers + 1, controller))
             continue;
-        snprintf(mount, sizeof mount, "%s" CGROUP_DIR "%s", root, old ? "/cpu" : "");
-        double q = least_quota(mount, group, old ? old_quota_of : quota_of);
+        snprintf(mount, sizeof mount, "%s" CGROUP_DIR "%s%s", root, old ? "/" : "", old ? controller : "");
+        double q = least_quota(mount, group, old ? version_1 : version_2);
         least = q < least ? q : least;
     }
     if (f != NULL)
@@ -107,8 +115,57 @@ unsigned processors_allowed(void)
 
 unsigned processors_usable(const char *root)
 {
-    double limit = quota(root);
+    double limit = cgroup_limit(root, "cpu", old_quota_of, quota_of);
     unsigned count = processors_allowed();
     unsigned granted = limit >= count ? count : (unsigned)limit + (limit > (unsigned)limit);
     return granted == 0 ? 1 : granted;
+}
+
+/* ---- memory ---- */
+
+static double bytes_in(const char *folder, const char *file)
+{
+    char path[PATH_SIZE], line[64];
+    if (snprintf(path, sizeof path, "%s/%s", folder, file) >= PATH_SIZE)
+        return NO_LIMIT;
+    read_line(path, line, sizeof line);
+    double bytes = strtod(line, NULL); /* 0 for "max" */
+    return bytes > 0 ? bytes : NO_LIMIT;
+}
+
+static double memory_of(const char *folder)
+{
+    return bytes_in(folder, "memory.max");
+}
+
+static double old_memory_of(const char *folder)
+{
+    return bytes_in(folder, "memory.limit_in_bytes");
+}
+
+int64_t memory_limit_of_environment(void)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    const char *text = getenv("GOMEMLIMIT");
+    char *unit;
+    if (text == NULL || text[0] < '0' || text[0] > '9')
+        return 0;
+    long long n = strtoll(text, &unit, 10);
+    for (unsigned i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (*unit == '\0' || strcmp(unit, units[i]) == 0)
+            return n < INT64_MAX >> (10 * i) ? n << (10 * i) : 0;
+    }
+    return 0;
+}
+
+int64_t memory_usable(const char *root)
+{
+    long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
+    double granted = cgroup_limit(root, "memory", old_memory_of, memory_of);
+    const int64_t limits[] = {pages > 0 && size > 0 ? (int64_t)pages * size : 0,
+                              granted < NO_LIMIT ? (int64_t)granted : 0, memory_limit_of_environment()};
+    int64_t least = 0;
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
+        least = limits[i] > 0 && (least == 0 || limits[i] < least) ? limits[i] : least;
+    return least;
 }

@@ -205,6 +205,7 @@ static void put_process(struct ask *a, const struct varz *v)
     codec_json_put_uint(w, "mem", v->mem);
     codec_json_put_uint(w, "cores", v->cores);
     codec_json_put_uint(w, "gomaxprocs", a->monitor->config.host->loops->count);
+    put_uint_if(w, "gomemlimit", (uint64_t)memory_limit_of_environment());
     codec_json_put_float(w, "cpu", v->cpu);
 }
 

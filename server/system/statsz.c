@@ -3,6 +3,7 @@
 #include "fabric/gateway_view.h"
 #include "server/system/system_i.h"
 
+#include "server/processors.h"
 #include "base/time_text.h"
 #include "server/monitor/varz.h"
 
@@ -184,6 +185,8 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
         codec_json_key(w, SLICE_LIT("jetstream"));
         codec_json_write(w, &jetstream_table, &shared->jetstream);
     }
+    if (memory_limit_of_environment() > 0)
+        codec_json_put_int(w, "gomemlimit", memory_limit_of_environment());
     codec_json_put_uint(w, "gomaxprocs", v.cores);
     codec_json_object_end(w);
 }

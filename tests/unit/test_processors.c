@@ -66,8 +66,35 @@ static void test_affinity(void)
     CU_ASSERT_EQUAL(sched_setaffinity(0, sizeof before, &before), 0);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_quota), UNIT_TEST(test_quota_of_version_1),
-                                         UNIT_TEST(test_affinity)};
+static void test_memory(void)
+{
+    unsetenv("GOMEMLIMIT");
+    int64_t physical = memory_usable("/nowhere");
+    put("/proc/self/cgroup", "0::/pod/box\n");
+    put("/sys/fs/cgroup/pod/box/memory.max", "max\n");
+    CU_ASSERT(physical > 0 && memory_usable(folder) == physical);
+    put("/sys/fs/cgroup/pod/memory.max", "4194304\n");
+    CU_ASSERT_EQUAL(memory_usable(folder), 4 << 20);
+    put("/proc/self/cgroup", "12:blkio,memory:/m\n");
+    put("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+    CU_ASSERT_EQUAL(memory_usable(folder), physical);
+    put("/sys/fs/cgroup/memory/m/memory.limit_in_bytes", "3145728\n");
+    CU_ASSERT_EQUAL(memory_usable(folder), 3 << 20);
+    static const struct {
+        const char *text;
+        int64_t bytes;
+    } cases[] = {{"2MiB", 2 << 20}, {"1000", 1000}, {"7B", 7}, {"1TiB", INT64_C(1) << 40}, {"off", 0},
+                 {"-1", 0},         {"2MB", 0},     {"", 0},   {"99999999999TiB", 0}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        int64_t bytes = cases[i].bytes;
+        setenv("GOMEMLIMIT", cases[i].text, 1);
+        CU_ASSERT_EQUAL(memory_limit_of_environment(), bytes);
+        CU_ASSERT_EQUAL(memory_usable(folder), bytes > 0 && bytes < 3 << 20 ? bytes : 3 << 20);
+    }
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_memory), UNIT_TEST(test_quota),
+                                         UNIT_TEST(test_quota_of_version_1), UNIT_TEST(test_affinity)};
 
 int main(int argc, char **argv)
 {
