@@ -8,6 +8,7 @@
 # Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS (midge's default), MIDGE and NATS_SERVER (the two programs);
 # MESSAGES (200000) and STREAMS (1000) that JetStream reads and starts with.
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
+# `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 rounds=${ROUNDS:-3} seconds=${SECONDS_EACH:-2}
@@ -19,6 +20,10 @@ die() {
     exit 1
 }
 
+if [ "${1:-}" = chart ]; then
+    awk -f tools/chart.awk docs/performance.md >docs/performance.svg
+    exit
+fi
 if [ "${1:-}" = --baseline ]; then
     baseline=${2:-}
     [ -x "$baseline" ] || die "no program at '$baseline'"
@@ -171,25 +176,5 @@ awk -F'\t' -v rounds="$rounds" -v seconds="$seconds" -v baseline="$baseline" -v 
       print "" }
 ' "$out/median.tsv" | tee "$out/table.md"
 
-# Throughput ratios as bars on a logarithmic scale from 1/4 to 32.
-awk -F'\t' '
-    function x(r) { r = r < 0.25 ? 0.25 : r > 32 ? 32 : r; return 190 + (log(r) / log(2) + 2) * 80 }
-    $2 == "rate" && $4 > 0 { name[++n] = $1; ratio[n] = $3 / $4 }
-    END {
-        height = 70 + n * 26
-        printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"800\" height=\"%d\" font-family=\"sans-serif\" font-size=\"13\">\n", height
-        print "<rect width=\"100%\" height=\"100%\" fill=\"white\"/>"
-        print "<text x=\"190\" y=\"22\" font-weight=\"bold\">Throughput of midge, Go = 1</text>"
-        for (p = -2; p <= 5; p++) {
-            printf "<line x1=\"%g\" y1=\"32\" x2=\"%g\" y2=\"%d\" stroke=\"%s\"/>", x(2 ^ p), x(2 ^ p), height - 28, (p == 0 ? "#444" : "#ddd")
-            printf "<text x=\"%g\" y=\"%d\" text-anchor=\"middle\" fill=\"#666\">%s</text>\n", x(2 ^ p), height - 10, (p < 0 ? "1/" 2 ^ -p : 2 ^ p)
-        }
-        for (i = 1; i <= n; i++) {
-            y = 38 + (i - 1) * 26; a = x(1); b = x(ratio[i]); if (b < a) { t = a; a = b; b = t }
-            printf "<text x=\"180\" y=\"%d\" text-anchor=\"end\">%s</text>", y + 14, name[i]
-            printf "<rect x=\"%g\" y=\"%d\" width=\"%g\" height=\"18\" fill=\"%s\"/>", a, y, b - a + 1, (ratio[i] >= 1 ? "#3a7d44" : "#b5483a")
-            printf "<text x=\"%g\" y=\"%d\">%.2f</text>\n", b + 6, y + 14, ratio[i]
-        }
-        print "</svg>"
-    }' "$out/median.tsv" >"$out/ratios.svg"
+awk -f tools/chart.awk "$out/table.md" >"$out/ratios.svg"
 printf 'bench: wrote %s\n' "$out/raw.tsv $out/table.md $out/ratios.svg" >&2
