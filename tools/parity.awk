@@ -51,22 +51,24 @@ function end_run() {
 }
 END {
     for (p = 1; p <= prefix_count; p++) {
-        prefix = prefixes[p]; shown = total = 0; missing = ""; end_run()
+        prefix = prefixes[p]; shown = total = unseen = 0; missing = ""; end_run()
         missing = ""
         for (k = 1; k <= last[prefix]; k++) if ((prefix "-" k) in known) total++
         for (k = 1; k <= last[prefix]; k++) {
             id = prefix "-" k
             if (!(id in where)) { if (id in known) add_missing(k); continue }
             if (!shown++) {
-                printf "\n### %s\n\n| item | tests | Go | midge, 1 loop | midge, 4 loops | unit |\n", prefix
+                printf "\n## %s\n\n| item | tests | Go | midge, 1 loop | midge, 4 loops | unit |\n", prefix
                 print "| --- | --- | --- | --- | --- | --- |"
             }
-            printf "| %s | %s | %s | %s | %s | %s |\n", id, where[id], cell(id, "go"), cell(id, "midge1"), cell(id, "midge4"), cell(id, "unit")
+            go = cell(id, "go")
+            if (go == "-" || go == "skip") { go = "never ran"; unseen++ }
+            printf "| %s | %s | %s | %s | %s | %s |\n", id, where[id], go, cell(id, "midge1"), cell(id, "midge4"), cell(id, "unit")
         }
         end_run()
         if (shown && total) {
-            printf "\n%d of %d items have tests.", shown, total
-            print missing == "" ? "" : " None yet: " missing "."
+            printf "\n%d of %d items have tests; %d of those never ran on the Go server.", shown, total, unseen
+            print missing == "" ? "" : " Without a test: " missing "."
         }
     }
 }

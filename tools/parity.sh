@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# parity.sh [FILTER]: plays all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
-# tests, and rewrites differences.md: the deliberate differences of docs/differences, then what was shown.
+# parity.sh [FILTER]: runs all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
+# tests, and rewrites docs/evidence.md and differences.md. Nothing is run twice.
+# parity.sh differences: runs nothing, and rewrites only differences.md from docs/differences/.
 #
-# With a FILTER (as scenario --only) it plays only those, prints, and leaves differences.md alone.
-# What fails is played once more, as in the test command: three servers' tests beside each other may be slow.
+# With a FILTER (as for scenario --only) it runs only those scenarios and changes no document.
 # Environment: NATS_SERVER (build/peer/nats-server), MIDGE (build/release/midge), TYPE (release).
 # Exit code 0 when nothing failed anywhere.
 set -euo pipefail
@@ -11,7 +11,6 @@ cd "$(dirname "$0")/.."
 type=${TYPE:-release}
 go=${NATS_SERVER:-build/peer/nats-server} midge=${MIDGE:-build/$type/midge}
 out=build/parity certs=build/certs
-mkdir -p "$out"
 failed=0
 
 say() { printf '\033[1m==> %s\033[0m\n' "$*" >&2; }
@@ -20,6 +19,29 @@ die() {
     exit 1
 }
 
+# Keeps the opening of differences.md, which is edited in place, and replaces what follows its marker.
+write_differences() {
+    local marker='^<!-- Generated from ' file text
+    grep -q "$marker" differences.md || die "differences.md has lost its marker"
+    text=$(
+        set -e
+        sed "/$marker/q" differences.md
+        for file in docs/differences/*.md; do
+            echo
+            # Headings move down, and relative links now start at the top of the tree.
+            sed -E 's/^#{2,3} /#### /; s/^# (.*): deliberate differences$/# \1/; s/^# /### /
+                    s#\]\(([a-z.][^):]*)\)#](docs/differences/\1)#g; s#docs/differences/\.\./#docs/#g' "$file"
+        done
+    )
+    printf '%s\n' "$text" >differences.md
+}
+
+if [ "${1:-}" = differences ]; then
+    write_differences
+    exit
+fi
+
+mkdir -p "$out"
 ./build.sh build "$type"
 [ -x "$go" ] || tests/prepare.sh || true
 [ -x "$go" ] || die "no Go server at $go (set NATS_SERVER)"
@@ -36,7 +58,7 @@ play() {
     local column=$1 program=$2 loops=$3 source filter=()
     [ -z "${FILTER:-}" ] || filter=(--only "$FILTER")
     say "scenarios on $column"
-    "build/$type/tests/scenario" --server "$program" --loops "$loops" --certs "$certs" --again --results "$out/$column.tsv" \
+    "build/$type/tests/scenario" --server "$program" --loops "$loops" --certs "$certs" --results "$out/$column.tsv" \
         "${filter[@]}" tests/scenarios >"$out/$column.log" || failed=1
     grep -E '^FAIL' "$out/$column.log" || true
     tail -1 "$out/$column.log"
@@ -69,7 +91,7 @@ client() {
     shift 4
     say "$(basename "$source") on $column"
     local -x MIDGE_CREDS=$PWD/build/$type/midge-creds SERVER_UNDER_TEST=$program LOOPS=$loops CERTS=$certs
-    "$@" >"$out/$column-client.log" 2>&1 || "$@" >"$out/$column-client.log" 2>&1 || status=FAIL
+    "$@" >"$out/$column-client.log" 2>&1 || status=FAIL
     ! grep -q '^SKIP' "$out/$column-client.log" || status=SKIP
     [ $status != FAIL ] || { failed=1 && cat "$out/$column-client.log"; }
     tail -1 "$out/$column-client.log"
@@ -103,27 +125,26 @@ for source in tests/{unit,sim,raft_process}/test_*.c; do
     printf '%s\t%s\t\t%s\n' $status "$name" "$ids" >>"$out/unit.tsv"
 done
 
-say "writing differences.md"
+say "writing docs/evidence.md and differences.md"
 for column in "$out"/*.tsv; do LC_ALL=C sort -t $'\t' -k 2,2 -o "$column" "$column"; done # they came as they ended
 {
     cat <<'TEXT'
-# Differences from the Go server, and the evidence for what does not differ
+# Evidence of compatibility
 
-Written by `./build.sh parity`: do not edit here. The deliberate differences come from `docs/differences/`, the tables
-from the scenarios of `tests/scenarios`, the real clients of `tests/clients` and the unit tests, by the ids of the
-acceptance lists in `docs/spec/` that each names.
+`./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](spec/), with the
+tests that name it in a `covers:` line. [differences.md](../differences.md) lists where midge differs on purpose.
 
-A cell says how many tests of the item passed on that server: `ok 3`; `FAILED 1 of 3` when one did not; `skip` when
-none may run there (the scenario says why); `-` when there is none. Unit tests look inside, so they know no Go column.
+| Column | Counts |
+| --- | --- |
+| Go, midge | Scenarios and client programs that passed on that server (`ok 3`) or did not (`FAILED 1 of 3`). `skip` means that they may not run there, and `-` that there are none. |
+| unit | Unit test *programs* that name the item and passed as a whole. They test midge alone. |
 
+**A row whose Go cell says `never ran` was not compared with the Go server by these tests.** It shows only that midge does
+what the specification says, and the specification may have misread the Go server.
 TEXT
-    for file in docs/differences/*.md; do
-        [ -f "$file" ] || continue
-        sed 's/^# /## /' "$file"
-        echo
-    done
-    echo "## Evidence"
+    printf '\nThese results are those of commit `%s`.\n' "$(git rev-parse --short=7 HEAD)"
     awk -f tools/parity.awk docs/spec/*.md "$out"/go.tsv "$out"/midge1.tsv "$out"/midge4.tsv "$out"/unit.tsv
-} >"$out/differences.md"
-mv "$out/differences.md" differences.md
+} >"$out/evidence.md"
+mv "$out/evidence.md" docs/evidence.md
+write_differences
 exit "$failed"
