@@ -1,4 +1,4 @@
-# midge: a NATS server in C whose every inbound byte goes through a generated parser.
+# midge: a NATS server in C.
 # Each folder is a module that is picked up whole: a new .c, grammar or test needs no line here.
 cmake_minimum_required(VERSION 3.25)
 project(midge VERSION 0.1.0 LANGUAGES C)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# test_identity.sh BUILD: docs/security.md as a reader follows it. Runs the commands of its first two parts as they stand, in
-# an empty folder; only the port is a free one.
+# test_identity.sh BUILD: runs the commands of "Operator mode with JWTs" in docs/security.md as written, in an empty
+# directory and on a free port.
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 build=$(realpath "$1") work=$build/identity-test manual=$PWD/docs/security.md modules=$PWD/build/npm/node_modules
@@ -19,11 +19,12 @@ serve() { # what another terminal does
 
 # commands TITLE: those of that part.
 commands() {
-    sed -n "/^## $1/,/^## /s/^    //p" "$manual" | sed "s/4222/$port/g; s/^midge -c midge.conf$/serve/"
+    sed -n "/^### $1/,/^### /p" "$manual" | sed -n '/^```sh$/,/^```$/{/^```/!p}' |
+        sed "s/4222/$port/g; s/^midge -c midge.conf$/serve/"
 }
 
-commands 'From an empty folder' >"$work/first.sh"
-commands 'Changes while the server runs' >"$work/second.sh"
+commands 'Create an operator' >"$work/first.sh"
+commands 'Revoke a user' >"$work/second.sh"
 cd "$work" || exit
 set -e
 # shellcheck source=/dev/null
