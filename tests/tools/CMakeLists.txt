@@ -25,3 +25,6 @@ if(NOT MIDGE_SANITIZE)
     add_test(NAME library COMMAND tests/tools/test_library.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(library PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77)
 endif()
+
+add_test(NAME manual COMMAND tests/tools/test_manual.py ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(manual PROPERTIES TIMEOUT 600)

@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""test_manual.py BUILD: checks the manual against the tree and against the server in BUILD.
+
+- Every link, and every path of the repository in backquotes, leads somewhere.
+- Every `conf` block passes `midge -t`.
+- Every `./build.sh COMMAND` exists, and the chart matches its table.
+- The `sh` blocks of README.md and docs/getting-started.md run, in order, and print the `text` blocks that follow them.
+  Their ports are replaced by free ones, `npm install` links the clients that the tests have already, and
+  `./build.sh run` starts the server in BUILD.
+"""
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+BUILD = Path(sys.argv[1]).resolve()
+MODULES = ROOT / "build/npm/node_modules"
+TOP = ("cmake", "docs", "examples", "fuzz", "grammar", "runtime", "server", "tests", "tools")
+FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
+counts = {"passed": 0, "failed": 0, "skipped": 0}
+
+
+def check(holds: bool, what: str) -> None:
+    counts["passed" if holds else "failed"] += 1
+    if not holds:
+        print("FAIL", what)
+
+
+def pages() -> list[Path]:
+    return sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / "tests/scenarios/README.md"])
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"^#+ (.*)$", FENCE.sub("", page.read_text()), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def path_exists(path: str) -> bool:
+    """A path may be a glob, and may have NAME for any name."""
+    return any(ROOT.glob(path.rstrip("/").replace("NAME", "*")))
+
+
+def check_references(page: Path) -> None:
+    name = page.relative_to(ROOT)
+    text = page.read_text()
+    prose = FENCE.sub("", text)
+    for link in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", prose)):
+        if re.match(r"[a-z]+:", link):
+            continue
+        file, _, anchor = link.partition("#")
+        target = page.parent / file if file else page
+        check(target.exists() and (not anchor or anchor in anchors(target)), f"{name}: link to {link}")
+    # The specifications cite the Go server's tree, which has a server/ too.
+    tops = [top for top in TOP if top != "server" or page.parent.name != "spec"]
+    for span in re.findall(r"`([^`\n]+)`", prose):
+        for path in re.findall(rf"(?:^| )((?:{'|'.join(tops)})/[\w./*\[\]-]*)", span):
+            check(path_exists(path), f"{name}: path {path}")
+    usage = (ROOT / "build.sh").read_text()
+    for command in set(re.findall(r"\./build\.sh ([a-z]+)", text)) - {"help"}:
+        check(re.search(rf"^  {command}\b", usage, re.M) is not None, f"{name}: ./build.sh {command}")
+
+
+def check_comments() -> None:
+    """Comments in the source refer to pages, too."""
+    for top in ("runtime", "server", "tests", "tools", "cmake"):
+        for file in (ROOT / top).rglob("*"):
+            if file.suffix in (".c", ".sh", ".mjs", ".cmake"):
+                for path in set(re.findall(r"\bdocs/[\w/-]+\.md", file.read_text(errors="replace"))):
+                    check(path_exists(path), f"{file.relative_to(ROOT)}: path {path}")
+
+
+def check_chart() -> None:
+    drawn = subprocess.check_output(["awk", "-f", "tools/chart.awk", "docs/performance.md"], cwd=ROOT, text=True)
+    check("<rect x=" in drawn and drawn == (ROOT / "docs/performance.svg").read_text(),
+          "docs/performance.svg is stale: run ./build.sh bench chart")
+
+
+def check_configurations(work: Path) -> None:
+    subprocess.run([ROOT / "tests/certs.sh", work / "certs", "few"], check=True)
+    found = 0
+    for page in pages():
+        for language, text in FENCE.findall(page.read_text()):
+            if language != "conf":
+                continue
+            found += 1
+            (work / "test.conf").write_text(text.replace("/etc/midge/", f"{work}/certs/"))
+            run = subprocess.run([BUILD / "midge", "-t", "-c", "test.conf"], cwd=work, capture_output=True,
+                                 text=True, env={**os.environ, "JS_KEY": "example"})
+            check(run.returncode == 0, f"{page.relative_to(ROOT)}: {run.stderr}{text}")
+    check(found > 0, "the manual has no conf block")
+
+
+def reserve_port() -> socket.socket:
+    """The socket is bound but does not listen: the server can take its port, and the kernel gives it to no other."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return holder
+
+
+# `./build.sh check` and `test` are what runs this program.
+PRELUDE = """
+npm() {
+    [ "$1" = install ] && shift && ln -s "$MODULES" node_modules && (cd node_modules && ls -d "$@" >/dev/null)
+}
+build_sh() {
+    [ "$1" = run ] || return 0
+    shift
+    midge "$@" -p 4222 -l run.log &
+    until grep -qs 'Server is ready' run.log; do kill -0 $! || return; sleep 0.1; done
+}
+trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
+"""
+
+
+def run_script(script: str, work: Path) -> None:
+    env = {**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "MODULES": str(MODULES)}
+    env.pop("NATS_URL", None)
+    with (work / "stderr").open("w") as errors:
+        shell = subprocess.Popen(["bash", "-c", script], cwd=work, env=env, stdin=subprocess.DEVNULL, stderr=errors,
+                                 start_new_session=True)
+        try:
+            shell.wait(240)
+        except subprocess.TimeoutExpired:
+            os.killpg(shell.pid, signal.SIGKILL)
+            shell.wait()
+            check(False, f"the commands in {work.name} did not end")
+
+
+def check_commands(name: str, work: Path) -> None:
+    steps: list[list[str]] = []  # the commands, and what they print
+    for language, text in FENCE.findall((ROOT / name).read_text()):
+        if language == "sh":
+            steps.append([text, ""])
+        elif language == "text":
+            steps[-1][1] = text
+    script = PRELUDE
+    for i, (commands, _) in enumerate(steps):
+        commands = commands.replace("./build.sh", "build_sh")
+        script += f"{{\n{commands}}} >{work}/{i}.out || echo failed >>{work}/{i}.out\n"
+    holders = {port: reserve_port() for port in set(re.findall(r"\b[468]22\d\b", script))}
+    script = re.sub(r"\b[468]22\d\b(?!/)", lambda m: str(holders[m[0]].getsockname()[1]), script)
+    work.mkdir()
+    run_script(script, work)
+    for holder in holders.values():
+        holder.close()
+    errors = (work / "stderr").read_text()
+    check(any(want for _, want in steps), f"{name} shows no output")
+    check("Sanitizer" not in errors and "runtime error:" not in errors, f"{name}:\n{errors}")
+    for i, (commands, want) in enumerate(steps):
+        out = work / f"{i}.out"
+        got = out.read_text() if out.exists() else "(not run)\n"
+        check(got == want, f"{name}:\n{commands}printed:\n{got}instead of:\n{want}{errors}")
+
+
+def main() -> int:
+    for page in pages():
+        check_references(page)
+    check_comments()
+    check_chart()
+    with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
+        check_configurations(Path(work))
+        if (MODULES / "@nats-io/kv").is_dir():
+            check_commands("README.md", Path(work) / "readme")
+            check_commands("docs/getting-started.md", Path(work) / "tour")
+        else:
+            print("SKIP the commands of the manual: no JavaScript client under build/npm, run tests/prepare.sh")
+            counts["skipped"] += 1
+    print("{passed} passed, {failed} failed, {skipped} skipped".format(**counts))
+    return 1 if counts["failed"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
