@@ -90,26 +90,12 @@ static void answer(struct claims_call *call)
     free(json.ptr);
 }
 
-static void free_wish(struct net_task *task, struct net_loop *l)
-{
-    (void)l;
-    free(task);
-}
-
 /* Nobody waits for them, but an account imports from them. */
 static void fetch_exporters(const struct claims_call *call)
 {
-    struct client_host *h = call->claims->host;
     slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, account;
-    while (next_text(&rest, &account)) {
-        struct account_wish *w = calloc(1, sizeof *w);
-        if (w == NULL)
-            return;
-        *w = (struct account_wish){.task = {.fn = free_wish}, .loop = call->claims->loop};
-        memcpy(w->account, account.ptr, account.len);
-        if (call->claims->loop->stopping || !h->fetch(h->fetch_ctx, w))
-            free(w);
-    }
+    while (next_text(&rest, &account))
+        accounts_lookup(&call->claims->host->accounts, account);
 }
 
 static void done(struct tenant_task *task)
@@ -312,7 +298,6 @@ void claims_start(struct claims *c)
     c->loop = &c->host->loops->loops[0];
     c->delivery = delivery_on(c->host->delivery, c->loop);
     c->resolver = settings_options(client_settings(c->host))->operator.resolver;
-    c->last_wish = &c->queue;
     if (accounts_trust(t) != NULL && c->resolver.kind == OPT_RESOLVER_URL) {
         c->source.look = claims_fetch;
         tenants_set_source(c->tenants, &c->source);

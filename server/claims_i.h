@@ -31,8 +31,11 @@ struct claims {
     struct opt_resolver resolver; /* numbers and kind only */
     struct net_timer sync, expiry;
     struct claims_lookup *lookups;
-    unsigned fetching;                       /* requests to an account server under way ... */
-    struct account_wish *queue, **last_wish; /* ... and who waits for his turn */
+    /* Requests to an account server, by account_wish.background: how many are under way, and which wait. */
+    struct claims_queue {
+        unsigned fetching;
+        struct account_wish *first, **last;
+    } queues[2];
     uint64_t next_lookup;
     char inbox[CLAIMS_INBOX_MAX]; /* "$SYS._INBOX.XXXXXXXX." */
 };

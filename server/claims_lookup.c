@@ -12,7 +12,7 @@ struct claims_lookup {
     struct claims *claims;
     struct account_wish *wish;
     struct net_timer timer;
-    uint64_t id;
+    char id[24];    /* the last token of its reply subject */
     uint32_t asked; /* servers that may still answer */
 };
 
@@ -51,10 +51,11 @@ void claims_look(struct tenant_source *s, struct account_wish *w)
         tenants_grant(c->tenants, w);
         return;
     }
-    *l = (struct claims_lookup){.next = c->lookups, .claims = c, .wish = w, .id = ++c->next_lookup};
+    *l = (struct claims_lookup){.next = c->lookups, .claims = c, .wish = w};
+    snprintf(l->id, sizeof l->id, "%llu", (unsigned long long)++c->next_lookup);
     c->lookups = l;
     snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", w->account);
-    snprintf(reply, sizeof reply, "%s%llu", c->inbox, (unsigned long long)l->id);
+    snprintf(reply, sizeof reply, "%s%s", c->inbox, l->id);
     int64_t wait = c->resolver.timeout_ns > 0 ? c->resolver.timeout_ns : TIMEOUT_NS;
     claims_send(c, slice_str(subject), slice_str(reply), SLICE_EMPTY, &l->asked);
     if (l->asked == 0 || !net_arm(c->loop, &l->timer, c->loop->now + wait, on_timeout, l))
@@ -63,13 +64,10 @@ void claims_look(struct tenant_source *s, struct account_wish *w)
 
 static struct claims_lookup *find(struct claims *c, slice id)
 {
-    char text[24];
-    for (struct claims_lookup *l = c->lookups; l != NULL; l = l->next) {
-        snprintf(text, sizeof text, "%llu", (unsigned long long)l->id);
-        if (slice_eq_str(id, text))
-            return l;
-    }
-    return NULL;
+    struct claims_lookup *l = c->lookups;
+    while (l != NULL && !slice_eq_str(id, l->id))
+        l = l->next;
+    return l;
 }
 
 /* To a lookup, or what a full server sends since its tokens are others. */
@@ -105,7 +103,7 @@ void claims_answered(struct claims *c, const struct letter *letter)
 
 /* ---- an account server: a few requests at a time, each a job ---- */
 
-enum { FETCHES_MAX = 2 };
+enum { FETCHES_MAX = 2 }; /* of each queue: background loads never hold up a login */
 
 struct claims_fetch {
     struct claims *claims;
@@ -116,7 +114,7 @@ struct claims_fetch {
     char err[TOKEN_ERROR_MAX];
 };
 
-static void next_fetch(struct claims *c);
+static void next_fetch(struct claims *c, struct claims_queue *q);
 
 static void fetch(void *ctx)
 {
@@ -128,7 +126,8 @@ static void fetched(void *ctx)
 {
     struct claims_fetch *f = ctx;
     struct claims *c = f->claims;
-    c->fetching--;
+    struct claims_queue *q = &c->queues[f->wish->background];
+    q->fetching--;
     struct claims_call *call = f->text == NULL
                                    ? NULL
                                    : claims_call_new(c, CLAIMS_ANSWER, slice_str(f->wish->account),
@@ -143,22 +142,20 @@ static void fetched(void *ctx)
     }
     free(f->text);
     free(f);
-    next_fetch(c);
+    next_fetch(c, q);
 }
 
-static void next_fetch(struct claims *c)
+static void next_fetch(struct claims *c, struct claims_queue *q)
 {
-    while (c->queue != NULL && c->fetching < FETCHES_MAX) {
-        struct account_wish *w = c->queue;
+    while (q->first != NULL && q->fetching < FETCHES_MAX) {
+        struct account_wish *w = q->first;
         struct claims_fetch *f = c->loop->stopping ? NULL : calloc(1, sizeof *f);
         struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
-        c->queue = w->next;
-        if (c->queue == NULL)
-            c->last_wish = &c->queue;
+        q->first = w->next;
         if (f != NULL)
             *f = (struct claims_fetch){.claims = c, .wish = w, .resolver = c->resolver};
         if (f != NULL && env_job(c->loop->el, &job) >= 0) {
-            c->fetching++;
+            q->fetching++;
             continue;
         }
         free(f);
@@ -174,19 +171,21 @@ void claims_fetch(struct tenant_source *s, struct account_wish *w)
         return;
     }
     w->next = NULL;
-    *c->last_wish = w;
-    c->last_wish = &w->next;
-    next_fetch(c);
+    struct claims_queue *q = &c->queues[w->background];
+    *(q->first == NULL ? &q->first : q->last) = w;
+    q->last = &w->next;
+    next_fetch(c, q);
 }
 
 void claims_drop_lookups(struct claims *c)
 {
-    while (c->queue != NULL) {
-        struct account_wish *w = c->queue;
-        c->queue = w->next;
-        tenants_grant(c->tenants, w);
+    for (struct claims_queue *q = c->queues; q < c->queues + 2; q++) {
+        while (q->first != NULL) {
+            struct account_wish *w = q->first;
+            q->first = w->next;
+            tenants_grant(c->tenants, w);
+        }
     }
-    c->last_wish = &c->queue;
     for (struct claims_lookup *l = c->lookups, *next; l != NULL; l = next) {
         next = l->next;
         give_up(l);

@@ -3,6 +3,7 @@
 
 #include "account/claimed.h"
 #include "identity/check.h"
+#include "server/tenant_demands.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,7 +36,8 @@ static const char *take_in(struct tenant_work *w, struct token *t, bool wanted)
     struct token *old = tenant_set_find(w->set, t->subject);
     if (old != NULL && memcmp(old->hash, t->hash, sizeof old->hash) == 0)
         return NULL;
-    if (old == NULL && !wanted && !tenant_set_wants(w->set, t->subject))
+    if (old == NULL && !wanted && !tenant_demands_has(w->demands, t->subject) &&
+        !tenant_set_wants(w->set, t->subject))
         return NULL;
     const char *why = tenant_set_put(w->set, t, w->now);
     if (why != NULL)

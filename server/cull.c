@@ -148,8 +148,20 @@ static void numbers_taken(void *ctx)
     free_newest(n);
 }
 
-void cull_account(struct client_host *h, const struct account *a, int64_t excess)
+static int64_t excess_of(const struct ledger *l)
 {
+    int64_t limit = ledger_limit(l), used = ledger_used(l);
+    return limit >= 0 && used > limit ? used - limit : 0;
+}
+
+bool cull_is_due(const struct account *a)
+{
+    return excess_of(&a->connections) > 0;
+}
+
+void cull_account(struct client_host *h, const struct account *a)
+{
+    int64_t excess = excess_of(&a->connections);
     struct newest *n = excess > 0 ? calloc(1, sizeof *n) : NULL;
     if (n == NULL)
         return;
@@ -157,4 +169,12 @@ void cull_account(struct client_host *h, const struct account *a, int64_t excess
     pthread_mutex_init(&n->lock, NULL);
     if (net_gather(h->loops, take_numbers, numbers_taken, n) < 0)
         free_newest(n);
+}
+
+void cull_accounts(struct client_host *h)
+{
+    const struct accounts *all = accounts_now(&h->accounts);
+    const struct account *a;
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++)
+        cull_account(h, a);
 }

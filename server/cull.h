@@ -13,7 +13,11 @@ void cull_excess(struct client_host *h);
 void cull_unpinned(struct client_host *h);
 
 struct account;
-/* [any loop, online] So many of an account that has more than it may, on all servers together. */
-void cull_account(struct client_host *h, const struct account *a, int64_t excess);
+/* Returns whether the account has more connections here than its limits leave for this server. */
+bool cull_is_due(const struct account *a);
+/* [any loop, online] Closes the account's newest connections until its limits hold again. */
+void cull_account(struct client_host *h, const struct account *a);
+/* The same for every account. */
+void cull_accounts(struct client_host *h);
 
 #endif

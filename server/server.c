@@ -199,26 +199,21 @@ void server_take_settings(struct net_loop *l, void *ctx)
         mqtt_loop_reloaded(mqtt_server_host(s->mqtt), l);
     if (s->jetstream != NULL)
         js_node_loop_reloaded(s->jetstream, l);
+    if (l->index == 0 && s->system != NULL)
+        system_accounts_changed(s->system);
 }
 
-/* [a loop] Accounts that may have fewer connections than they have. */
-static void cull_accounts(void *ctx)
+/* [a loop] */
+static void all_have_settings(void *ctx)
 {
-    struct server *s = ctx;
-    const struct accounts *all = accounts_now(&s->host.accounts);
-    const struct account *a;
-    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
-        int64_t limit = ledger_limit(&a->connections);
-        if (limit >= 0 && ledger_used(&a->connections) > limit)
-            cull_account(&s->host, a, ledger_used(&a->connections) - limit);
-    }
+    cull_accounts(&((struct server *)ctx)->host);
 }
 
 /* [any thread, online] The accounts of operators are others now. */
 static void tenants_changed(void *ctx)
 {
     struct server *s = ctx;
-    if (net_gather(s->host.loops, server_take_settings, cull_accounts, s) < 0)
+    if (net_gather(s->host.loops, server_take_settings, all_have_settings, s) < 0)
         log_err(server_log(s), "out of memory: live connections keep what their accounts allowed");
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);

@@ -231,7 +231,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
     ocsp_start(s->host.ocsp, l);
     tenants_start(s->tenants, l);
     claims_start(s->claims);
-    preloads_begin(&s->host, s->options, l);
+    preloads_begin(&s->host, s->options);
     uint16_t port = listen_for_layers(s) ? listen_for_clients(s) : 0;
     if (port == 0) {
         cannot_start(s);

@@ -1,7 +1,9 @@
 #include "server/tenants.h"
 
+#include "fabric/leaf_nodes.h"
 #include "identity/check.h"
 #include "server/resolver_url.h"
+#include "server/tenant_demands.h"
 #include "server/tenant_set.h"
 #include <malloc.h>
 #include <midge/quote.h>
@@ -17,6 +19,8 @@ enum {
 };
 
 struct tenants {
+    struct account_loader loader; /* first */
+    struct tenant_demands *demands;
     struct tenants_config config;
     pthread_mutex_t lock;                      /* guards what follows */
     struct tenant_set *now;                    /* NULL: no operators */
@@ -26,8 +30,8 @@ struct tenants {
 
     struct net_task kick; /* a reload has changed `due` */
     _Atomic bool kicked;
-    _Atomic int wishes;  /* under way */
-    _Atomic int64_t due; /* Unix seconds at which the table must be made anew; 0: never */
+    _Atomic int wishes[2]; /* under way: of waiters, and in the background */
+    _Atomic int64_t due;   /* Unix seconds at which the table must be made anew; 0: never */
 
     /* The first loop's; while `busy` the job has `working`. */
     struct net_loop *loop; /* NULL: not started, or stopped */
@@ -35,6 +39,7 @@ struct tenants {
     struct account_wish *working;
     struct tenant_task *tasks, **last_task, *running;
     size_t task_count;
+    size_t remote_count;          /* background wishes that the source has */
     struct tenant_source *source; /* NULL: what is not here is nowhere */
     struct net_timer timer;
     bool busy, again;
@@ -189,6 +194,18 @@ static void load_stored(struct tenants *t, struct tenant_set *s, struct resolver
         disk_list(t->config.host->env->disk, path, on_stored, &stored); /* none: nothing is stored yet */
 }
 
+/* A leaf remote connects without a local login. An account that only a remote resolver has is fetched when
+ * the remote is dialled. */
+static void load_remotes(struct tenant_set *s, struct resolver *r, const struct options *o, int64_t now)
+{
+    char why[RESOLVER_ERROR_MAX];
+    for (size_t i = 0; i < o->leafnodes.remote_count; i++) {
+        slice account = o->leafnodes.remotes[i].account;
+        if (tenant_set_find(s, account) == NULL)
+            tenant_set_load(s, r, account, now, why);
+    }
+}
+
 /* What is in use stays so, if the new options still have it. */
 static void keep_loaded(struct tenants *t, struct tenant_set *s, struct resolver *r, int64_t now)
 {
@@ -254,6 +271,7 @@ bool tenants_prepare(struct tenants *t, const struct options *o, struct tenant_s
     }
     keep_loaded(t, s, r, now);
     load_stored(t, s, r, o, now);
+    load_remotes(s, r, o, now);
     keep_identity(t->now, s);
     resolver_close(t->next_resolver);
     t->next_resolver = r;
@@ -331,7 +349,7 @@ static bool load_wished(struct tenants *t, struct tenant_set *s, int64_t now)
 
 static bool run_tasks(struct tenants *t, struct tenant_set *s, int64_t now)
 {
-    struct tenant_work w = {.set = s, .resolver = t->resolver, .now = now};
+    struct tenant_work w = {.set = s, .resolver = t->resolver, .demands = t->demands, .now = now};
     for (struct tenant_task *task = t->running; task != NULL; task = task->next)
         task->run(task, &w);
     return w.changed;
@@ -382,7 +400,7 @@ static void answer_now(struct tenants *t, struct account_wish *w)
 {
     while (w != NULL) {
         struct account_wish *next = w->next;
-        atomic_fetch_sub(&t->wishes, 1);
+        atomic_fetch_sub(&t->wishes[w->background], 1);
         w->task.fn = w->done;
         net_post(w->loop, &w->task);
         w = next;
@@ -438,17 +456,28 @@ static void sort_wishes(struct tenants *t, struct account_wish *w)
     while (w != NULL) {
         struct account_wish *next = w->next;
         w->next = NULL;
-        if (!w->found && t->source != NULL && t->loop != NULL)
+        if (!w->found && t->source != NULL && t->loop != NULL &&
+            (!w->background || t->remote_count < TENANTS_REMOTE)) {
+            w->remote = w->background;
+            t->remote_count += w->remote;
             t->source->look(t->source, w);
-        else
+        } else {
             tenants_grant(t, w);
+        }
         w = next;
     }
 }
 
 void tenants_grant(struct tenants *t, struct account_wish *w)
 {
-    if (!w->found)
+    t->remote_count -= w->remote;
+    w->remote = false;
+    if (!w->found && w->background)
+        log_limited_key(
+            log_of(t), LOG_WRN, SLICE_LIT("account demand"),
+            "Account fetch failed: the resolver has no usable JWT for %s, which another server uses",
+            w->account);
+    else if (!w->found)
         log_wrn(log_of(t), "Account fetch failed: no token of %s can be had", w->account);
     w->next = NULL;
     answer(t, w);
@@ -555,13 +584,15 @@ static void on_wish(struct net_task *task, struct net_loop *l)
     begin(t);
 }
 
-static bool fetch(void *ctx, struct account_wish *w)
+static bool fetch(struct account_loader *loader, struct account_wish *w)
 {
-    struct tenants *t = ctx;
-    if (atomic_fetch_add(&t->wishes, 1) >= TENANTS_WISHES) {
-        atomic_fetch_sub(&t->wishes, 1);
+    struct tenants *t = (struct tenants *)loader;
+    if (atomic_fetch_add(&t->wishes[w->background], 1) >=
+        (w->background ? TENANT_DEMANDS_MAX : TENANTS_WISHES)) {
+        atomic_fetch_sub(&t->wishes[w->background], 1);
         return false;
     }
+    w->found = false;
     w->owner = t;
     w->done = w->task.fn;
     w->task.fn = on_wish;
@@ -569,9 +600,15 @@ static bool fetch(void *ctx, struct account_wish *w)
     return true;
 }
 
+static void demand(struct account_loader *loader, slice account)
+{
+    tenant_demands_add(((struct tenants *)loader)->demands, account);
+}
+
 void tenants_start(struct tenants *t, struct net_loop *first)
 {
     t->loop = first;
+    tenant_demands_run_on(t->demands, first);
     arm(t);
 }
 
@@ -581,6 +618,7 @@ void tenants_stop(struct tenants *t)
         return;
     net_disarm(t->loop, &t->timer);
     t->loop = NULL;
+    tenant_demands_run_on(t->demands, NULL);
     struct tenant_task *tasks = t->tasks;
     answer(t, t->first);
     t->first = NULL;
@@ -598,13 +636,18 @@ struct tenants *tenants_new(const struct tenants_config *cfg)
     if (t == NULL)
         return NULL;
     memset(t, 0, sizeof *t);
+    t->loader = (struct account_loader){.fetch = fetch, .demand = demand};
+    t->demands = tenant_demands_new(cfg->host->env, &t->loader);
+    if (t->demands == NULL) {
+        free(t);
+        return NULL;
+    }
     t->config = *cfg;
     t->last = &t->first;
     t->last_task = &t->tasks;
     pthread_mutex_init(&t->lock, NULL);
     epoch_reader_join(&t->reader, cfg->epochs);
-    cfg->host->fetch = fetch;
-    cfg->host->fetch_ctx = t;
+    cfg->host->accounts.loader = &t->loader;
     return t;
 }
 
@@ -615,6 +658,7 @@ void tenants_free(struct tenants *t)
     tenant_set_free(t->now);
     resolver_close(t->resolver);
     resolver_close(t->next_resolver);
+    tenant_demands_free(t->demands);
     epoch_reader_leave(&t->reader);
     pthread_mutex_destroy(&t->lock);
     free(t);

@@ -1,6 +1,7 @@
 /* tenants.h: the accounts of operator mode.
  *
- * Accounts are loaded when somebody wants them: a login, or an account that imports from them. What is loaded
+ * Accounts are loaded on demand (account/loader.h): for a login, for an account that imports from them, and
+ * when a route, a gateway, a leaf remote or a JetStream request or assignment names them. What is loaded
  * is a set of tokens, and each set becomes a table of accounts (account/accounts.h) that replaces the one
  * before as a whole, as a reload does; connections whose account has not changed notice nothing.
  *
@@ -9,7 +10,9 @@
  * hold the lock meanwhile. No loop ever waits for it.
  *
  * Limits: TENANTS_WISHES logins that wait for an account, TENANTS_TASKS requests; more are refused.
- * Facts: docs/spec/accounts-auth.md, 13.4, 14 and 16. */
+ * Background loads are counted apart, and at most TENANTS_REMOTE of them wait for a remote resolver, so that
+ * accounts that never resolve cannot crowd out logins or accounts that are stored here. Facts:
+ * docs/spec/accounts-auth.md, 13.4, 14 and 16. */
 #ifndef SERVER_TENANTS_H
 #define SERVER_TENANTS_H
 
@@ -17,7 +20,7 @@
 #include "delivery/import.h"
 #include "server/settings.h"
 
-enum { TENANTS_WISHES = 4096, TENANTS_TASKS = 4096 };
+enum { TENANTS_WISHES = 4096, TENANTS_TASKS = 4096, TENANTS_REMOTE = 256 };
 
 struct tenants;
 struct tenant_set;
@@ -44,11 +47,13 @@ void tenants_stop(struct tenants *t);
 /* ---- changes, by requests ---- */
 
 struct resolver;
+struct tenant_demands;
 
 /* What a task may look at and change. */
 struct tenant_work {
     struct tenant_set *set;
     struct resolver *resolver;
+    struct tenant_demands *demands;
     int64_t now;  /* Unix seconds */
     bool changed; /* out: the set is another one, and a table must be made of it */
 };

@@ -223,13 +223,10 @@ static void account_fetched(struct net_task *task, struct net_loop *l)
 /* It waits on for its account. false: nobody looks for it, or somebody has. */
 static bool fetch_account(struct client *c, struct auth_attempt *t)
 {
-    struct client_host *h = c->host;
-    if (t->fetched || h->fetch == NULL)
+    if (t->fetched)
         return false;
     t->fetched = true;
-    t->wish = (struct account_wish){.task = {.fn = account_fetched}, .loop = t->loop};
-    memcpy(t->wish.account, t->auth.wanted, sizeof t->wish.account);
-    return h->fetch(h->fetch_ctx, &t->wish);
+    return accounts_fetch(&c->host->accounts, slice_str(t->auth.wanted), &t->wish, t->loop, account_fetched);
 }
 
 static void auth_job_done(void *ctx)

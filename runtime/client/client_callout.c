@@ -136,11 +136,9 @@ static void judge(struct callout *q)
         end(q, &r);
         return;
     }
-    if (r.verdict == LOGIN_UNKNOWN && q->stage != FETCHING && q->host->fetch != NULL) {
+    if (r.verdict == LOGIN_UNKNOWN && q->stage != FETCHING) {
         q->stage = FETCHING;
-        q->wish = (struct account_wish){.task = {.fn = account_fetched}, .loop = q->loop};
-        memcpy(q->wish.account, wanted, sizeof q->wish.account);
-        if (q->host->fetch(q->host->fetch_ctx, &q->wish))
+        if (accounts_fetch(&q->host->accounts, slice_str(wanted), &q->wish, q->loop, account_fetched))
             return;
     }
     if (r.verdict == LOGIN_UNKNOWN)

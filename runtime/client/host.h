@@ -8,6 +8,7 @@
 
 #include "account/accounts.h"
 #include "account/auth.h"
+#include "account/loader.h"
 #include "base/ledger.h"
 #include "base/log.h"
 #include "delivery/delivery.h"
@@ -100,18 +101,6 @@ struct client_report {
     bool joined;        /* it is or was one of the account's connections; false: there was no room */
 };
 
-/* An account that the table has not, wanted by somebody who brings a token of it. The memory is the asker's
- * until the task has run on his loop; the table has the account then, or it is not to be had. */
-struct account_wish {
-    struct net_task task; /* first */
-    struct net_loop *loop;
-    struct account_wish *next; /* private, as what follows */
-    void *owner;
-    bool found;
-    void (*done)(struct net_task *task, struct net_loop *loop);
-    char account[CODEC_NKEY_PUBLIC + 1];
-};
-
 struct closed_ring;
 struct leaving;
 struct client_callouts;
@@ -147,9 +136,6 @@ struct client_host {
     /* [the client's loop] NULL: nobody is told. */
     void (*report)(void *ctx, struct delivery *d, const struct client_report *r);
     void *report_ctx;
-    /* [any loop] Operator mode. false: nobody can fetch it, or too many are wanted; the task does not run. */
-    bool (*fetch)(void *ctx, struct account_wish *w);
-    void *fetch_ctx;
     _Atomic bool lame_duck;
     /* Of the attempts in a row to connect to another server that fail, every how manieth is an error in the
      * log: before there ever was a connection, and after one ended. */

@@ -325,18 +325,10 @@ static void watch_for_leafs(struct account_link *link)
         sublist_set_remote(link->account->sublist, remote_changed);
 }
 
-static struct account_link *link_to(struct fabric *f, const struct account *a)
-{
-    struct account_link *link = f->links;
-    while (link != NULL && link->account != a)
-        link = link->next;
-    return link;
-}
-
 struct account_link *fabric_account(struct fabric *f, const struct account *a)
 {
     pthread_mutex_lock(&f->lock);
-    struct account_link *link = link_to(f, a);
+    struct account_link *link = atomic_load(&a->link);
     pthread_mutex_unlock(&f->lock);
     return link;
 }
@@ -349,13 +341,23 @@ struct account_link *fabric_first_link(struct fabric *f)
     return first;
 }
 
+static void follow_accounts(struct net_loop *l, void *ctx)
+{
+    const struct fabric *f = ctx;
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (set->routes[i]->link.conn.loop == l)
+            route_follow_accounts(set->routes[i]);
+    }
+}
+
 void fabric_accounts_changed(struct fabric *f)
 {
     const struct accounts *t = accounts_now(f->options.terms.accounts);
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
         struct account *a = accounts_at(t, i);
-        struct account_link *link = link_to(f, a);
+        struct account_link *link = atomic_load(&a->link);
         if (link != NULL)
             watch_for_leafs(link);
         if (link != NULL || (link = malloc(sizeof *link)) == NULL)
@@ -364,9 +366,14 @@ void fabric_accounts_changed(struct fabric *f)
         atomic_init(&link->dedicated, pool_is_dedicated(f, a->name));
         atomic_init(&link->slot, pool_slot(f, a->name));
         f->links = link;
+        atomic_store(&a->link, link);
         watch(link);
     }
+    bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);
+    if (routes && net_gather(f->options.terms.loops, follow_accounts, NULL, f) < 0)
+        log_err(f->options.terms.log,
+                "out of memory: interest of other servers in new accounts is not served");
     if (f->gateways != NULL)
         gateways_accounts_changed(f->gateways);
 }
@@ -625,6 +632,7 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
     while (f->links != NULL) {
         struct account_link *link = f->links;
         f->links = link->next;
+        atomic_store(&link->account->link, NULL);
         sublist_set_edge(link->account->sublist, NULL, NULL, false);
         sublist_set_remote(link->account->sublist, NULL);
         leaf_account_free(link->leafs);

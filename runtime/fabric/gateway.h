@@ -35,8 +35,10 @@ struct heard {
     } mode;
     bool again; /* A+ took A- back: it wants more than it says */
     struct told misses;
-    size_t plain, groups;    /* subscriptions */
-    struct account *account; /* NULL: this server has none of that name */
+    size_t plain, groups;     /* subscriptions */
+    struct account *account;  /* NULL: this server has none of that name */
+    struct held_account held; /* its interest while `account` is NULL */
+    bool moves;               /* during gateway_adopt: `account` is about to change */
     size_t len;
     char name[];
 };
@@ -58,7 +60,8 @@ struct gateway {
     slice user, password;     /* of the URL that was dialled */
     struct sid_map subs;      /* the other side's interest; keys are "account subject queue" */
     struct heard **heard;     /* by account, under the lock */
-    _Atomic size_t again;     /* accounts with that mark */
+    struct held_total held;
+    _Atomic size_t again; /* accounts with that mark */
     /* Inbound. */
     struct told told; /* under the lock; also how far each account has come (gateway_tell.c) */
     size_t strangers; /* under the lock: unknown accounts that it was told of */

@@ -3,6 +3,8 @@
 #include "fabric/gateway.h"
 #include "fabric/traced.h"
 
+#include "account/loader.h"
+
 #include <stdlib.h>
 
 #define RECENT (2 * INT64_C(1000000000)) /* ns until other clusters have heard of a subscription */
@@ -132,7 +134,7 @@ void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice
     struct gateway *g = gateway_of(l);
     struct gateways *gs = gateways_of(g);
     struct delivery *d = delivery_on(l->terms->delivery, l->conn.loop);
-    struct account *a = accounts_find(accounts_now(l->terms->accounts), in->account);
+    struct account *a = g->registered ? accounts_lookup(l->terms->accounts, in->account) : NULL;
     struct origin from = {.from = FROM_GATEWAY, .self = &l->peer};
     struct frame_message f;
     struct traced t;

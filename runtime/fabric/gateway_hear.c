@@ -5,6 +5,7 @@
  * that A+ has brought back, it is kept what they do not want, and the rest is sent (gateways_guess). */
 #include "fabric/gateway.h"
 
+#include "account/loader.h"
 #include "base/hash.h"
 
 #include <midge/subject.h>
@@ -38,12 +39,17 @@ static struct account *account_of(const struct gateway *g, slice name)
 static struct heard *find_or_add(struct gateway *g, slice account, enum heard_mode mode)
 {
     struct heard *h = find(g, account);
-    if (h != NULL || (h = calloc(1, sizeof *h + account.len)) == NULL)
+    if (h != NULL)
         return h;
+    struct account *loaded = account_of(g, account);
+    if ((loaded == NULL && !held_has_room(&g->link, &g->held, account)) ||
+        (h = calloc(1, sizeof *h + account.len)) == NULL)
+        return NULL;
+    g->held.names += loaded == NULL;
     struct heard **at = bucket_of(g, account);
     h->mode = mode;
     h->misses.seed = g->subs.seed;
-    h->account = account_of(g, account);
+    h->account = loaded;
     h->len = account.len;
     if (account.len > 0)
         memcpy(h->name, account.ptr, account.len);
@@ -62,12 +68,6 @@ static void set_again(struct gateway *g, struct heard *h, bool again)
 
 /* ---- subscriptions ---- */
 
-/* It waits for its account: in no sublist yet. */
-static inline bool waits(const struct sub *s)
-{
-    return s->max != 0;
-}
-
 static struct sub *make_sub(struct gateway *g, slice subject, slice queue, slice key)
 {
     struct sub *sub = sub_new(subject, queue, key, (struct sub_target *)&g->link.peer);
@@ -75,26 +75,62 @@ static struct sub *make_sub(struct gateway *g, slice subject, slice queue, slice
         return NULL;
     delivery_set_kind(sub, DELIVERY_ROUTE);
     sub->flags |= SUB_REMOTE;
-    sub->max = 1;
     return sub;
 }
 
-static void place(struct gateway *g, struct account *a, struct sub *sub)
+static slice name_of(const struct heard *h)
 {
-    if (a == NULL)
-        return;
-    sub->max = 0;
-    if (sublist_insert(a->sublist, &g->link.conn.loop->reader, sub) < 0)
-        sub->max = 1; /* without memory: as if the account were not here */
+    return slice_make(h->name, h->len);
 }
 
-static void drop(struct gateway *g, struct account *a, struct sub *sub)
+/* Returns the record of the account that the subscription's key begins with. */
+static struct heard *heard_of(const struct gateway *g, const struct sub *sub)
+{
+    slice key = sub_sid(sub);
+    const uint8_t *end = memchr(key.ptr, ' ', key.len);
+    return find(g, slice_first(key, (size_t)(end - key.ptr)));
+}
+
+static void count(struct gateway *g, struct heard *h, slice queue, size_t change)
+{
+    pthread_mutex_lock(&g->lock);
+    *(queue.len > 0 ? &h->groups : &h->plain) += change;
+    pthread_mutex_unlock(&g->lock);
+}
+
+/* Puts a new subscription into its account's sublist, or holds it until the account is loaded. Frees it when
+ * neither is possible. */
+static void add(struct gateway *g, struct heard *h, struct sub *sub)
+{
+    if (sub == NULL)
+        return;
+    if (!sid_map_insert(&g->subs, sub)) {
+        sub_free(sub);
+    } else if (h->account != NULL ? sublist_insert(h->account->sublist, &g->link.conn.loop->reader, sub) >= 0
+                                  : held_add(&g->link, &g->held, &h->held, name_of(h), sub)) {
+        count(g, h, sub_queue(sub), 1);
+    } else {
+        sid_map_remove(&g->subs, sub);
+        sub_free(sub);
+    }
+}
+
+/* Frees a subscription that is no longer in g->subs. */
+static void release(struct gateway *g, struct heard *h, struct sub *sub)
+{
+    count(g, h, sub_queue(sub), SIZE_MAX);
+    if (h->account != NULL) {
+        sublist_remove(h->account->sublist, &g->link.conn.loop->reader, sub);
+    } else {
+        held_remove(&g->held, &h->held, sub);
+        sub_free(sub);
+    }
+}
+
+static void drop(struct gateway *g, struct heard *h, struct sub *sub)
 {
     sid_map_remove(&g->subs, sub);
-    if (waits(sub))
-        sub_free(sub);
-    else
-        sublist_remove(a->sublist, &g->link.conn.loop->reader, sub);
+    release(g, h, sub);
 }
 
 /* "account subject queue" */
@@ -110,30 +146,17 @@ static slice key_of(const struct codec_fabric_interest *in, char *room, size_t s
     return slice_make(to, (size_t)n);
 }
 
-static void count(struct gateway *g, struct heard *h, slice queue, size_t change)
-{
-    pthread_mutex_lock(&g->lock);
-    *(queue.len > 0 ? &h->groups : &h->plain) += change;
-    pthread_mutex_unlock(&g->lock);
-}
-
 static void store(struct gateway *g, struct heard *h, const struct codec_fabric_interest *in, bool gained)
 {
     char room[KEY_MAX], *longer;
     slice key = key_of(in, room, sizeof room, &longer);
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&g->subs, key);
-    if (gained && known == NULL && key.len > 0) {
-        struct sub *sub = make_sub(g, in->subject, in->queue, key);
-        if (sub != NULL && sid_map_insert(&g->subs, sub)) {
-            count(g, h, in->queue, 1);
-            place(g, h->account, sub);
-        } else if (sub != NULL) {
-            sub_free(sub);
-        }
-    } else if (!gained && known != NULL) {
-        count(g, h, in->queue, SIZE_MAX);
-        drop(g, h->account, known);
-    }
+    if (gained && h->account == NULL)
+        accounts_lookup(g->link.terms->accounts, in->account);
+    if (gained && known == NULL && key.len > 0)
+        add(g, h, make_sub(g, in->subject, in->queue, key));
+    else if (!gained && known != NULL)
+        drop(g, h, known);
     free(longer);
 }
 
@@ -179,13 +202,12 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
 static void drop_plain(struct gateway *g, struct heard *h)
 {
     size_t at = 0;
-    for (struct sub *sub; (sub = sid_map_next(&g->subs, &at)) != NULL;) {
+    for (struct sub *sub; h->plain > 0 && (sub = sid_map_next(&g->subs, &at)) != NULL;) {
         slice key = sub_sid(sub);
         if (sub_has_queue(sub) || key.len <= h->len || key.ptr[h->len] != ' ' ||
             memcmp(key.ptr, h->name, h->len) != 0)
             continue;
-        count(g, h, SLICE_EMPTY, SIZE_MAX);
-        drop(g, h->account, sub);
+        drop(g, h, sub);
         at--;
     }
 }
@@ -230,60 +252,69 @@ void gateway_on_all(struct gateway *g, slice account, bool ended)
 
 /* ---- accounts of this server that come and go ---- */
 
-/* Put one subscription where its account is now. */
-static void move(struct gateway *g, struct heard *h, struct account *to, struct sub *sub)
+/* Marks the accounts that were loaded, removed or replaced, and returns how many subscriptions they have. */
+static size_t mark_moves(struct gateway *g, const struct accounts *t)
 {
-    if (waits(sub)) {
-        place(g, to, sub);
-        return;
-    }
-    struct sub *again = make_sub(g, sub_subject(sub), sub_queue(sub), sub_sid(sub));
-    drop(g, h->account, sub);
-    if (again != NULL && !sid_map_insert(&g->subs, again))
-        sub_free(again);
-    else if (again != NULL)
-        place(g, to, again);
-}
-
-static void move_all(struct gateway *g, struct heard *h, struct account *to)
-{
-    size_t at = 0, count = 0;
-    struct sub **subs = malloc((g->subs.count + 1) * sizeof(struct sub *));
-    for (struct sub *sub; subs != NULL && (sub = sid_map_next(&g->subs, &at)) != NULL;) {
-        slice key = sub_sid(sub);
-        if (key.len > h->len && key.ptr[h->len] == ' ' && memcmp(key.ptr, h->name, h->len) == 0)
-            subs[count++] = sub;
-    }
-    for (size_t i = 0; i < count; i++)
-        move(g, h, to, subs[i]);
-    free(subs);
-}
-
-void gateway_adopt(struct gateway *g)
-{
+    size_t subs = 0;
     for (size_t i = 0; i < HEARD_BUCKETS; i++) {
         for (struct heard *h = g->heard[i]; h != NULL; h = h->next) {
-            struct account *now = account_of(g, slice_make(h->name, h->len));
-            if (now == h->account)
-                continue;
-            move_all(g, h, now);
-            h->account = now;
+            h->moves = accounts_find(t, name_of(h)) != h->account;
+            subs += h->moves ? h->plain + h->groups : 0;
         }
     }
+    return subs;
+}
+
+/* Returns a record whose interest is incomplete though its account is loaded now, or NULL. */
+static const struct heard *rebind(struct gateway *g, const struct accounts *t)
+{
+    const struct heard *incomplete = NULL;
+    for (size_t i = 0; i < HEARD_BUCKETS; i++) {
+        for (struct heard *h = g->heard[i]; h != NULL; h = h->next) {
+            if (!h->moves)
+                continue;
+            g->held.names -= h->account == NULL;
+            h->account = accounts_find(t, name_of(h));
+            g->held.names += h->account == NULL;
+            incomplete = h->account != NULL && h->held.incomplete ? h : incomplete;
+        }
+    }
+    return incomplete;
+}
+
+/* Costs one pass over the subscriptions, however many accounts have changed. */
+void gateway_adopt(struct gateway *g)
+{
+    const struct accounts *t = accounts_now(g->link.terms->accounts);
+    size_t moving = mark_moves(g, t), copied = 0, at = 0;
+    struct sub **copies = calloc(moving + 1, sizeof(struct sub *));
+    if (copies == NULL) {
+        link_close(&g->link, "Read Error");
+        return;
+    }
+    for (struct sub *sub; copied < moving && (sub = sid_map_next(&g->subs, &at)) != NULL;) {
+        struct heard *h = heard_of(g, sub);
+        if (!h->moves)
+            continue;
+        copies[copied++] = make_sub(g, sub_subject(sub), sub_queue(sub), sub_sid(sub));
+        drop(g, h, sub);
+        at--; /* another one may have moved into its slot */
+    }
+    const struct heard *incomplete = rebind(g, t);
+    for (size_t i = 0; i < copied; i++) {
+        if (copies[i] != NULL)
+            add(g, heard_of(g, copies[i]), copies[i]);
+    }
+    free(copies);
+    if (incomplete != NULL)
+        held_resync(&g->link, name_of(incomplete));
 }
 
 void gateway_forget(struct gateway *g)
 {
     size_t at = 0;
-    for (struct sub *sub; (sub = sid_map_next(&g->subs, &at)) != NULL;) {
-        slice key = sub_sid(sub);
-        const uint8_t *end = memchr(key.ptr, ' ', key.len);
-        const struct heard *h = find(g, slice_first(key, (size_t)(end - key.ptr)));
-        if (waits(sub))
-            sub_free(sub);
-        else
-            sublist_remove(h->account->sublist, &g->link.conn.loop->reader, sub);
-    }
+    for (struct sub *sub; (sub = sid_map_next(&g->subs, &at)) != NULL;)
+        release(g, heard_of(g, sub), sub);
     sid_map_free(&g->subs);
     pthread_mutex_lock(&g->lock);
     for (size_t i = 0; i < HEARD_BUCKETS; i++) {

@@ -1,13 +1,5 @@
-/* What each side of a route wants: docs/spec/fabric.md 3.10. */
+/* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
 #include "fabric/leaf.h"
-
-#include <midge/subject.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#define KEY_MAX 512 /* keys up to here need no memory */
-
-/* ---- ours, told to the peer ---- */
 
 static void write_line(struct route *r, struct touched *t, const struct account *a, const struct told_key *k,
                        uint64_t number)
@@ -95,26 +87,26 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
     (void)caller;
     (void)before;
     tell_leafs(ctx, SLICE_EMPTY, subject, queue, after);
-    if (p->at != NULL && p->at->leafs != NULL)
+    if (p->at->leafs != NULL)
         leaf_each_origin(p->at->leafs, subject, queue, tell_leafs, ctx);
 }
 
-/* A page of one account's interest a turn: a million subscriptions hold up nobody. */
+/* Advertises one page of one account's interest a turn. The walk follows the fabric's list, which only grows
+ * at its head: accounts that are loaded meanwhile advertise themselves, and none is skipped. */
 static void replay_some(void *ctx)
 {
     struct route *r = ctx;
     struct net_loop *l = r->link.conn.loop;
-    struct account *a = accounts_at(accounts_now(r->link.terms->accounts), r->replay_account);
-    if (a == NULL || r->link.conn.closing) {
+    struct account_link *at = r->replay_at;
+    if (at == NULL || r->link.conn.closing) {
         r->retells = false;
         return;
     }
-    struct present p = {r, a, fabric_account(fabric_of(r), a)};
-    struct account_link as = {.account = a};
-    atomic_init(&as.dedicated, pool_is_dedicated(fabric_of(r), a->name));
-    atomic_init(&as.slot, pool_slot(fabric_of(r), a->name));
-    if (!pool_serves(r, &as) || !sublist_replay_step(a->sublist, &r->replay, &l->reader, tell_present, &p)) {
-        r->replay_account++;
+    struct present p = {r, at->account, at};
+    bool removed = accounts_find(accounts_now(r->link.terms->accounts), at->account->name) != at->account;
+    if (removed || !pool_serves(r, at) ||
+        !sublist_replay_step(at->account->sublist, &r->replay, &l->reader, tell_present, &p)) {
+        r->replay_at = at->next;
         r->replay = (struct sublist_scan){0};
     }
     net_arm(l, &r->replay_timer, l->now, replay_some, r);
@@ -125,137 +117,21 @@ void route_begin_interest(struct route *r)
     pthread_mutex_lock(&r->lock);
     r->tells = true;
     pthread_mutex_unlock(&r->lock);
-    replay_some(r);
+    route_tell_anew(r, false);
 }
 
 void route_tell_anew(struct route *r, bool all)
 {
     r->retells = r->retells || all;
-    r->replay_account = 0;
+    r->replay_at = fabric_first_link(fabric_of(r));
     r->replay = (struct sublist_scan){0};
     replay_some(r);
 }
 
-/* ---- the peer's ---- */
-
-/* "origin account subject queue": what one line is about, and the subscription's sid. */
-static slice key_of(const struct codec_fabric_interest *in, char *room, size_t size, char **longer)
+void route_end_interest(struct route *r)
 {
-    size_t need = in->origin.len + in->account.len + in->subject.len + in->queue.len + 4;
-    *longer = need > size ? malloc(need) : NULL;
-    char *to = need > size ? *longer : room;
-    if (to == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(to, need, "%.*s %.*s %.*s %.*s", LOG_SLICE(in->origin), LOG_SLICE(in->account),
-                     LOG_SLICE(in->subject), LOG_SLICE(in->queue));
-    return slice_make(to, (size_t)n);
-}
-
-static void remove_interest(struct route *r, struct account *a, struct sub *sub)
-{
-    atomic_fetch_sub_explicit(&r->interests, 1, memory_order_relaxed);
-    sid_map_remove(&r->subs, sub);
-    sublist_remove(a->sublist, &r->link.conn.loop->reader, sub);
-}
-
-/* `known` says the same with another weight, or is NULL. It goes last: leaf nodes and other clusters must not
- * hear that nobody is left. */
-static void add_interest(struct route *r, struct account *a, const struct codec_fabric_interest *in,
-                         slice key, struct sub *known)
-{
-    struct sub *sub = sub_new(in->subject, in->queue, key, (struct sub_target *)&r->link.peer);
-    if (sub == NULL)
-        return;
-    delivery_set_kind(sub, DELIVERY_ROUTE);
-    sub->flags |= SUB_REMOTE | (in->origin.len > 0 ? DELIVERY_SUB_LEAF_ORIGIN : 0);
-    if (in->queue.len > 0)
-        sub->weight = (uint16_t)(in->weight > SUB_WEIGHT_MAX ? SUB_WEIGHT_MAX
-                                 : in->weight > 0            ? in->weight
-                                                             : 1);
-    if (sublist_insert(a->sublist, &r->link.conn.loop->reader, sub) < 0) {
-        sub_free(sub);
-        return;
-    }
-    if (known != NULL)
-        remove_interest(r, a, known);
-    if (sid_map_insert(&r->subs, sub))
-        atomic_fetch_add_explicit(&r->interests, 1, memory_order_relaxed);
-    else
-        sublist_remove(a->sublist, &r->link.conn.loop->reader, sub);
-}
-
-void route_on_interest(struct link *l, const struct codec_fabric_interest *said, bool gained)
-{
-    struct route *r = route_of(l);
-    struct codec_fabric_interest whole = *said, *in = &whole;
-    if (r->account[0] != '\0')
-        whole.account = slice_str(r->account);
-    char room[KEY_MAX], *longer;
-    struct account *a = accounts_find(accounts_now(r->link.terms->accounts), in->account);
-    if (a == NULL || !codec_subject_is_subscription(in->subject)) {
-        link_log(l, LOG_DBG, "interest in an unknown account or an invalid subject was ignored");
-        return;
-    }
-    if (gained && !route_may(rights_of(fabric_of(r))->export, in->subject)) {
-        link_log(l, LOG_DBG, "interest in \"%.*s\" was ignored: it is not exported", LOG_SLICE(in->subject));
-        return;
-    }
-    slice key = key_of(in, room, sizeof room, &longer);
-    struct sub *known = key.len == 0 ? NULL : sid_map_find(&r->subs, key);
-    if (known != NULL && !gained)
-        remove_interest(r, a, known);
-    else if (key.len > 0 && gained && (known == NULL || in->queue.len > 0))
-        add_interest(r, a, in, key, known);
-    free(longer);
-}
-
-/* The account in a subscription's sid. */
-static struct account *account_of(struct route *r, const struct sub *sub)
-{
-    slice key = sub_sid(sub);
-    const uint8_t *from = memchr(key.ptr, ' ', key.len);
-    slice rest = slice_from(key, (size_t)(from - key.ptr) + 1);
-    const uint8_t *to = memchr(rest.ptr, ' ', rest.len);
-    return accounts_find(accounts_now(r->link.terms->accounts),
-                         slice_make(rest.ptr, (size_t)(to - rest.ptr)));
-}
-
-void route_drop_unexported(struct route *r)
-{
-    const struct codec_permission *export = rights_of(fabric_of(r))->export;
-    size_t at = 0;
-    for (struct sub *sub; (sub = sid_map_next(&r->subs, &at)) != NULL;) {
-        struct account *a = route_may(export, sub_subject(sub)) ? NULL : account_of(r, sub);
-        if (a == NULL)
-            continue;
-        remove_interest(r, a, sub);
-        at--;
-    }
-}
-
-void route_drop_account(struct route *r, slice account)
-{
-    size_t at = 0;
-    for (struct sub *sub; (sub = sid_map_next(&r->subs, &at)) != NULL;) {
-        struct account *a = account_of(r, sub);
-        if (a == NULL || !slice_eq(a->name, account))
-            continue;
-        remove_interest(r, a, sub);
-        at--;
-    }
-}
-
-void route_drop_interest(struct route *r)
-{
-    size_t at = 0;
     pthread_mutex_lock(&r->lock);
     r->tells = false;
     told_free(&r->told);
     pthread_mutex_unlock(&r->lock);
-    for (struct sub *sub; (sub = sid_map_next(&r->subs, &at)) != NULL;) {
-        struct account *a = account_of(r, sub);
-        if (a != NULL)
-            sublist_remove(a->sublist, &r->link.conn.loop->reader, sub);
-    }
-    sid_map_free(&r->subs);
 }

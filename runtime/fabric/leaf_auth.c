@@ -245,13 +245,11 @@ static void fetched(struct net_task *task, struct net_loop *l)
 /* Operator mode: the account must come from somewhere first. */
 static bool fetch(struct leaf_check *c)
 {
-    struct client_host *h = leaf_nodes_of(c->leaf)->options.client_host;
-    if (c->fetched || h->fetch == NULL)
+    if (c->fetched)
         return false;
     c->fetched = true;
-    c->wish = (struct account_wish){.task = {.fn = fetched}, .loop = c->loop};
-    memcpy(c->wish.account, c->auth.wanted, sizeof c->wish.account);
-    return h->fetch(h->fetch_ctx, &c->wish);
+    return accounts_fetch(c->leaf->link.terms->accounts, slice_str(c->auth.wanted), &c->wish, c->loop,
+                          fetched);
 }
 
 static void done(void *ctx)

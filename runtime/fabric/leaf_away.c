@@ -26,6 +26,7 @@ bool leaf_next_attempt(struct dial *dial)
     struct leaf_dial *d = (struct leaf_dial *)dial;
     struct net_loop *l = loop_of(dial->owner);
     leaf_take_urls(d);
+    accounts_lookup(d->terms.accounts, d->remote.account); /* needed when the hub answers */
     if (!d->remote.migrate)
         return false;
     if (d->remote.migrate_delay <= 0 && dial->attempts > 0)

@@ -368,7 +368,7 @@ static void meet(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
     slice name = leaf_remote_of(f)->account;
-    struct account *a = accounts_find(accounts_now(l->terms->accounts), name);
+    struct account *a = accounts_lookup(l->terms->accounts, name);
     f->heard_info = true;
     if (is_wrong_port(f, info))
         return;

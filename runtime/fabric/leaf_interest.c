@@ -351,7 +351,10 @@ static bool comes_round(const struct leaf *f, const struct leaf *others)
 
 bool leaf_begin_interest(struct leaf *f)
 {
-    struct account_link *at = fabric_account(leaf_nodes_of(f)->fabric, f->account);
+    struct fabric *fabric = leaf_nodes_of(f)->fabric;
+    if (fabric_account(fabric, f->account) == NULL)
+        fabric_accounts_changed(fabric); /* the account was loaded a moment ago */
+    struct account_link *at = fabric_account(fabric, f->account);
     if (at == NULL || at->leafs == NULL)
         return false;
     pthread_mutex_lock(&at->leafs->lock);

@@ -12,7 +12,7 @@ static void init(struct link *l)
     l->packs = l->compression.mode;
     r->rights_number = rights_of(f)->number;
     pthread_mutex_init(&r->lock, NULL);
-    env_random(env, &r->subs.seed, sizeof r->subs.seed);
+    env_random(env, &r->seed, sizeof r->seed);
     env_random(env, &r->told.seed, sizeof r->told.seed);
     codec_route_init(&l->parser);
     l->patient = l->dial != NULL || !route_must_log_in(fabric_of(r));
@@ -33,6 +33,7 @@ static void end(struct link *l)
         l->dial->hold = -l->dial->kind->wait;
     if (r->registered)
         fabric_unregister(r);
+    route_end_interest(r);
     route_drop_interest(r);
 }
 

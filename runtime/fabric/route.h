@@ -6,14 +6,17 @@
  *     route.c     life of a route
  *     hello.c     INFO and CONNECT: is this the right server?
  *     route_login.c  ... and may it come in?
- *     interest.c  what each side wants
+ *     interest.c  this server's interest
+ *     route_subs.c  the peer's interest
  *     carry.c     messages */
 #ifndef FABRIC_ROUTE_H
 #define FABRIC_ROUTE_H
 
 #include "client/sid_map.h"
 #include "fabric/fabric.h"
+#include "fabric/held_interest.h"
 #include "fabric/told.h"
+#include "base/names.h"
 #include "net/listener.h"
 #include <midge/route.h>
 
@@ -29,18 +32,21 @@ struct route_login;
 struct route_said;
 
 struct route {
-    struct link link;           /* first; its owner is the fabric */
-    struct route_said *said;    /* by its CONNECT; set once, before it is registered. NULL: nothing */
-    struct sid_map subs;        /* the other side's interest; keys as in interest.c */
-    _Atomic uint64_t interests; /* of them */
+    struct link link;        /* first; its owner is the fabric */
+    struct route_said *said; /* by its CONNECT; set once, before it is registered. NULL: nothing */
+    struct names accounts;   /* the peer's interest by account (route_subs.c) */
+    uint64_t seed;           /* of their maps */
+    struct held_total held;  /* ... of accounts that are not loaded */
+    struct net_timer retry_timer;
+    _Atomic uint64_t interests; /* subscriptions in loaded accounts */
     pthread_mutex_t lock;
     struct told told; /* under the lock */
     bool tells;       /* under the lock: interest is told */
     struct net_timer replay_timer;
-    struct sublist_scan replay; /* where telling the present interest stands */
-    size_t replay_account;      /* ... and in which account */
-    bool retells;               /* ... and tells what was told before, too */
-    uint64_t rights_number;     /* of this side's rights that it goes by */
+    struct sublist_scan replay;     /* where telling the present interest stands */
+    struct account_link *replay_at; /* ... and in which account */
+    bool retells;                   /* ... and tells what was told before, too */
+    uint64_t rights_number;         /* of this side's rights that it goes by */
     /* One of several connections to that server (pool.c). Set before it is registered. */
     bool pooled;
     unsigned slot, slots;     /* ... of so many that both sides may use */
@@ -288,12 +294,22 @@ void route_begin_interest(struct route *r);
 /* [the route's loop] Somebody's rights have changed: tells what is missing, and takes back what is too much.
  * `all`: and tells again what was told. */
 void route_tell_anew(struct route *r, bool all);
+/* The route ends: nothing more is advertised on it. */
+void route_end_interest(struct route *r);
+
+/* ---- route_subs.c ---- */
+
+/* [the route's loop] Accounts have been loaded or removed: moves the peer's interest along. May close it. */
+void route_follow_accounts(struct route *r);
 /* [the route's loop] Drops the peer's interest in what is not exported any more. */
 void route_drop_unexported(struct route *r);
 void route_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
 void route_drop_interest(struct route *r);
 /* [the route's loop] What the peer wants in one account it will say elsewhere. */
 void route_drop_account(struct route *r, slice account);
+
+/* ---- interest.c: the hooks ---- */
+
 /* The hook of sublists; ctx is a struct account_link. */
 void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
                             uint64_t before, uint64_t after);

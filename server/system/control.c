@@ -5,6 +5,7 @@
 #include "delivery/client_info.h"
 
 #include <midge/subject.h>
+#include <midge/headers.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -199,8 +200,9 @@ static struct account *asking_account(struct system *s, const struct letter *l)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
-    if (!client_info_read(l->hdr, &info, room))
-        return s->account;
+    slice header;
+    if (!client_info_read(l->hdr, &info, room)) /* one that cannot be read names nobody */
+        return codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &header) ? NULL : s->account;
     slice name = info.service.len > 0 ? info.service : info.account;
     return accounts_find(accounts_now(&s->config.host->accounts), name);
 }

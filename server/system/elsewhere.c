@@ -4,6 +4,10 @@
 
 #define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
 
+/* ns that an account may stay over its limit here before established clients are closed. The server that let
+ * the newcomer in closes it meanwhile. */
+#define GRACE INT64_C(1000000000)
+
 struct teller {
     slice id;
 };
@@ -27,6 +31,12 @@ static const struct codec_json_field rows[] = {
 };
 static const struct codec_json_table table = CODEC_JSON_TABLE("server.AccountNumConns", struct told, rows);
 
+static void on_grace_over(void *ctx)
+{
+    struct system *s = ctx;
+    cull_accounts(s->config.host);
+}
+
 void elsewhere_told(struct system *s, const struct letter *l)
 {
     struct told t = {.clients = 0};
@@ -39,13 +49,20 @@ void elsewhere_told(struct system *s, const struct letter *l)
         log_err(s->config.host->log, "Error unmarshalling account connection event message: %s", text);
         return;
     }
-    struct account *a = accounts_find(accounts_now(&s->config.host->accounts), t.account);
-    if (a == NULL || slice_eq_str(t.server.id, s->config.info->identity->id))
+    if (slice_eq_str(t.server.id, s->config.info->identity->id))
         return;
+    const struct accounts_ref *accounts = &s->config.host->accounts;
+    struct account *a = t.clients > 0 || t.leafnodes > 0 ? accounts_lookup(accounts, t.account)
+                                                         : accounts_find(accounts_now(accounts), t.account);
+    if (a == NULL)
+        return; /* system_accounts_changed asks again when it is loaded */
     account_set_place(a, t.server.id, t.clients, t.leafnodes, s->loop->now);
-    int64_t limit = ledger_limit(&a->connections), used = ledger_used(&a->connections);
-    if (limit >= 0 && used > limit) /* both have let in the last one */
-        cull_account(s->config.host, a, used - limit);
+    if (!cull_is_due(a))
+        return;
+    if (slice_starts(l->subject, SLICE_LIT("$SYS._INBOX_."))) /* we asked: the newcomer is ours */
+        cull_account(s->config.host, a);
+    else if (s->grace.slot == 0)
+        net_arm(s->loop, &s->grace, s->loop->now + GRACE, on_grace_over, s);
 }
 
 /* $SYS.SERVER.<id>.SHUTDOWN */

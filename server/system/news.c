@@ -77,6 +77,21 @@ void system_tell_connections(struct server_info *info, struct delivery *d, struc
     }
 }
 
+void system_accounts_changed(struct system *s)
+{
+    const struct accounts *all = accounts_now(&s->config.host->accounts);
+    const struct account *a;
+    uint64_t seen = s->newest_account;
+    if (s->account == NULL || !s->config.others || accounts_trust(all) == NULL)
+        return;
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
+        bool limited = atomic_load(&a->max_connections) >= 0 || atomic_load(&a->max_leafnodes) >= 0;
+        if (a->id > seen && limited)
+            ask_others(s->config.info, s->delivery, s->account, a);
+        s->newest_account = a->id > s->newest_account ? a->id : s->newest_account;
+    }
+}
+
 /* Each account again while it has connections; many of them in several turns. */
 static void tell_again(void *ctx)
 {

@@ -292,6 +292,7 @@ void system_stop(struct system *s)
         return;
     net_disarm(s->loop, &s->statsz);
     net_disarm(s->loop, &s->connections);
+    net_disarm(s->loop, &s->grace);
     for (int i = 0; i < SYSTEM_SUBS; i++) {
         if (s->subs[i] != NULL)
             letterbox_unsubscribe(&s->box, s->account, s->subs[i]);

@@ -35,6 +35,9 @@ void system_free(struct system *); /* when the loops are gone; NULL is allowed *
 
 /* [any loop] The number of its connections has changed: told on two subjects, never of $G. */
 void system_tell_connections(struct server_info *, struct delivery *, struct account *);
+/* [first loop] Asks the other servers for their connections in newly loaded accounts that have a limit, so
+ * that the first login here is already judged by the total. */
+void system_accounts_changed(struct system *);
 /* [first loop] `$SYS.SERVER.ID.LAMEDUCK` and `.SHUTDOWN`. */
 void system_tell_lame_duck(struct system *);
 void system_tell_shutdown(struct system *);

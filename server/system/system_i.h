@@ -22,6 +22,8 @@ struct system {
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
+    uint64_t newest_account; /* the highest id that system_accounts_changed has seen */
+    struct net_timer grace;  /* until accounts over their limits lose connections */
     struct net_timer statsz, connections;
     int64_t statsz_wait; /* ns until the next one */
     size_t next_account; /* whose number of connections is told next */

@@ -19,7 +19,7 @@
 #define JETSTREAM_CLUSTER_META_ENGINE_H
 
 #include "jetstream/cluster/assignment.h"
-#include "jetstream/config/names.h"
+#include "base/names.h"
 
 struct meta_engine;
 

@@ -2,7 +2,7 @@
 #include "jetstream/config/check.h"
 #include "jetstream/config/document.h"
 #include "interest/transform.h"
-#include "jetstream/config/names.h"
+#include "base/names.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #define JETSTREAM_META_H
 
 #include "jetstream/config/consumer_config.h"
-#include "jetstream/config/names.h"
+#include "base/names.h"
 #include "jetstream/meta/claims.h"
 
 struct meta;

@@ -15,6 +15,7 @@
  *     clustered_reopen.c  when a replica that has failed is opened again
  *     clustered_waiter.c  who waits for their answers
  *     clustered_api.c     requests, and who answers them
+ *     clustered_accounts.c  requests and assignments of accounts that are not loaded yet
  *     clustered_decide.c  what the leader is asked to decide
  *     clustered_early.c   ... before all servers are there
  *     clustered_result.c  what could not be done
@@ -84,6 +85,10 @@ struct js_clustered {
     struct clustered_reopen *reopens; /* replicas that have failed here */
     struct clustered_usage *usages;   /* of the other servers */
     size_t usage_count;
+    struct names fetching;   /* accounts whose requests wait for the resolver ... */
+    size_t fetching_bytes;   /* ... and the size of those requests */
+    struct names unresolved; /* accounts that have assignments and are not loaded */
+    struct net_timer resolve;
     struct js_task *removal; /* who waits until a server has left the meta group */
     raft_id removed;
     struct ledger catchups; /* [any loop] bytes on their way to replicas that lack messages */
@@ -124,6 +129,17 @@ bool js_clustered_is_online(void *clustered, slice peer);
 /* How many of its servers are. */
 size_t js_clustered_online(const struct js_clustered *, const struct asset_group *);
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
+
+/* Serves an API request. With `may_wait` it is held first if its account has to be fetched. */
+void js_clustered_request(struct js_clustered *, const struct letter *, bool may_wait);
+
+/* ---- clustered_accounts.c ---- */
+
+/* Returns true when the request's account has to be fetched first; js_clustered_request then gets a copy. */
+bool js_clustered_hold_request(struct js_clustered *, slice account, const struct letter *);
+/* Returns true, and requests the account, when an assignment has to wait for it. */
+bool js_clustered_lacks_account(struct js_clustered *, slice account);
+void js_clustered_accounts_free(struct js_clustered *); /* after the loops have ended */
 
 /* ---- clustered_decide.c ---- */
 

@@ -111,7 +111,7 @@ static bool has_leafs(const struct js_clustered *c, slice account)
     return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
 }
 
-static void read_request(struct js_clustered *c, const struct letter *l)
+void js_clustered_request(struct js_clustered *c, const struct letter *l, bool may_wait)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
@@ -131,6 +131,8 @@ static void read_request(struct js_clustered *c, const struct letter *l)
     } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
+    if (may_wait && js_clustered_hold_request(c, r.account, l))
+        return;
     r.elsewhere = has_leafs(c, r.account);
     if (slice_eq(r.account, c->system->name) && slice_eq_str(l->subject, "$JS.API.META.RESCUE")) {
         js_clustered_rescue(c, l);
@@ -148,7 +150,7 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
         return true;
     switch (l->tag) {
     case TAG_API:
-        read_request(c, l);
+        js_clustered_request(c, l, true);
         break;
     case TAG_STREAM_INFO:
     case TAG_CONSUMER_INFO:
@@ -207,6 +209,7 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);
     net_disarm(l, &c->adopt);
+    net_disarm(l, &c->resolve);
     js_clustered_close_table(c);
     js_clustered_forget_asks(c);
     js_clustered_forget_backups(c);

@@ -364,6 +364,8 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
 void js_clustered_run(void *ctx, const struct meta_change *m)
 {
     struct js_clustered *c = ctx;
+    if (js_clustered_lacks_account(c, m->account))
+        return; /* js_clustered_account runs it later */
     if (c->lead == NULL)
         js_clustered_show(c, m);
     if (m->effect == META_STOP) {
@@ -387,6 +389,9 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     struct js_clustered *c = n->clustered;
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
+    struct meta_account *shown = meta_account(n->meta, a->account->name);
+    if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
+        show_account(shown, js_clustered_table(c));
     for (size_t i = 0; streams != NULL && i < streams->count; i++) {
         const struct asset_stream *s = streams->items[i].value;
         struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};

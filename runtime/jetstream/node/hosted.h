@@ -6,7 +6,7 @@
 #define JETSTREAM_HOSTED_H
 
 #include "delivery/letters.h"
-#include "jetstream/config/names.h"
+#include "base/names.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/stream/stream.h"

@@ -1,4 +1,4 @@
-#include "jetstream/config/names.h"
+#include "base/names.h"
 #include <stdlib.h>
 
 /* The first whose name is not below `name`. */

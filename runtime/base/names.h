@@ -3,8 +3,8 @@
  * A sorted array: finding costs O(log n), adding and taking out move what stands behind; the n-th is there at
  * once, which is what lists and their pages want. Names belong to the things. A zeroed struct is empty; free
  * `items`. One owner. */
-#ifndef JETSTREAM_NAMES_H
-#define JETSTREAM_NAMES_H
+#ifndef BASE_NAMES_H
+#define BASE_NAMES_H
 
 #include <midge/slice.h>
 

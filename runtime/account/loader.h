@@ -1,0 +1,68 @@
+/* loader.h: looking up accounts that may not be loaded yet.
+ *
+ * In operator mode the table holds only the accounts that something has needed. Code that learns an account's
+ * name from a login, a peer, a leaf remote or a JetStream assignment uses one of two calls:
+ *
+ *     accounts_fetch    when it waits for the outcome (a login, an API request);
+ *     accounts_lookup   when it keeps what it was told and looks again after the table has changed.
+ *
+ * Without an operator there is nothing to load, and both only consult the table. server/tenants.c implements
+ * the loader. Threads: any loop, online. */
+#ifndef ACCOUNT_LOADER_H
+#define ACCOUNT_LOADER_H
+
+#include "account/accounts.h"
+#include "net/loop.h"
+#include <midge/nkeys.h>
+
+/* A request to load one account. The caller owns the memory and keeps it until the task has run. */
+struct account_wish {
+    struct net_task task; /* first */
+    struct net_loop *loop;
+    bool background;           /* nobody waits for it: logins go first */
+    bool found;                /* the outcome */
+    struct account_wish *next; /* private, as what follows */
+    void *owner;
+    bool remote; /* it counts as a background request to a remote resolver */
+    void (*done)(struct net_task *task, struct net_loop *loop);
+    char account[CODEC_NKEY_PUBLIC + 1];
+};
+
+struct account_loader {
+    bool (*fetch)(struct account_loader *l, struct account_wish *w);
+    void (*demand)(struct account_loader *l, slice account);
+};
+
+/* Returns whether a resolver could have an account of this name. */
+static inline bool accounts_can_load(const struct accounts_ref *ref, slice name)
+{
+    return ref->loader != NULL && accounts_trust(accounts_now(ref)) != NULL &&
+           name.len == CODEC_NKEY_PUBLIC && codec_nkey_is(name, CODEC_NKEY_ACCOUNT);
+}
+
+/* Loads the account, then runs `done` on `loop`. By then every loop has seen the table that holds the
+ * account, or the account could not be had. Returns false, and never runs `done`, when nothing can load the
+ * account or too many requests are waiting. */
+static inline bool accounts_fetch(const struct accounts_ref *ref, slice name, struct account_wish *w,
+                                  struct net_loop *loop, void (*done)(struct net_task *, struct net_loop *))
+{
+    if (!accounts_can_load(ref, name))
+        return false;
+    *w = (struct account_wish){.task = {.fn = done}, .loop = loop};
+    memcpy(w->account, name.ptr, name.len);
+    return ref->loader->fetch(ref->loader, w);
+}
+
+/* Returns the account if it is loaded. Otherwise starts loading it in the background and returns NULL.
+ * Repeated calls are cheap; they are also what retries a failed load, after a growing pause. A caller that
+ * depends on the account therefore calls again every ACCOUNTS_RETRY_NS. */
+#define ACCOUNTS_RETRY_NS INT64_C(1000000000)
+static inline struct account *accounts_lookup(const struct accounts_ref *ref, slice name)
+{
+    struct account *a = accounts_find(accounts_now(ref), name);
+    if (a == NULL && accounts_can_load(ref, name))
+        ref->loader->demand(ref->loader, name);
+    return a;
+}
+
+#endif
