@@ -1,5 +1,7 @@
 #include "client/client_internal.h"
 
+#include "delivery/peers.h"
+
 #include <errno.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -44,7 +46,7 @@ void client_subs_exceeded(struct client *c)
 static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 {
     const struct client_settings *s = client_settings(c->host);
-    if (slice_eq(ev->queue, SLICE_LIT("_sys_")))
+    if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue))
         return refuse(c, ev);
     if (!permissions_subscribe(c->perms, ev->subject, ev->queue))
         return refuse(c, ev);

@@ -172,6 +172,12 @@ static bool is_of_origin(const struct origin *from, const struct sub *s)
            slice_starts(sid, cluster) && (sid.len == cluster.len || sid.ptr[cluster.len] == ' ');
 }
 
+static bool accepts(struct delivery *d, const struct sub *s, const struct message *m)
+{
+    const struct delivery_ops *ops = d->host->ops[peer_of(s)->kind];
+    return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
+}
+
 /* Nobody here has got it: 0. */
 static uint32_t choose_remote(struct delivery *d, const struct sublist_group *g, const struct sub *s)
 {
@@ -199,27 +205,44 @@ static uint32_t start_here(struct delivery *d, const struct sublist_group *g)
     return at;
 }
 
-/* A message of this cluster's other servers: a member here, else a leaf node's, else anybody's. The number of
- * members here that got it. */
+/* Chooses the route for a message that no member here takes. A server that understands requeueing is
+ * preferred: any other delivers the message to its plain subscribers a second time. */
+static struct sub *requeue_to(struct delivery *d, const struct origin *from, const struct sublist_group *g,
+                              const struct message *m, bool members_here)
+{
+    struct sub *other = NULL;
+    uint32_t at = sublist_queue_start(g->count, delivery_random(d));
+    for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
+        struct sub *s = g->members[at];
+        if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_of_origin(from, s) ||
+            !peers_may_requeue(from, peer_of(s), members_here) || !accepts(d, s, m))
+            continue;
+        if (atomic_load_explicit(&peer_of(s)->requeues, memory_order_relaxed))
+            return s;
+        other = other == NULL ? s : other;
+    }
+    return other;
+}
+
+/* A message from another server of this cluster goes to a member here, else to one behind a leaf connection,
+ * else to another server. Returns the number of members here that got it. */
 static uint32_t group_from_route(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
-    struct sub *leaf = NULL, *route = NULL;
+    struct sub *leaf = NULL;
+    bool members_here = false;
     uint32_t at = start_here(d, g);
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
-        if (!is_remote(s)) {
-            if (hand_over(d, from, s, m) == DELIVERY_YES)
-                return 1;
-        } else if (is_gateway(s)) {
+        if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
-        } else if (delivery_kind(s) == DELIVERY_ROUTE) {
-            route = route == NULL && from->self != (const void *)peer_of(s) ? s : route;
-        } else if (leaf == NULL && peers_may(from, peer_of(s), m->subject)) {
+        if (!is_remote(s) && hand_over(d, from, s, m) == DELIVERY_YES)
+            return 1;
+        if (is_remote(s) && leaf == NULL && peers_may(from, peer_of(s), m->subject) && accepts(d, s, m))
             leaf = s;
-        }
+        members_here = members_here || !sub_closed(s);
     }
-    return choose_remote(d, g, leaf != NULL ? leaf : route);
+    return choose_remote(d, g, leaf != NULL ? leaf : requeue_to(d, from, g, m, members_here));
 }
 
 static struct sub *nearer(struct sub *a, struct sub *b)
@@ -248,7 +271,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
                 return 1;
             continue;
         }
-        if (!peers_may(from, peer_of(s), m->subject) || is_of_origin(from, s))
+        if (!peers_may(from, peer_of(s), m->subject) || is_of_origin(from, s) || !accepts(d, s, m))
             continue;
         if (is_gateway(s))
             gateway = nearer(gateway, s);
@@ -319,7 +342,7 @@ static inline uint32_t deliver_all(struct delivery *d, struct origin *from, stru
 {
     struct delivery_level *l = &d->levels[d->depth];
     const struct payload before = payload_of(m);
-    uint32_t n = deliver_plain(d, from, &l->result, m);
+    uint32_t n = from->requeued ? 0 : deliver_plain(d, from, &l->result, m);
     if (l->result.group_count > 0)
         n += deliver_groups(d, from, m);
     if (is_for_gateways(d->host, from))

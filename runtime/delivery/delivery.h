@@ -96,6 +96,8 @@ struct origin {
     size_t group_count;
     bool mapped; /* the frame was about another subject: nobody has served the groups of this one */
     bool answer; /* to a request of this cluster, from another one: it may go wherever it is wanted */
+    bool
+        requeued; /* another server had no member for it: only its queue groups are left to serve (peers.h) */
     /* A client that may be asked who it is (imports that share, latency), or NULL. */
     const struct origin_client *client;
     /* Or NULL: other servers of the cluster get it behind the subscriptions of this account that they were
@@ -119,9 +121,10 @@ struct delivery_peer {
     atomic_bool traces; /* it tells what becomes of traced messages, and delivers none that is only traced */
     uint64_t number;    /* as the log and monitoring have it: "rid", "gid", "lid" */
     const char *name;   /* of the server; NULL or empty: not known */
-    const char *id;     /* gateways, whose servers say a name only when somebody gave them one */
-    bool spoke;         /* a leaf connection on which we are the spoke */
-    slice cluster;      /* of the leaf node; may be empty */
+    const char *id;     /* routes, and gateways, whose servers say a name only when they were given one */
+    atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
+    bool spoke;           /* a leaf connection on which we are the spoke */
+    slice cluster;        /* of the leaf node; may be empty */
     /* It stands for this leaf connection, which hears a stream of another account: import_stream.h. NULL: it
      * is a connection itself. */
     struct delivery_peer *behind;
@@ -157,6 +160,9 @@ struct delivery_ops {
     /* [any loop] Remote kinds: false when the connection takes nothing any more. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
+    /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
+     * to a member of the queue group. If not, another member is chosen. */
+    bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
 };
 
 /* A question about its publisher that the server answers on the spot, on the publisher's loop. */

@@ -108,7 +108,14 @@ static bool send_on(struct delivery *d, struct origin *from, struct account *a,
     return sent;
 }
 
-const struct delivery_ops import_stream_ops = {.take = take, .send = send_on};
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+{
+    const struct shadow_peer *p = (const struct shadow_peer *)(const void *)to;
+    const struct delivery_ops *ops = d->host->ops[to->behind->kind];
+    return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
+}
+
+const struct delivery_ops import_stream_ops = {.take = take, .send = send_on, .accepts = accepts};
 
 /* ---- the table ---- */
 

@@ -54,6 +54,20 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
            slice_starts(subject, SLICE_LIT("_R_.")); /* an answer has only one way back */
 }
 
+bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here)
+{
+    for (size_t i = 0; from->requeued && to->id != NULL && i < from->group_count; i++) {
+        if (peers_is_tried_mark(from->groups[i]) &&
+            slice_eq_str(slice_from(from->groups[i], sizeof PEERS_TRIED - 1), to->id))
+            return false;
+    }
+    if (from->self != to || atomic_load_explicit(&to->requeues, memory_order_relaxed))
+        return true;
+    /* A Go server keeps no list. It has heard that our members are gone before it gets the message back, but
+     * would pass it to members that deny the subject again and again. */
+    return !members_here && !from->imported && !from->answer;
+}
+
 /* ---- the list ---- */
 
 #define NONE UINT32_MAX

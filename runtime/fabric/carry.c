@@ -3,6 +3,11 @@
 #include "fabric/gateway.h"
 #include "fabric/traced.h"
 
+#include "delivery/peers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
 /* The connection to the same server on which the interest of that account is told, if it is open to all. */
 static struct route *beside(struct route *r, const struct account *after)
 {
@@ -33,8 +38,8 @@ static void pace(struct origin *from, size_t waits, const struct message *m)
         from->stall = ORIGIN_REST;
 }
 
-static bool send_message(struct delivery *d, struct origin *from, struct account *a,
-                         const struct delivery_frame *to, struct message *whole)
+static bool send_frame(struct delivery *d, struct origin *from, struct account *a,
+                       const struct delivery_frame *to, struct message *whole)
 {
     struct route *r = route_of(link_of_peer(to->peer));
     if (from->after != NULL)
@@ -61,7 +66,46 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     return waits > 0;
 }
 
-const struct delivery_ops route_delivery_ops = {.send = send_message};
+/* Sends a message that no queue member here has taken, with the servers that have failed so far (peers.h). */
+static bool requeue(struct delivery *d, struct origin *from, struct account *a,
+                    const struct delivery_frame *to, struct message *m)
+{
+    char own[sizeof PEERS_TRIED + ROUTE_TEXT];
+    struct delivery_frame marked = *to;
+    slice *groups = malloc((to->group_count + from->group_count + 1) * sizeof *groups);
+    if (groups == NULL)
+        return false;
+    memcpy(groups, to->groups, to->group_count * sizeof *groups);
+    for (size_t i = 0; i < from->group_count; i++) {
+        if (peers_is_tried_mark(from->groups[i]))
+            groups[marked.group_count++] = from->groups[i];
+    }
+    snprintf(own, sizeof own, PEERS_TRIED "%.*s",
+             LOG_SLICE(fabric_of(route_of(link_of_peer(to->peer)))->options.info.server_id));
+    groups[marked.group_count++] = slice_str(own);
+    marked.groups = groups;
+    bool sent = send_frame(d, from, a, &marked, m);
+    free(groups);
+    return sent;
+}
+
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *m)
+{
+    if (from->from == FROM_ROUTE && !to->plain &&
+        atomic_load_explicit(&to->peer->requeues, memory_order_relaxed))
+        return requeue(d, from, a, to, m);
+    return send_frame(d, from, a, to, m);
+}
+
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+{
+    (void)d;
+    (void)queue;
+    return !route_denies(rights_of(fabric_of(route_of(link_of_peer(to))))->export, subject);
+}
+
+const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts = accepts};
 
 void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
@@ -74,6 +118,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     struct traced t;
     if (a == NULL || !frame_read(&f, &from, in, payload, body))
         return;
+    from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
     if (traced_begin(&t, l, d, a, &f.message) &&
         !gateways_take_answer(fabric_of(r)->gateways, d, &from, a, &f.message))
         delivery_publish(d, &from, a, &f.message);

@@ -280,6 +280,7 @@ static void meet(struct route *r, const struct codec_info *info)
     r->headers = info->headers;
     r->link.peer.traces = info->proto >= LINK_TRACES;
     r->leafs = info->ln || info->lnoc;
+    r->link.peer.requeues = slice_eq_str(info->go, "midge");
     r->forgets_leafs = info->ln || info->lnocu;
     r->unnamed_leafs = info->ln;
     if (info->ip.len > 0)

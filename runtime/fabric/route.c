@@ -8,6 +8,7 @@ static void init(struct link *l)
     struct env *env = l->terms->env;
     struct fabric *f = fabric_of(r);
     l->peer.name = r->name;
+    l->peer.id = r->id;
     l->compression = fabric_compression(f);
     l->packs = l->compression.mode;
     r->rights_number = rights_of(f)->number;
