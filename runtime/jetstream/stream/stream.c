@@ -293,6 +293,8 @@ bool stream_mend(struct stream *s, int64_t now)
     enum store_rc rc = schedules_recover(s, now);
     if (rc == STORE_MORE)
         stream_wake(s, STREAM_NOW);
+    if (rc == STORE_MORE || rc == STORE_AGAIN) /* schedules_fire continues the scan; writes need not wait */
+        rc = STORE_OK;
     if (rc != STORE_OK || positions_begin(s) != STORE_OK)
         return false;
     s->rewound = false;
