@@ -467,6 +467,7 @@ void group_server_start(struct group_server *s)
                                               removed, NULL, trouble, has_leader, step_down, pause_it, wake,
                                               NULL},
                                      .link = {s, hear, send, random_bytes, say},
+                                     .decides = true,
                                      .sync = SLICE_LIT("$JSC.SYNC.simulate"),
                                      .log_bytes = s->lives % 2 == 0 ? 0 : 2000,
                                      .outstanding = &s->outstanding};

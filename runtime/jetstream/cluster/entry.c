@@ -8,6 +8,11 @@
 
 #define FLAG_SOURCED 1u
 
+/* The decision after a message's flags: this byte, the bits below, then a subject if it was transformed. */
+#define DECISION_MAGIC       0xd1
+#define DECISION_NO_INTEREST 1u
+#define DECISION_SUBJECT     2u
+
 void entry_room_free(struct entry_room *room)
 {
     buf_free(&room->bytes);
@@ -121,7 +126,13 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     if (r.bad)
         return ENTRY_BAD;
     m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* the first servers had no flags */
-    return ENTRY_OK;
+    m->decided = take_u8(&r) == DECISION_MAGIC;
+    if (!m->decided)
+        return ENTRY_OK;
+    uint64_t bits = take_uv(&r);
+    m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
+    m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(&r, take_uv(&r)) : m->subject;
+    return r.bad ? ENTRY_BAD : ENTRY_OK;
 }
 
 static enum entry_rc unpack(slice packed, struct entry_room *room, slice *body)
@@ -188,6 +199,17 @@ static void pack(struct byte_buf *b, size_t from)
     free(table);
 }
 
+static void put_decision(struct byte_buf *b, const struct entry_message *m)
+{
+    bool transformed = !slice_eq(m->stored_subject, m->subject);
+    buf_u8(b, DECISION_MAGIC);
+    buf_uv(b, (m->no_interest ? DECISION_NO_INTEREST : 0) | (transformed ? DECISION_SUBJECT : 0));
+    if (!transformed)
+        return;
+    buf_uv(b, m->stored_subject.len);
+    buf_slice(b, m->stored_subject);
+}
+
 void entry_put_message(struct byte_buf *b, const struct entry_message *m, const struct entry_batch *batch,
                        bool ends)
 {
@@ -207,6 +229,8 @@ void entry_put_message(struct byte_buf *b, const struct entry_message *m, const 
     buf_u32(b, (uint32_t)data.len);
     buf_slice(b, data);
     buf_uv(b, m->sourced ? FLAG_SOURCED : 0);
+    if (m->decided)
+        put_decision(b, m);
     if (!b->failed && m->subject.len + m->reply.len + m->hdr.len + m->data.len > ENTRY_PACK_ABOVE)
         pack(b, body);
 }

@@ -47,6 +47,10 @@ struct entry_message {
     slice hdr;
     slice data;
     bool sourced; /* from a source or mirror */
+    /* The leader's decision (struct stream_decision), in bytes after the flags that other servers ignore. */
+    bool decided;
+    bool no_interest;
+    slice stored_subject;
 };
 
 struct entry_batch {

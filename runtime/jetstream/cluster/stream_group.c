@@ -24,6 +24,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->outstanding = o->outstanding;
     g->log_bytes = o->log_bytes;
     g->one_by_one = o->one_by_one;
+    g->decides = o->decides;
     g->tells_sources = o->tells_sources;
     g->state_at = g->fetch.at = STORE_TIME_NONE;
     memcpy(g->self, o->self, CATCHUP_NAME);
@@ -89,7 +90,10 @@ static void put_store(struct stream_group *g, struct byte_buf *b, const struct s
                               .reply = e->message.reply,
                               .hdr = e->message.hdr,
                               .data = e->message.data,
-                              .sourced = e->sourced};
+                              .sourced = e->sourced,
+                              .decided = e->decision.made,
+                              .no_interest = e->decision.no_interest,
+                              .stored_subject = e->decision.subject};
     struct entry_batch batch = {e->batch, g->out_batch + 1};
     entry_put_message(b, &m, e->batch.len > 0 ? &batch : NULL, !e->more);
     g->out_batch = e->more ? g->out_batch + 1 : 0;
@@ -200,7 +204,7 @@ static bool on_propose(void *ctx, const struct stream_entry *e)
 
 struct stream_log stream_group_log(struct stream_group *g)
 {
-    return (struct stream_log){.ctx = g, .propose = on_propose};
+    return (struct stream_log){.ctx = g, .propose = on_propose, .decides = g->decides};
 }
 
 bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
@@ -231,6 +235,7 @@ static void refuse(struct stream_group *g, slice bytes)
         (e.op != ENTRY_MESSAGE && e.op != ENTRY_BATCH && e.op != ENTRY_BATCH_END))
         return;
     const struct stream_entry s = {.kind = STREAM_STORE,
+                                   .decision = group_decision_of(&e.message),
                                    .sourced = e.message.sourced,
                                    .ts = e.message.ts,
                                    .message = {.subject = e.message.subject,

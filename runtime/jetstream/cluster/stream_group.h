@@ -74,6 +74,9 @@ struct stream_group_options {
     struct catchup_link link;
     char self[CATCHUP_NAME]; /* our id */
     slice sync;              /* $JSC.SYNC.<8>, of the assignment; copied */
+    /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
+     * lets tests mix both kinds. */
+    bool decides;
     bool tells_sources; /* snapshots say how far the sources were read, which servers before 2.15 refuse */
     bool one_by_one;    /* a gap is an entry for each sequence: older servers know no ranges */
     uint64_t log_bytes; /* of entries, at which the state takes their place; 0: 8 MiB */

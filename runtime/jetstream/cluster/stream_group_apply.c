@@ -89,6 +89,7 @@ static void store_message(struct stream_group *g, const struct entry_message *m,
     const struct stream_entry gap = {.kind = STREAM_SKIP, .count = 1};
     const struct stream_entry e = {
         .kind = STREAM_STORE,
+        .decision = group_decision_of(m),
         .sourced = m->sourced,
         .admitted = true,
         .more = more,

@@ -62,7 +62,7 @@ struct stream_group {
     size_t out_count;
     uint64_t out_from; /* `next` before the first of them */
     uint64_t out_batch;
-    bool one_by_one, tells_sources;
+    bool one_by_one, tells_sources, decides;
     struct {
         uint64_t first, count;
     } gap; /* still to be proposed, one by one, before anything else */
@@ -90,6 +90,11 @@ static inline struct store_state group_state(const struct stream_group *g)
     struct store_state st;
     store_state(stream_store(g->stream), &st);
     return st;
+}
+
+static inline struct stream_decision group_decision_of(const struct entry_message *m)
+{
+    return (struct stream_decision){m->decided, m->no_interest, m->stored_subject};
 }
 
 /* ---- stream_group_state.c */

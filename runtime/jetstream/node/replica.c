@@ -507,6 +507,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .random = link_random,
                                               .log = link_log},
                                      .sync = sync,
+                                     .decides = true,
                                      .tells_sources = n->options.clustering.tells_sources,
                                      .one_by_one = n->options.clustering.no_ranges,
                                      .outstanding = &n->clustered->catchups};

@@ -24,6 +24,11 @@ static enum verdict admit_id(struct draft *d)
     return rule_duplicate(d);
 }
 
+static enum verdict admit_last_id(struct draft *d)
+{
+    return d->s->options.log.decides ? rule_expected_last_id(d) : VERDICT_PASS;
+}
+
 static enum verdict admit_last_seq(struct draft *d)
 {
     uint64_t want;
@@ -100,6 +105,7 @@ static const struct rule rules[] = {
     {rule_expected_stream, RULE_HEADERS},
     {admit_ttl, RULE_HEADERS | RULE_CLIENTS},
     {admit_id, RULE_HEADERS},
+    {admit_last_id, RULE_HEADERS},
     {rule_no_source, RULE_HEADERS | RULE_CLIENTS},
     {rule_counter, 0},
     {admit_last_seq, RULE_HEADERS},

@@ -94,7 +94,8 @@ void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
 static void accepted(struct stream *s, const struct draft *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
-    if (!out_set(&s->last_id, id))
+    s->last_id_lost = !out_set(&s->last_id, id);
+    if (s->last_id_lost)
         stream_log(s, 3, "No memory for a message id");
     if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->now))
         stream_log(s, 3, "No memory for a message id: a repetition will not be noticed");
@@ -258,14 +259,30 @@ static enum stream_applied skip_it(struct stream *s, const struct draft *d, uint
 
 /* ---- entries ---- */
 
+/* The leader's decision holds. If the last consumer of a kept message has left since, the message is removed
+ * through the log like the others of that consumer. */
+static bool lacks_interest(const struct draft *d)
+{
+    struct stream *s = d->s;
+    const struct stream_decision *decision = &d->entry->decision;
+    if (decision->made && (decision->no_interest || !s->leads))
+        return decision->no_interest;
+    bool none = s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject);
+    if (none && decision->made) {
+        struct store_state st;
+        store_state(s->store, &st);
+        stream_settled(s, st.last + 1);
+    }
+    return none && !decision->made;
+}
+
 static enum stream_applied judge(struct draft *d, int64_t now, uint64_t *seq)
 {
     struct stream *s = d->s;
     switch (rules_ask(d, rules, sizeof(rules) / sizeof(rules[0]))) {
     case VERDICT_PASS:
         d->checked = true;
-        d->no_interest =
-            s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject);
+        d->no_interest = lacks_interest(d);
         if (d->entry->trace_only)
             return STREAM_REFUSED; /* that was all that was asked */
         return d->no_interest ? skip_it(s, d, seq) : store_it(s, d, now, seq);

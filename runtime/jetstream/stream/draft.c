@@ -56,7 +56,10 @@ static bool drop_status(struct draft *d)
 bool draft_begin(struct draft *d)
 {
     const struct stream_entry *e = d->entry;
-    d->subject = e->as_stored || e->mirrored ? e->message.subject : map_input(d->s, e->message.subject);
+    if (e->decision.made)
+        d->subject = e->decision.subject;
+    else
+        d->subject = e->as_stored || e->mirrored ? e->message.subject : map_input(d->s, e->message.subject);
     d->hdr = e->message.hdr;
     d->data = e->message.data;
     if (!e->sourced && !drop_status(d))

@@ -51,10 +51,16 @@ bool propose_message(const struct draft *d, const struct stream_entry *e)
                                        .data = d->data};
     struct stream_entry timed = *e;
     timed.ts = e->ts == STORE_TIME_NONE ? d->now : e->ts;
+    timed.decision = (struct stream_decision){.made = s->options.log.decides,
+                                              .no_interest = s->config.retention == RETENTION_INTEREST &&
+                                                             !members_interest(&s->members, d->subject),
+                                              .subject = d->subject};
     if (!inflight_add(&s->inflight, &m))
         return false;
-    if (s->options.log.propose(s->options.log.ctx, &timed))
+    if (s->options.log.propose(s->options.log.ctx, &timed)) {
+        out_set(&s->proposed_id, m.id); /* without memory it is empty, and matches no expected id */
         return true;
+    }
     inflight_remove(&s->inflight, m.subject, m.id, m.bytes);
     return false;
 }
@@ -116,6 +122,8 @@ void stream_refused(struct stream *s, const struct stream_entry *e)
     if (e->kind != STREAM_STORE || !draft_begin(&d))
         return;
     inflight_landed(&d);
+    s->proposed_id.len =
+        0; /* that of an earlier proposal is not kept: no expected id matches until it lands */
     fast_lost(&d);
 }
 

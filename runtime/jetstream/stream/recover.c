@@ -12,6 +12,7 @@ void recover_last_id(struct stream *s, uint64_t last)
 {
     struct store_msg m;
     bool there = store_load(s->store, last, &m) == STORE_OK;
+    s->last_id_lost = !there && last > 0;
     out_set(&s->last_id, there ? msg_header(m.hdr, header_name(HEADER_MSG_ID)) : SLICE_EMPTY);
 }
 

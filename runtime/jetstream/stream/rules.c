@@ -132,10 +132,15 @@ enum verdict rule_duplicate(struct draft *d)
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 
+/* A midge leader checks this before it proposes, against the last message in flight. A Go leader leaves it to
+ * each replica; one that has lost the id cannot refuse the message, because the others may have stored it. */
 enum verdict rule_expected_last_id(struct draft *d)
 {
-    slice want = header_value(&d->headers, HEADER_EXPECTED_LAST_ID), last = codec_out_slice(&d->s->last_id);
-    if (want.len == 0 || slice_eq(want, last))
+    const struct stream *s = d->s;
+    bool from_log = d->admitted && is_replicated(s);
+    slice want = header_value(&d->headers, HEADER_EXPECTED_LAST_ID);
+    slice last = codec_out_slice(!from_log && s->inflight.msgs > 0 ? &s->proposed_id : &s->last_id);
+    if (want.len == 0 || slice_eq(want, last) || (from_log && (d->entry->decision.made || s->last_id_lost)))
         return VERDICT_PASS;
     js_fail_two(d->why, JS_ERR_STREAM_WRONG_LAST_MSG_ID, last, SLICE_EMPTY);
     d->tells_state = true;

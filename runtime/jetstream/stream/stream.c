@@ -128,13 +128,14 @@ static bool write_ack_head(struct stream *s)
     return codec_out_ok(out);
 }
 
-#define BUFFERS 14
+#define BUFFERS 15
 
 static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
 {
-    struct codec_out *all[BUFFERS] = {
-        &s->domain,       &s->ack_head, &s->last_id, &s->subject,      &s->hdr[0], &s->hdr[1], &s->data,
-        &s->copy_subject, &s->copy_hdr, &s->account, &s->account_hash, &s->ack,    &s->firing, &s->fired};
+    struct codec_out *all[BUFFERS] = {&s->domain,   &s->ack_head, &s->last_id,      &s->subject,
+                                      &s->hdr[0],   &s->hdr[1],   &s->data,         &s->copy_subject,
+                                      &s->copy_hdr, &s->account,  &s->account_hash, &s->ack,
+                                      &s->firing,   &s->fired,    &s->proposed_id};
     memcpy(out, all, sizeof(all));
 }
 

@@ -172,6 +172,7 @@ struct stream_log {
      * `more` and the one behind them belong together: the log takes all or none. What comes back from the log
      * goes to stream_apply on each replica, what will never come to stream_refused. */
     bool (*propose)(void *ctx, const struct stream_entry *);
+    bool decides; /* the log keeps each entry's struct stream_decision */
 };
 
 struct stream_options {
@@ -268,8 +269,16 @@ enum stream_entry_kind {
     STREAM_REMOVE, /* the message `seq` */
     STREAM_PURGE,  /* by `subject` (a filter, may be empty), `seq` (below it) and `count` (kept) */
 };
+/* What the leader decided about a message when it proposed it, so that no replica decides it again from its
+ * own configuration, consumers or last message id. Entries of Go leaders carry no decision. */
+struct stream_decision {
+    bool made;
+    bool no_interest; /* the message only uses up a sequence */
+    slice subject;    /* after the stream's transform */
+};
 struct stream_entry {
     enum stream_entry_kind kind;
+    struct stream_decision decision;
     bool sourced; /* by a source or mirror, a schedule, or an expiry: what only clients may not do is allowed
                    */
     bool as_stored; /* the subject is one of the stream's messages: it is not transformed (again) */

@@ -52,6 +52,8 @@ struct stream {
     struct msg_ids ids;
     uint64_t ids_through;             /* until ready: a file has told those of all messages up to here */
     struct codec_out last_id;         /* of the last message that was accepted */
+    bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
+    struct codec_out proposed_id;     /* of the last message in `inflight` */
     uint64_t losses;                  /* how often its end was lost */
     bool rewound;                     /* a write has failed: the store is to be asked anew */
     struct schedule_table *schedules; /* NULL: the stream has none */
