@@ -135,6 +135,13 @@ static struct source *find(const struct source_table *t, slice name)
     return NULL;
 }
 
+void source_table_restore(struct source_table *t, slice name, uint64_t seq, slice identity)
+{
+    struct source *s = find(t, name);
+    if (s != NULL)
+        move_to(s, seq, identity);
+}
+
 bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, slice *identity)
 {
     const struct source *s = find(t, name);
@@ -199,6 +206,11 @@ static bool all_found(const struct source_table *t)
     return found == t->count;
 }
 
+bool source_table_is_complete(const struct source_table *t)
+{
+    return t->at == 0 || t->at < t->stamp || all_found(t);
+}
+
 enum side_fault source_table_begin(struct source_table *t, struct store *s, slice file)
 {
     struct store_state st;
@@ -217,10 +229,11 @@ enum side_fault source_table_begin(struct source_table *t, struct store *s, slic
 
 void source_table_keep(struct source_table *t, struct store *s, const struct source_table *old)
 {
+    bool complete = source_table_is_complete(old);
     source_table_begin(t, s, SLICE_EMPTY);
     for (size_t i = 0; i < t->count; i++) {
         const struct source *was = find(old, name_of(&t->all[i]));
-        if (was != NULL)
+        if (was != NULL && (was->found || complete))
             move_to(&t->all[i], was->seq, slice_make(was->identity, was->identity_len));
     }
 }
@@ -231,11 +244,13 @@ enum store_rc source_table_piece(struct source_table *t, struct store *s, size_t
     struct store_msg m;
     enum store_rc rc = STORE_OK;
     *looked_at = 0;
-    while (rc == STORE_OK && t->at > 0 && t->at >= t->stamp && !all_found(t)) {
+    while (rc == STORE_OK && !source_table_is_complete(t)) {
         if (*looked_at == budget)
             return STORE_MORE;
         rc = store_prev(s, STORE_ALL, t->at, &m, NULL);
-        if (rc != STORE_OK || m.seq < t->stamp)
+        if (rc == STORE_EOF || (rc == STORE_OK && m.seq < t->stamp))
+            t->at = 0;
+        if (rc != STORE_OK || t->at == 0)
             break;
         ++*looked_at;
         t->at = m.seq - 1;

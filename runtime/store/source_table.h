@@ -25,6 +25,10 @@ void source_table_free(struct source_table *);
 /* The value of a message's Nats-Stream-Source was stored: false when it says nothing of a source of the
  * table. A position never falls. */
 bool source_table_stored(struct source_table *, slice value);
+/* Takes a position from a replica's snapshot, so that no message has to be read for this source. */
+void source_table_restore(struct source_table *, slice name, uint64_t seq, slice identity);
+/* Returns false while source_table_piece has to read more messages. */
+bool source_table_is_complete(const struct source_table *);
 /* Where a source stands: false when it is none of the table. The identity may be empty; valid until the next
  * change. */
 bool source_table_find(const struct source_table *, slice name, uint64_t *seq, slice *identity);

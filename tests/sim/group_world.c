@@ -476,6 +476,7 @@ void group_server_start(struct group_server *s)
     if (s->group == NULL)
         abort();
     open_stream(s);
+    stream_group_informed(s->group, 1, false);
     open_node(s);
     group_consumers_start(s);
     struct raft_status st = group_raft(s);

@@ -46,13 +46,20 @@ bool committed_add_state(struct committed_queue *q, uint64_t index, slice state)
     return true;
 }
 
-bool committed_entry(const struct committed *c, struct raft_entry *e)
+bool committed_entry_at(const struct committed *c, size_t *at, struct raft_entry *e)
 {
-    const uint8_t *p = c->bytes + c->at;
-    if (c->at == c->len)
+    const uint8_t *p = c->bytes + *at;
+    if (*at == c->len)
         return false;
     *e = (struct raft_entry){p[0], slice_make(p + HEAD, get_u32(p + 1))};
+    *at += HEAD + e->data.len;
     return true;
+}
+
+bool committed_entry(const struct committed *c, struct raft_entry *e)
+{
+    size_t at = c->at;
+    return committed_entry_at(c, &at, e);
 }
 
 void committed_pass(struct committed *c, const struct raft_entry *e)

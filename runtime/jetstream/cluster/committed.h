@@ -24,6 +24,8 @@ bool committed_add(struct committed_queue *, uint64_t index, const struct raft_e
 bool committed_add_state(struct committed_queue *, uint64_t index, slice state);
 /* The next entry of what is the first; false: it has no more. It counts as done with committed_pass. */
 bool committed_entry(const struct committed *, struct raft_entry *);
+/* Reads the entry at offset *at and moves *at past it, without marking it as done. */
+bool committed_entry_at(const struct committed *, size_t *at, struct raft_entry *);
 void committed_pass(struct committed *, const struct raft_entry *);
 void committed_drop(struct committed_queue *); /* the first */
 void committed_free(struct committed_queue *);

@@ -60,6 +60,7 @@ static const struct codec_json_field remove_fields[] = {
     CODEC_JSON_FIELD(struct entry_remove, no_erase, "no_erase", CODEC_JSON_T_BOOL, CODEC_JSON_OMIT_EMPTY),
     FIELD_TEXT(struct entry_remove, asker.subject, "subject"),
     FIELD_TEXT(struct entry_remove, asker.reply, "reply"),
+    CODEC_JSON_FIELD(struct entry_remove, policy, "midge_policy", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
 };
 static const struct codec_json_table remove_table =
     CODEC_JSON_TABLE("server.streamMsgDelete", struct entry_remove, remove_fields);

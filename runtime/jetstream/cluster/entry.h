@@ -82,6 +82,9 @@ struct entry_remove {
     struct entry_asker asker;
     uint64_t seq;
     bool no_erase;
+    /* Not empty: this is a policy entry (stream_group_policy.c). Its `seq` is 0, so servers that do not know
+     * the member remove nothing. */
+    slice policy;
 };
 
 /* Both for DELIVERED and ACKED, which has the first two alone. */

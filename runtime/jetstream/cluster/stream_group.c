@@ -204,7 +204,7 @@ static bool on_propose(void *ctx, const struct stream_entry *e)
 
 struct stream_log stream_group_log(struct stream_group *g)
 {
-    return (struct stream_log){.ctx = g, .propose = on_propose, .decides = g->decides};
+    return (struct stream_log){.ctx = g, .propose = on_propose, .decides = g->decides, .replays = true};
 }
 
 bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
@@ -259,6 +259,7 @@ static void propose_all(struct stream_group *g)
                                      : g->sink.propose(g->sink.ctx, g->term, list, count);
     if (rc != RAFT_OK) { /* they were the last ones: the numbers are free again */
         g->next = g->out_from;
+        g->policy.owed = true; /* a policy entry may have been among them */
         r = byte_reader_of(buf_view(&g->out));
         while (reader_left(&r) > 0)
             refuse(g, take_bytes(&r, take_u32(&r)));
@@ -314,8 +315,17 @@ static void take_lead(struct stream_group *g, int64_t now)
     g->next = group_state(g).last + g->failed;
     if (!g->alone)
         stream_lead(g->stream, g->leads, now);
-    if (g->leads && !g->has_state && group_state(g).last > 0)
+    if (!g->leads)
+        return;
+    bool beyond_log = group_is_replaying(g) || (!g->has_state && group_state(g).last > 0);
+    group_advance(g, group_state(g).last);
+    if (!g->decides)
+        group_follow_configuration(g);
+    group_resume(g);
+    if (beyond_log)
         found(g, now);
+    group_policy_restart(g);
+    group_propose_policy(g, now);
 }
 
 /* ---- turns ---- */
@@ -349,6 +359,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
         return;
     if (g->gap.count > 0)
         propose_gap(g);
+    group_propose_policy(g, now);
     propose_all(g);
     group_save_when_due(g, now);
     if (more || g->changed || g->out_count > 0)
@@ -371,6 +382,7 @@ void stream_group_status(const struct stream_group *g, struct stream_group_statu
                                         .term = g->term,
                                         .failed = g->failed,
                                         .catching_up = catchup_fetch_runs(&g->fetch),
+                                        .replaying = g->stream != NULL && !g->alone && group_is_replaying(g),
                                         .broken = g->stopped,
                                         .applied = g->applied,
                                         .processed = g->processed,

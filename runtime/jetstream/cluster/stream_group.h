@@ -5,16 +5,15 @@
  *                   '----- stream_apply <---- [what is committed] <--'
  *
  * An engine without I/O. It numbers what the leader proposes, brings what the log gives back into the stream,
- * the same on each replica, and knows when the state may take the place of the log (docs/jetstream.md,
- * "Replicas").
+ * the same on each replica, and knows when the state may take the place of the log
+ * (docs/internals/stream-apply.md).
  *
  * Numbers. The leader gives each message the next one (clseq). Some are refused when they are applied: their
  * count (clfs) is the same on all replicas, and the sequence of a message is its number less that count.
  *
- * A restart begins from the last snapshot: what the store has beyond it is cut off and comes from the log
- * again. So each replica applies each entry to the same state, and counts alike. A group without a snapshot
- * takes one before it applies the first entry. What the store misses comes from the leader (catchup.h); until
- * then nothing is applied.
+ * A restart begins from the last snapshot and keeps the store. Entries that the store already reflects are
+ * *replayed*: they restore what only the log knows and change no message. What the store misses comes from
+ * the leader (catchup.h); until then nothing is applied.
  *
  * The store is one with STORE_SYNC_ALWAYS: nobody waits for its syncs, but a power cut then takes messages
  * from its end alone, never some between.
@@ -39,7 +38,7 @@ enum stream_group_trouble {
     STREAM_GROUP_BROKEN,
 };
 
-/* All must be there but `flow`. None may call the group. */
+/* All must be there but `flow` and `has_old_peers`. None may call the group. */
 struct stream_group_sink {
     void *ctx;
     /* Propose in that term, all of them or none, in this order. */
@@ -67,6 +66,8 @@ struct stream_group_sink {
     void (*wake)(void *ctx); /* call stream_group_turn in this turn */
     /* Is all of the log committed and applied? Only for stream_group_release. */
     bool (*has_settled)(void *ctx);
+    /* Does any server refuse snapshots of version 2, as those before 2.15 do? NULL: none does. */
+    bool (*has_old_peers)(void *ctx);
 };
 
 struct stream_group_options {
@@ -107,6 +108,21 @@ void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
 /* RAFT_NOTE_LEADER, RAFT_NOTE_NOT_LEADER: we do, in that term, or do not. */
 void stream_group_led(struct stream_group *, bool we, uint64_t term);
 
+/* ---- the configuration, which comes from the meta group ---- */
+
+/* The stream and its consumers on this server reflect the meta group's log through `meta_index`, or later.
+ * `changed`: one of them has changed since the last call. */
+void stream_group_informed(struct stream_group *, uint64_t meta_index, bool changed);
+/* Is this a leader that waits for stream_group_informed to name a higher index? */
+bool stream_group_awaits_meta(const struct stream_group *);
+/* Have the limits of the stream's configuration come back from the log, and been enforced? */
+bool stream_group_is_configured(const struct stream_group *);
+/* Is this a follower that enforces no limits of its own, although the leader of `term` has proposed none? If
+ * that lasts while the follower is current, the leader is a Go server or an earlier release, and the caller
+ * calls stream_group_follow_configuration. */
+bool stream_group_awaits_policy(const struct stream_group *, uint64_t term);
+void stream_group_follow_configuration(struct stream_group *);
+
 /* ---- turns ---- */
 
 /* The end of a turn, or a time that the stream's wake_at or stream_group_at has named. */
@@ -131,6 +147,7 @@ struct stream_group_status {
     uint64_t term;
     uint64_t failed; /* clfs */
     bool catching_up;
+    bool replaying; /* the store is ahead of `applied` */
     bool broken;
     uint64_t applied, processed;
     uint64_t begun; /* entries up to there may have been answered */

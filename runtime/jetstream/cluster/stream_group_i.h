@@ -4,12 +4,14 @@
  *     stream_group_state.c  what its snapshots say
  *     stream_group_save.c   when one takes the place of the log
  *     stream_group_apply.c  what is committed, into the stream
+ *     stream_group_policy.c limits and the time, as entries of the log
  *     stream_group_peers.c  catch ups, as follower and as leader */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_I_H
 #define JETSTREAM_CLUSTER_STREAM_GROUP_I_H
 
 #include "jetstream/cluster/committed.h"
 #include "jetstream/cluster/stream_group.h"
+#include "jetstream/stream/policy.h"
 
 #define GROUP_ID_MAX 65535
 
@@ -26,6 +28,22 @@ struct feed {
     struct catchup_feed *engine;
 };
 
+struct group_policy {
+    /* Of the last policy entry that was applied. */
+    uint64_t term;
+    uint64_t meta_index; /* the highest that any leader had seen */
+    bool expiring;       /* the entry needs another turn */
+
+    /* From stream_group_informed. */
+    uint64_t seen_index;
+    bool changed;
+
+    /* On the leader: the last policy entry that it has proposed, or has to if `owed`. */
+    struct stream_policy proposed;
+    uint64_t proposed_index;
+    bool owed;
+};
+
 struct stream_group {
     struct stream_group_sink sink;
     struct catchup_link link;
@@ -40,13 +58,17 @@ struct stream_group {
     uint64_t reported_processed, reported_applied;
     struct entry_room room;
     struct open_batch batch;
+    /* The stream's last sequence at this position of the log. Below the store's, entries are replayed. */
+    uint64_t cursor;
+    struct group_policy policy;
     uint64_t failed;       /* clfs */
     uint64_t saved_failed; /* the same in the last snapshot */
     bool purging;
-    struct byte_buf purge; /* the entry, for its answer */
-    bool stopped;          /* trouble: nothing more is applied */
-    bool waits;            /* the same for now: stream_group_hold */
-    uint64_t losses;       /* of the stream, as far as they are accounted for */
+    uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
+    struct byte_buf purge;  /* the entry, for its answer */
+    bool stopped;           /* trouble: nothing more is applied */
+    bool waits;             /* the same for now: stream_group_hold */
+    uint64_t losses;        /* of the stream, as far as they are accounted for */
 
     /* the lead */
     bool leads;
@@ -92,6 +114,16 @@ static inline struct store_state group_state(const struct stream_group *g)
     return st;
 }
 
+static inline bool group_is_replaying(const struct stream_group *g)
+{
+    return g->cursor < group_state(g).last;
+}
+
+static inline void group_advance(struct stream_group *g, uint64_t seq)
+{
+    g->cursor = seq > g->cursor ? seq : g->cursor;
+}
+
 static inline struct stream_decision group_decision_of(const struct entry_message *m)
 {
     return (struct stream_decision){m->decided, m->no_interest, m->stored_subject};
@@ -100,6 +132,24 @@ static inline struct stream_decision group_decision_of(const struct entry_messag
 /* ---- stream_group_state.c */
 /* What a snapshot says; malloc'ed. */
 enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t *len);
+/* Takes the policy, message ids and source positions from a snapshot whose `last` sequence the store has
+ * reached. A snapshot without a policy means local mode. */
+enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
+
+/* ---- stream_group_policy.c */
+/* The policy in force, with its term and meta index. Reading puts it in force. */
+void group_policy_write(const struct stream_group *, struct byte_buf *);
+enum store_rc group_policy_read(struct stream_group *, struct byte_reader *);
+/* Applies a policy entry. Returns false if it has to be given again in a later turn. */
+bool group_take_policy(struct stream_group *, slice bytes);
+/* Enters local mode, because the leader does not write its decisions into the log. */
+void group_follow_configuration(struct stream_group *);
+/* Call when this replica begins to lead: its first proposal is a policy entry. */
+void group_policy_restart(struct stream_group *);
+/* Proposes a policy entry if the configuration has changed or a message is due to expire. */
+void group_propose_policy(struct stream_group *, int64_t now);
+/* Proposes one that also makes `peer`, whose catch-up has ended, remove what the leader no longer has. */
+void group_propose_trim(struct stream_group *, slice peer, int64_t now);
 
 /* ---- stream_group_save.c */
 /* The state takes the place of the log, on disk when this returns. false: not now. */
@@ -114,6 +164,8 @@ void group_report(struct stream_group *);
 /* ---- stream_group_apply.c */
 /* The next of what is committed; true: there is more that can be done now. */
 bool group_apply(struct stream_group *, int64_t now);
+/* Resumes the stream's policy if the replay is over. Call between entries. */
+void group_resume(struct stream_group *);
 
 /* ---- stream_group_peers.c */
 /* true: there is more to send now. */

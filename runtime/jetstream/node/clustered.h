@@ -91,6 +91,11 @@ struct js_clustered {
     struct net_timer resolve;
     struct js_task *removal; /* who waits until a server has left the meta group */
     raft_id removed;
+    bool failed;      /* an entry could not be applied to the table */
+    bool staging;     /* the table's changes are not passed on yet */
+    uint64_t applied; /* index of the meta group's log that the table reflects */
+    _Atomic uint64_t
+        ordered_index;      /* [any loop] all changes through this index were posted to their streams */
     struct ledger catchups; /* [any loop] bytes on their way to replicas that lack messages */
 };
 

@@ -236,7 +236,15 @@ static void later(struct js_clustered *c, enum raft_note note, raft_id peer)
 static void fail(struct js_clustered *c, const struct js_failure *why)
 {
     log_err(c->node->options.log, "JetStream cluster could not apply meta entries: %s", why->text);
+    c->failed = true;
     follow(c);
+}
+
+static void note_applied(struct js_clustered *c, uint64_t index)
+{
+    c->applied = index;
+    if (c->settled && !c->staging && !c->failed)
+        atomic_store(&c->ordered_index, index);
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -255,6 +263,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
         }
         c->entries++;
     }
+    note_applied(c, index);
     js_group_applied(js_cluster_meta(c->node->cluster), index, index);
 }
 
@@ -266,6 +275,7 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
         return;
     if (!meta_engine_restore(c->table, data, &why))
         fail(c, &why);
+    note_applied(c, index);
     js_group_applied(js_cluster_meta(c->node->cluster), index, index);
 }
 
@@ -295,10 +305,13 @@ static void on_note(void *ctx, const struct raft_effect *note)
         break;
     case RAFT_NOTE_CATCHUP:
         meta_engine_stage(c->table, !c->settled);
+        c->staging = true;
         break;
     case RAFT_NOTE_CAUGHT_UP:
         meta_engine_settle(c->table);
         c->settled = true;
+        c->staging = false;
+        note_applied(c, c->applied);
         later(c, RAFT_NOTE_CAUGHT_UP, 0);
         later(c, RAFT_NOTE_LEADER, 0); /* it may have been elected meanwhile */
         break;

@@ -147,6 +147,7 @@ static void run_done(struct net_task *task, struct net_loop *l)
 
 static void finish(struct order *o)
 {
+    o->stream->orders_done++;
     o->post.fn = run_done;
     net_post(o->node->home, &o->post);
 }
@@ -377,6 +378,7 @@ static void give(struct order *o)
 {
     if (o == NULL)
         return;
+    atomic_fetch_add(&o->stream->orders_given, 1);
     o->post.fn = run_order;
     net_post(o->shard->loop, &o->post);
 }

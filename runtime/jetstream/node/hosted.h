@@ -74,8 +74,11 @@ struct hosted_stream {
     struct js_refill *refill;  /* what memory is to hold of that, on its way: refill.c's */
     bool fresh;                /* just made, not taken up */
     unsigned making;           /* [meta's loop] tasks on their way that make it (anew) */
-    bool listed;               /* among the shard's */
-    struct net_task last;      /* its memory goes */
+    /* Changes from the meta group: posted by meta's loop, and finished on the stream's (config_watch.c). */
+    _Atomic uint64_t orders_given;
+    uint64_t orders_done;
+    bool listed;          /* among the shard's */
+    struct net_task last; /* its memory goes */
     struct epoch_node dead;
     char name[JS_NAME_MAX + 1];
 };
@@ -163,6 +166,9 @@ bool hosted_source_update(struct hosted_stream *, int64_t now);
 void hosted_source_when_asked(struct hosted_stream *, void (*fn)(void *ctx), void *ctx);
 /* The values of `mirror` and `sources` in its info; nothing where it has none. */
 void hosted_source_write(struct hosted_stream *, struct codec_out *mirror, struct codec_out *sources);
+/* Makes a follower track the positions of the sources that it has now. Returns false on allocation failure.
+ */
+bool hosted_source_track(struct hosted_stream *);
 /* Write down how far the sources were read: where the messages that tell it are gone, nothing else does. */
 void hosted_source_save(struct hosted_stream *);
 /* The stream is deleted, before hosted_source_close: its origins forget it. */

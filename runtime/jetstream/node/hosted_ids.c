@@ -3,6 +3,7 @@
 #include "jetstream/node/hosted.h"
 
 #include "jetstream/node/node_i.h"
+#include "jetstream/stream/history.h"
 #include "store/files.h"
 
 #define IDS       "ids.db"
@@ -12,7 +13,7 @@
 
 static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
 {
-    return h->dir != NULL && h->replica == NULL && files_path(path, h->dir, IDS);
+    return h->dir != NULL && files_path(path, h->dir, IDS);
 }
 
 void hosted_ids_load(struct hosted_stream *h)
@@ -51,6 +52,10 @@ void hosted_ids_save(struct hosted_stream *h)
 
 void hosted_ids_turn(struct hosted_stream *h, int64_t now)
 {
+    uint64_t newest;
+    if (h->replica != NULL &&
+        (now < h->ids_due || stream_ids_count(h->engine, &newest) <= STREAM_HISTORY_IDS_MAX))
+        return; /* its snapshot and log have them */
     if (now >= h->ids_due || h->ids_losses != stream_losses(h->engine))
         hosted_ids_save(h);
 }

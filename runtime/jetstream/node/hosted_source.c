@@ -226,6 +226,18 @@ static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
         out->len = 0;
 }
 
+bool hosted_source_track(struct hosted_stream *h)
+{
+    struct byte_buf positions = {0};
+    if (stream_config(h->engine)->sources.count > 0)
+        read_positions(h, &positions);
+    stream_lend_sources(h->engine, buf_view(&positions));
+    bool ok = sourcing_track(h->engine);
+    stream_lend_sources(h->engine, SLICE_EMPTY);
+    buf_free(&positions);
+    return ok;
+}
+
 /* ---- which one of the streams of its name a mirror follows ---- */
 
 static void read_identity(struct hosted_source *s)

@@ -274,7 +274,8 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
     struct file_store_options o = {.dir = h->dir,
                                    .name = c->name,
                                    .meta = codec_out_ok(meta) ? codec_out_slice(meta) : SLICE_EMPTY,
-                                   .limits = stream_store_limits(c),
+                                   .limits = h->replica != NULL ? stream_replica_store_limits(c)
+                                                                : stream_store_limits(c),
                                    .keys = node->keys,
                                    .block_size = hosted_block_size(node, c),
                                    .first_seq = c->first_seq,

@@ -6,6 +6,7 @@
 #include "jetstream/node/consumer_replica.h"
 #include "jetstream/node/group_advise.h"
 #include "jetstream/node/node_i.h"
+#include "jetstream/node/config_watch.h"
 #include "jetstream/node/replica_reads.h"
 #include "raft/log.h"
 
@@ -40,6 +41,7 @@ struct replica {
     int64_t patience;
     struct net_timer timer;
     struct replica_reads reads;
+    struct config_watch watch;
     struct epoch_node dead;
     struct js_group_config config; /* whose name stands behind the peers */
     raft_id peers[];
@@ -205,6 +207,11 @@ static bool has_settled(void *ctx)
     return s.applied == s.pindex;
 }
 
+static bool has_old_peers(void *ctx)
+{
+    return config_watch_has_old_peers(((const struct replica *)ctx)->stream);
+}
+
 static void on_step_down(void *ctx)
 {
     struct replica *r = ctx;
@@ -308,7 +315,6 @@ static void follow_lead(struct replica *r, bool leads, int64_t now)
     log_inf(node_of(r)->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
     group_advise(h, NULL, r->group, GROUP_LED_HERE);
-    js_waiters_tell(&r->told);
 }
 
 static void on_time(void *ctx)
@@ -339,6 +345,11 @@ static void follow_members(struct replica *r)
     stream_log_may_end(r->stream->engine, s.peers.count == 1);
 }
 
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
+}
+
 void replica_turn(struct hosted_stream *h, int64_t now)
 {
     struct replica *r = h->replica;
@@ -349,13 +360,16 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     }
     follow_members(r);
     bool waits = r->awaited > 0 && awaits_consumers(r, now);
+    config_watch_before(&r->watch, h, r->engine);
     stream_group_turn(r->engine, now);
     stream_group_status(r->engine, &s);
     follow_lead(r, s.leads && !s.broken, now);
+    if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine))
+        js_waiters_tell(&r->told);
     reads_turn(&r->reads, now);
-    int64_t at = waits ? r->patience : stream_group_at(r->engine), then = reads_at(&r->reads);
-    if (then != STORE_TIME_NONE && (at == STORE_TIME_NONE || then < at))
-        at = then;
+    int64_t at = waits ? r->patience : stream_group_at(r->engine);
+    at = earlier(at, reads_at(&r->reads));
+    at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->group, now));
     if (at == STORE_TIME_NONE)
         net_disarm(h->shard->loop, &r->timer);
     else
@@ -365,9 +379,9 @@ void replica_turn(struct hosted_stream *h, int64_t now)
 void replica_tell(struct hosted_stream *h, struct js_waiter *a)
 {
     struct replica *r = h->replica;
-    if (r->leads)
+    if (r->leads && stream_group_is_configured(r->engine))
         js_waiter_tell(a);
-    else if (js_group_is_led_elsewhere(r->group))
+    else if (!r->leads && js_group_is_led_elsewhere(r->group))
         js_waiter_free(a); /* that one answers */
     else
         js_waiters_add(&r->told, a);
@@ -498,6 +512,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .trouble = on_trouble,
                                               .has_leader = has_leader,
                                               .has_settled = has_settled,
+                                              .has_old_peers = has_old_peers,
                                               .step_down = on_step_down,
                                               .pause = on_pause,
                                               .wake = on_wake},

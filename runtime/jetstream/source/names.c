@@ -50,6 +50,28 @@ void source_name(const struct stream_source *c, struct codec_out *out)
         codec_out_put(out, ALL);
 }
 
+bool sourcing_track(struct stream *stream)
+{
+    const struct stream_config *config = stream_config(stream);
+    size_t count = config->sources.count, at = 0;
+    struct codec_out text = js_out();
+    slice *names = calloc(count + 1, sizeof *names);
+    for (size_t i = 0; names != NULL && i < count; i++) {
+        size_t start = text.len;
+        source_name(stream_config_source(config, i), &text);
+        names[i].len = text.len - start;
+    }
+    bool ok = names != NULL && codec_out_ok(&text);
+    for (size_t i = 0; ok && i < count; i++) {
+        names[i].ptr = text.ptr + at;
+        at += names[i].len;
+    }
+    ok = ok && stream_track_sources(stream, names, count) == STORE_OK;
+    free(names);
+    free(text.ptr);
+    return ok;
+}
+
 /* Another source of the same stream needs a consumer of its own. */
 static bool is_alone(const struct stream_config *config, const struct stream_source *c)
 {

@@ -47,6 +47,10 @@ struct sourcing_options {
     struct sourcing_sink sink;
 };
 
+/* For a follower, which runs no sourcing: makes the stream track the positions of its configured sources
+ * (stream_track_sources). Returns false on allocation failure. */
+bool sourcing_track(struct stream *);
+
 /* For the stream's present configuration. NULL without memory. */
 struct sourcing *sourcing_new(const struct sourcing_options *, int64_t now);
 /* The stream has another configuration: intakes that it still has go on. What is no longer wanted ends, and

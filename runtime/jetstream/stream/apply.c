@@ -91,6 +91,7 @@ void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
 
 /* ---- storing ---- */
 
+/* Records what outlasts the message: its id, and how far its source has been read. */
 static void accepted(struct stream *s, const struct draft *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
@@ -99,6 +100,8 @@ static void accepted(struct stream *s, const struct draft *d, uint64_t seq)
         stream_log(s, 3, "No memory for a message id");
     if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->now))
         stream_log(s, 3, "No memory for a message id: a repetition will not be noticed");
+    if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
+        source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE));
 }
 
 /* Remove what is older than a message on its subject, or in the stream (`filter` empty). */
@@ -143,11 +146,11 @@ static void replace(struct stream *s, const struct draft *d, uint64_t seq, enum 
 /* What the message replaces, and the schedule that it ends. */
 static void roll_up(struct stream *s, const struct draft *d, uint64_t seq)
 {
-    const struct stream_config *c = &s->config;
+    const struct stream_policy *policy = &s->policy.current;
     slice scheduler = header_value(&d->headers, HEADER_SCHEDULER);
-    if (d->rollup != ROLLUP_NONE || (d->entry->batch.len > 0 && c->max_msgs_per_subject > 0))
+    if (d->rollup != ROLLUP_NONE || (d->entry->batch.len > 0 && policy->limits.max_per_subject > 0))
         replace(s, d, seq, d->rollup, d->subject);
-    if (scheduler.len > 0 && c->allow_rollup_hdrs && !c->deny_purge &&
+    if (scheduler.len > 0 && policy->rollups &&
         slice_eq_str(header_value(&d->headers, HEADER_SCHEDULE_NEXT), "purge"))
         replace(s, d, seq, ROLLUP_SUBJECT, scheduler);
     if (d->entry->batch.len > 0 && !d->entry->more)
@@ -230,11 +233,9 @@ static enum stream_applied store_it(struct stream *s, struct draft *d, int64_t n
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
     accepted(s, d, *seq);
-    expiry_stored(s, d->ttl, now);
+    expiry_stored(s, d->ttl, is_replicated(s) ? d->now : now);
     members_stored(&s->members, *seq, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, now);
-    if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
-        source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE));
     roll_up(s, d, *seq);
     if (copied)
         republish(s, copy_to, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, last);
@@ -315,6 +316,7 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
         return store_it(s, &d, now, seq);
     if (is_replicated(s)) {
         inflight_landed(&d);
+        policy_expire_before(s, d.now);
         d.total = counter_total(&d);
     }
     enum stream_applied came = judge(&d, now, seq);
@@ -323,6 +325,33 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
     if (came != STREAM_LATER)
         trace_met(&d);
     return came;
+}
+
+enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq, bool finish)
+{
+    struct js_failure why;
+    struct store_msg m;
+    struct draft d = {.s = s, .entry = e, .now = e->ts, .admitted = true, .why = &why};
+    bool found = store_load(s->store, seq, &m) == STORE_OK, same = found && m.ts == e->ts;
+    if (!draft_begin(&d))
+        return STREAM_BROKEN;
+    bool passes = rule_expected_last_id(&d) == VERDICT_PASS &&
+                  (e->decision.no_interest || rule_ttl(&d) == VERDICT_PASS);
+    if (!same && !passes)
+        return STREAM_REFUSED;
+    if (!same && found) /* without a decision, the lost id may hide that this message was refused */
+        return !e->decision.made && header_found(&d.headers, HEADER_EXPECTED_LAST_ID) ? STREAM_REFUSED
+                                                                                      : STREAM_DUPLICATE;
+    accepted(s, &d, seq);
+    d.total = counter_total(&d);
+    (void)fast_applied(&d, seq);
+    if (!finish)
+        return STREAM_APPLIED;
+    if (e->batch.len == 0 && stream_resume_policy(s) != STORE_OK)
+        return STREAM_BROKEN;
+    (void)rule_rollup(&d); /* sets d.rollup, and refuses nothing that was admitted */
+    roll_up(s, &d, seq);
+    return STREAM_APPLIED;
 }
 
 static enum stream_applied changed(enum store_rc rc)

@@ -38,7 +38,7 @@ static void store_marker(struct stream *s, slice subject, int64_t now)
     uint8_t block[160];
     char ttl[CODEC_DURATION_TEXT];
     struct codec_out out = codec_out_on(block, sizeof(block));
-    size_t n = codec_duration_text(s->config.subject_delete_marker_ttl / NS_PER_S * NS_PER_S, ttl);
+    size_t n = codec_duration_text(s->policy.current.limits.marker_ttl_ns / NS_PER_S * NS_PER_S, ttl);
     codec_headers_begin(&out, 0, SLICE_EMPTY);
     codec_headers_field(&out, header_name(HEADER_MARKER_REASON), SLICE_LIT("MaxAge"));
     codec_headers_field(&out, header_name(HEADER_TTL), slice_make(ttl, n));
@@ -70,11 +70,9 @@ static void handle_expired(struct stream *s, int64_t now)
     buf_free(&expired);
 }
 
-/* Each replica lets go what is too old by itself; where markers tell of it, the leader does it for all. */
 void expire(struct stream *s, int64_t now)
 {
-    if (s->expire_at == STORE_TIME_NONE || s->expire_at > now ||
-        (!s->leads && s->config.subject_delete_marker_ttl > 0))
+    if (s->expire_at == STORE_TIME_NONE || s->expire_at > now || !policy_expires_by_clock(s))
         return;
     if (store_expire(s->store, now, EXPIRE_PIECE, &s->expire_at) != STORE_OK)
         s->expire_at = now + NS_PER_S;
@@ -85,9 +83,10 @@ void expire(struct stream *s, int64_t now)
 void expiry_stored(struct stream *s, int64_t ttl_s, int64_t now)
 {
     int64_t due = STORE_TIME_NONE;
-    if (s->config.max_age > 0)
-        due = time_after(now, s->config.max_age);
-    if (s->config.allow_msg_ttl && ttl_s > 0)
+    const struct store_limits *limits = &s->policy.current.limits;
+    if (limits->max_age_ns > 0)
+        due = time_after(now, limits->max_age_ns);
+    if (limits->allow_ttl && ttl_s > 0)
         due = sooner(due, msg_expires(now, ttl_s));
     if (due != STORE_TIME_NONE)
         s->expire_at = sooner(s->expire_at, due < now + EXPIRE_APART ? now + EXPIRE_APART : due);

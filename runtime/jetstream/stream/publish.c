@@ -20,8 +20,7 @@ static bool propose(struct draft *d)
         v = stream_admit(d);
     if (d->entry->trace != NULL && v != VERDICT_LATER) {
         d->checked = v == VERDICT_PASS;
-        d->no_interest =
-            s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject);
+        d->no_interest = policy_lacks_interest(s, d->subject);
         trace_met(d);
     }
     if (v == VERDICT_REFUSED)
@@ -146,7 +145,11 @@ bool stream_follow_log(struct stream *s, struct stream_log log, int64_t now)
 {
     if (s->purges != NULL)
         return false;
+    if (log.propose == NULL &&
+        (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))
+        return false;
     s->options.log = log;
+    s->policy.uninformed &= log.propose != NULL;
     stream_lead(s, log.propose == NULL, now);
     return true;
 }

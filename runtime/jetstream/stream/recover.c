@@ -96,13 +96,12 @@ void recover_piece(struct stream *s, int64_t now)
     struct store_msg m[PIECE];
     struct store_state st;
     if (!s->tail_checked) {
-        const struct store_limits limits = stream_limits(&s->config);
         enum store_rc rc = recover_tail(s, now);
         if (rc == STORE_AGAIN)
             return;
         s->tail_checked = true;
         if (rc == STORE_OK)
-            rc = store_update(s->store, &limits, SLICE_EMPTY, now);
+            rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
         if (rc != STORE_OK)
             stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
                        (const char *)s->config.name.ptr, store_rc_text(rc));

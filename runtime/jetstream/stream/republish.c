@@ -40,7 +40,7 @@ static uint64_t chance_of(struct stream *s)
     if (!is_replicated(s))
         return hash_fold(s->ids.seed, ++s->mapped);
     store_state(s->store, &st);
-    return hash_fold(0, st.last);
+    return hash_fold(0, st.last + (s->options.log.decides ? s->inflight.msgs : 0));
 }
 
 /* What a transform makes of a subject, in `out`; as it is when it does not match. */

@@ -172,12 +172,11 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     struct js_failure why = {0};
     struct stream_config config;
     struct mappings mappings = {0};
-    struct store_limits limits = stream_limits(next);
     stream_mend(s, now);
     enum store_rc rc =
         stream_config_copy(&config, next) && mappings_make(&mappings, &config) ? STORE_OK : STORE_NO_MEMORY;
     if (rc == STORE_OK)
-        rc = store_update(s->store, &limits, meta, now);
+        rc = policy_configure(s, next, meta, now);
     if (rc != STORE_OK) {
         stream_config_free(&config);
         mappings_free(&mappings);

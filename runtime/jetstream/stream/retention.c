@@ -27,12 +27,14 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     return !n.matched && !consumed && s->config.retention == RETENTION_WORKQUEUE;
 }
 
-/* Of several replicas the leader decides it for all. What loses its last consumer goes on each by itself: a
- * Go server that leads expects that. */
+/* The leader of a replicated stream proposes the removal. A Go leader does not when a message loses its last
+ * consumer, so its followers remove the message themselves. */
 static enum store_rc let_go(struct stream *s, uint64_t seq)
 {
     const struct stream_entry e = {.kind = STREAM_REMOVE, .seq = seq};
     bool removed;
+    if (!policy_may_release(s))
+        return STORE_OK;
     if (!is_replicated(s) || !s->leads)
         return store_remove(s->store, seq, STORE_REMOVE, &removed);
     return s->options.log.propose(s->options.log.ctx, &e) ? STORE_OK : STORE_WRITE_FAILED;

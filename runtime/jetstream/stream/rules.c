@@ -170,9 +170,8 @@ static bool is_word(slice text, const char *word)
 
 enum verdict rule_rollup(struct draft *d)
 {
-    const struct stream_config *c = &d->s->config;
     slice value = header_value(&d->headers, HEADER_ROLLUP);
-    bool allowed = c->allow_rollup_hdrs && !c->deny_purge;
+    bool allowed = d->admitted ? d->s->policy.current.rollups : stream_policy_of(&d->s->config).rollups;
     if (value.len == 0)
         return VERDICT_PASS;
     if (!d->admitted && !allowed && !d->entry->sourced)
@@ -194,13 +193,13 @@ enum verdict rule_server_room(struct draft *d)
 
 enum verdict rule_ttl(struct draft *d)
 {
-    const struct stream_config *c = &d->s->config;
+    const struct store_limits *limits = &d->s->policy.current.limits;
     d->ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
     if (d->ttl == MSG_TTL_INVALID)
         return refuse(d, JS_ERR_MESSAGE_TTL_INVALID);
     /* A marker must outlive whatever it is to tell of; where a subject has but one message there is none. */
-    int64_t least = c->subject_delete_marker_ttl / NS_PER_S;
-    if (d->ttl <= 0 || d->ttl >= least || c->max_msgs_per_subject == 1)
+    int64_t least = limits->marker_ttl_ns / NS_PER_S;
+    if (d->ttl <= 0 || d->ttl >= least || limits->max_per_subject == 1 || d->entry->copied)
         return VERDICT_PASS;
     char text[24];
     int n = snprintf(text, sizeof(text), "%" PRId64, least);

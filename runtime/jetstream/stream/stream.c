@@ -111,6 +111,13 @@ struct store_limits stream_store_limits(const struct stream_config *c)
                                  .marker_ttl_ns = c->subject_delete_marker_ttl};
 }
 
+struct store_limits stream_replica_store_limits(const struct stream_config *c)
+{
+    struct store_limits limits = stream_store_limits(c);
+    limits.max_age_ns = 0;
+    return limits;
+}
+
 /* ---- life ---- */
 
 /* The front of each PubAck, which is no JSON encoder's work in Go either. */
@@ -163,6 +170,7 @@ struct stream *stream_new(const struct stream_options *o)
         stream_free(s);
         return NULL;
     }
+    policy_start(s);
     s->view = (struct consumer_stream){.config = &s->config,
                                        .created = o->created,
                                        .account = codec_out_slice(&s->account),
@@ -300,7 +308,10 @@ bool stream_mend(struct stream *s, int64_t now)
         return false;
     s->rewound = false;
     s->losses++;
-    members_rewound(s, st.last, now);
+    if (is_replicated(s)) /* the log brings the lost messages again, so consumers keep their positions */
+        members_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
+    else
+        members_rewound(s, st.last, now);
     return true;
 }
 
@@ -313,16 +324,14 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
     return !s->rewound && p.durable >= mark;
 }
 
-/* What followed from messages is to be found anew. */
-static enum store_rc look_again(struct stream *s, enum store_rc rc, int64_t now)
-{
-    s->rewound = s->schedules_void = true;
-    return rc == STORE_OK && !stream_mend(s, now) ? STORE_IO : rc;
-}
-
 enum store_rc stream_cut(struct stream *s, uint64_t last, int64_t now)
 {
-    return look_again(s, store_truncate(s->store, last, now), now);
+    enum store_rc rc = store_truncate(s->store, last, now);
+    s->rewound = s->schedules_void = true;
+    if (rc != STORE_OK || !stream_mend(s, now))
+        return rc != STORE_OK ? rc : STORE_NO_MEMORY;
+    members_rewound(s, last, now);
+    return STORE_OK;
 }
 
 enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)

@@ -173,6 +173,8 @@ struct stream_log {
      * goes to stream_apply on each replica, what will never come to stream_refused. */
     bool (*propose)(void *ctx, const struct stream_entry *);
     bool decides; /* the log keeps each entry's struct stream_decision */
+    bool replays; /* it may begin before the store's end: the stream opens with its policy suspended
+                     (policy.h) */
 };
 
 struct stream_options {
@@ -206,6 +208,8 @@ struct stream *stream_new(const struct stream_options *);
  * that must go before anything is removed because of it. */
 struct store_hooks stream_store_hooks(struct stream *);
 struct store_limits stream_store_limits(const struct stream_config *);
+/* The same for a replica, whose store must not expire messages by this server's clock while it opens. */
+struct store_limits stream_replica_store_limits(const struct stream_config *);
 /* The store is open, and the stream's from now on. Its messages are looked through in the turns that follow;
  * until stream_ready nothing may be published. */
 void stream_open(struct stream *, struct store *, int64_t now);
@@ -315,10 +319,16 @@ uint64_t stream_coming(const struct stream *);
 /* From the log, on each replica; or at once where there is none. Answers the sender, when this replica leads.
  * *seq (may be NULL) gets the sequence; of REMOVE and PURGE: how many messages are gone. */
 enum stream_applied stream_apply(struct stream *, const struct stream_entry *, int64_t now, uint64_t *seq);
+/* Passes over a message of the log that the store has already, or had, as `seq`. Restores what the store does
+ * not record: the message id and the source's position. With `finish` it also repeats the removals that the
+ * message causes, which a crash may have interrupted. Returns STREAM_APPLIED, STREAM_REFUSED if the message
+ * was refused the first time, STREAM_DUPLICATE if the store has a different message at `seq`, or
+ * STREAM_BROKEN. */
+enum stream_applied stream_replay(struct stream *, const struct stream_entry *, uint64_t seq, bool finish);
 /* An entry that was proposed will never come back from the log. */
 void stream_refused(struct stream *, const struct stream_entry *);
 
-/* What is above `last` goes as if it had never come: the log will bring it again. Once the stream is ready.
+/* Truncates a store that contradicts the log after `last`. Consumers are rewound. The stream must be ready.
  */
 enum store_rc stream_cut(struct stream *, uint64_t last, int64_t now);
 /* So does what another replica no longer has: all below `first`, and what `blocks` list

@@ -14,7 +14,7 @@
 #include "jetstream/stream/inflight.h"
 #include "jetstream/stream/members.h"
 #include "jetstream/stream/msg_ids.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/stream/policy.h"
 #include "base/hash.h"
 #include "interest/transform.h"
 #include "store/schedule_table.h"
@@ -33,6 +33,16 @@ struct fetcher {
     void *ctx;
 };
 
+struct policy_state {
+    struct stream_policy current;
+    struct store_limits in_store; /* differs from the current limits while the policy is suspended */
+    bool ordered;
+    bool suspended;
+    bool uninformed;
+    bool expiry_due;
+    bool sweep_owed; /* this follower has left a removal to a leader that may never propose it */
+};
+
 struct stream {
     struct stream_config config;
     struct stream_options options; /* `config` and slices in it are not ours to use */
@@ -43,6 +53,7 @@ struct stream {
     struct codec_out ack_head; /* {"stream":"S","seq": */
     struct codec_out ack;
     struct store *store;
+    struct policy_state policy;
     bool leads;
     bool ended; /* what the store tells is of no interest any more */
     bool ready;
@@ -302,6 +313,20 @@ void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool
 void expire(struct stream *, int64_t now);
 /* A message was stored: when may it expire? */
 void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
+
+/* ---- policy.c ---- */
+
+void policy_start(struct stream *);
+/* Gives the store the document of a new configuration and, in local mode, its limits. */
+enum store_rc policy_configure(struct stream *, const struct stream_config *, slice meta, int64_t now);
+/* Call when `expire_at` has come. Returns false, and clears `expire_at`, if expiry is left to the log. */
+bool policy_expires_by_clock(struct stream *);
+/* In local mode, removes what had expired when the leader took a message at `ts`. */
+void policy_expire_before(struct stream *, int64_t ts);
+/* Is this an interest stream, and certain that no consumer wants the subject? */
+bool policy_lacks_interest(struct stream *, slice subject);
+/* May this replica remove, or propose to remove, a message that none of its consumers needs? */
+bool policy_may_release(struct stream *);
 
 /* ---- republish.c ---- */
 

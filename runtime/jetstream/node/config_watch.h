@@ -1,0 +1,31 @@
+/* config_watch.h: keeps a replica's group in step with the configuration that comes from the meta group
+ * (docs/internals/stream-apply.md). It tells the group how far this server has followed the meta group's log,
+ * notices a leader that writes no policy entries, and has followers track the positions of sources.
+ *
+ * Owner thread: the stream's loop. Zeroed memory is the initial state. */
+#ifndef JETSTREAM_NODE_CONFIG_WATCH_H
+#define JETSTREAM_NODE_CONFIG_WATCH_H
+
+#include "jetstream/cluster/host.h"
+#include "jetstream/cluster/stream_group.h"
+#include "jetstream/node/hosted.h"
+
+struct config_watch {
+    uint64_t informed_orders; /* orders_done when the group was last informed */
+    uint64_t tracked_orders;  /* the same for the sources, plus one; 0: they are not tracked yet */
+    int64_t poll_delay;
+    /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
+     */
+    uint64_t silent_term;
+    int64_t silent_since;
+};
+
+/* Call before each stream_group_turn. */
+void config_watch_before(struct config_watch *, struct hosted_stream *, struct stream_group *);
+/* Call after it. Returns when the next turn is needed at the latest, or STORE_TIME_NONE. */
+int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
+                           struct raft_group *, int64_t now);
+/* Is a server known that is older than 2.15? */
+bool config_watch_has_old_peers(const struct hosted_stream *);
+
+#endif

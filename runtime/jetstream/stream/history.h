@@ -1,0 +1,24 @@
+/* history.h: what a stream remembers of messages that it may no longer have, for the snapshots of its group:
+ * the last message id, the ids of the duplicate window, and how far each source has been read.
+ *
+ * Owner thread: the stream's. The stream must be ready. */
+#ifndef JETSTREAM_STREAM_HISTORY_H
+#define JETSTREAM_STREAM_HISTORY_H
+
+#include "jetstream/stream/stream.h"
+
+/* A snapshot carries no ids of a larger duplicate window. An id takes about 18 bytes. */
+#define STREAM_HISTORY_IDS_MAX 500000
+
+/* Appends the last message id, and the duplicate window unless the stored messages tell all of it. */
+void stream_history_write(const struct stream *, struct byte_buf *);
+/* Goes back, or forward, to the history at sequence `last`, which the store has reached. With empty `bytes`
+ * the stream keeps what it knows itself. Returns false if the bytes are malformed. */
+bool stream_history_read(struct stream *, slice bytes, uint64_t last);
+
+/* Is the position of every configured source known? */
+bool stream_knows_positions(const struct stream *);
+/* Moves a source forward to a position from a snapshot. Ignores names that are not tracked. */
+void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity);
+
+#endif

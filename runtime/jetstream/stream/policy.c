@@ -1,0 +1,218 @@
+/* Which limits a stream enforces, and when. */
+#include "jetstream/stream/stream_impl.h"
+
+#define EXPIRE_STEP 1000 /* messages in one call */
+/* For calls to the store that must not expire anything. */
+#define BEFORE_ALL_MESSAGES 0
+
+enum { DISCARD_NEW = 1, DISCARD_NEW_PER_SUBJECT = 2, ALLOW_TTL = 4, ROLLUPS = 8, INTEREST = 16 };
+
+/* ---- values ---- */
+
+struct stream_policy stream_policy_of(const struct stream_config *c)
+{
+    return (struct stream_policy){.limits = stream_limits(c),
+                                  .rollups = c->allow_rollup_hdrs && !c->deny_purge,
+                                  .interest = c->retention == RETENTION_INTEREST};
+}
+
+static unsigned flags_of(const struct stream_policy *p)
+{
+    return (p->limits.discard == STORE_DISCARD_NEW ? DISCARD_NEW : 0) |
+           (p->limits.discard_new_per_subject ? DISCARD_NEW_PER_SUBJECT : 0) |
+           (p->limits.allow_ttl ? ALLOW_TTL : 0) | (p->rollups ? ROLLUPS : 0) | (p->interest ? INTEREST : 0);
+}
+
+bool stream_policy_equal(const struct stream_policy *a, const struct stream_policy *b)
+{
+    const struct store_limits *x = &a->limits, *y = &b->limits;
+    return x->max_msgs == y->max_msgs && x->max_bytes == y->max_bytes && x->max_age_ns == y->max_age_ns &&
+           x->max_per_subject == y->max_per_subject && x->marker_ttl_ns == y->marker_ttl_ns &&
+           flags_of(a) == flags_of(b);
+}
+
+void stream_policy_write(const struct stream_policy *p, struct byte_buf *out)
+{
+    buf_uv(out, flags_of(p));
+    buf_sv(out, p->limits.max_msgs);
+    buf_sv(out, p->limits.max_bytes);
+    buf_sv(out, p->limits.max_age_ns);
+    buf_sv(out, p->limits.max_per_subject);
+    buf_sv(out, p->limits.marker_ttl_ns);
+}
+
+void stream_policy_read(struct byte_reader *r, struct stream_policy *p)
+{
+    uint64_t flags = take_uv(r);
+    p->limits.discard = (flags & DISCARD_NEW) != 0 ? STORE_DISCARD_NEW : STORE_DISCARD_OLD;
+    p->limits.discard_new_per_subject = (flags & DISCARD_NEW_PER_SUBJECT) != 0;
+    p->limits.allow_ttl = (flags & ALLOW_TTL) != 0;
+    p->rollups = (flags & ROLLUPS) != 0;
+    p->interest = (flags & INTEREST) != 0;
+    p->limits.max_msgs = take_sv(r);
+    p->limits.max_bytes = take_sv(r);
+    p->limits.max_age_ns = take_sv(r);
+    p->limits.max_per_subject = take_sv(r);
+    p->limits.marker_ttl_ns = take_sv(r);
+    r->bad |= p->limits.max_age_ns < 0 || p->limits.marker_ttl_ns < 0;
+}
+
+/* ---- modes ---- */
+
+void policy_start(struct stream *s)
+{
+    s->policy.current = stream_policy_of(&s->config);
+    s->policy.in_store = stream_replica_store_limits(&s->config);
+    s->policy.suspended = s->options.log.replays;
+}
+
+static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits)
+{
+    enum store_rc rc = store_update(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES);
+    if (rc == STORE_OK)
+        s->policy.in_store = *limits;
+    return rc;
+}
+
+/* Makes the stream look for what the policy lets go of by age or interest. */
+static void review_messages(struct stream *s)
+{
+    struct policy_state *p = &s->policy;
+    s->expire_at = STREAM_NOW;
+    if (p->sweep_owed && !p->ordered) {
+        p->sweep_owed = false;
+        stream_check_interest(s);
+    }
+    stream_wake(s, STREAM_NOW);
+}
+
+const struct stream_policy *stream_ordered_policy(const struct stream *s)
+{
+    return s->policy.ordered ? &s->policy.current : NULL;
+}
+
+enum store_rc stream_set_policy(struct stream *s, const struct stream_policy *from_log)
+{
+    struct policy_state *p = &s->policy;
+    const struct stream_policy next = from_log != NULL ? *from_log : stream_policy_of(&s->config);
+    bool same = stream_policy_equal(&p->current, &next), same_mode = p->ordered == (from_log != NULL);
+    p->current = next;
+    p->ordered = from_log != NULL;
+    if (p->suspended || (same && same_mode))
+        return STORE_OK;
+    review_messages(s);
+    return same ? STORE_OK : give_to_store(s, &next.limits);
+}
+
+enum store_rc stream_suspend_policy(struct stream *s)
+{
+    const struct store_limits none = stream_replica_store_limits(&s->config);
+    if (s->policy.suspended)
+        return STORE_OK;
+    s->policy.suspended = true;
+    return give_to_store(s, &none);
+}
+
+/* A crash may have come between an append and the removals that it causes. An append enforces the limit of
+ * its subject before max_msgs and max_bytes, so this does, too. */
+enum store_rc stream_resume_policy(struct stream *s)
+{
+    struct policy_state *p = &s->policy;
+    struct store_limits subjects_only = p->current.limits;
+    if (!p->suspended)
+        return STORE_OK;
+    p->suspended = false;
+    subjects_only.max_msgs = subjects_only.max_bytes = 0;
+    review_messages(s);
+    enum store_rc rc = give_to_store(s, &subjects_only);
+    return rc == STORE_OK ? give_to_store(s, &p->current.limits) : rc;
+}
+
+enum store_rc policy_configure(struct stream *s, const struct stream_config *next, slice meta, int64_t now)
+{
+    struct policy_state *p = &s->policy;
+    const struct stream_policy configured = stream_policy_of(next);
+    bool at_once = !p->ordered && !p->suspended;
+    enum store_rc rc = at_once ? store_update(s->store, &configured.limits, meta, now)
+                               : store_update(s->store, &p->in_store, meta, BEFORE_ALL_MESSAGES);
+    if (rc == STORE_OK && !p->ordered)
+        p->current = configured;
+    if (rc == STORE_OK && at_once)
+        p->in_store = configured.limits;
+    return rc;
+}
+
+/* ---- expiry ---- */
+
+/* With subject delete markers the leader's store names what has expired, and the leader proposes a marker or
+ * a removal for each. */
+static bool leader_names_each(const struct stream *s)
+{
+    return s->policy.current.limits.marker_ttl_ns > 0;
+}
+
+bool policy_expires_by_clock(struct stream *s)
+{
+    struct policy_state *p = &s->policy;
+    struct store_state st;
+    if (!p->suspended && (leader_names_each(s) ? s->leads : !p->ordered))
+        return true;
+    store_state(s->store, &st);
+    p->expiry_due |= s->leads && !p->suspended && st.msgs > 0 &&
+                     (p->current.limits.max_age_ns > 0 || p->current.limits.allow_ttl);
+    s->expire_at = STORE_TIME_NONE; /* set again by stream_expire_at, a new leader or a resumed policy */
+    return false;
+}
+
+bool stream_take_expiry_request(struct stream *s)
+{
+    bool due = s->policy.expiry_due;
+    s->policy.expiry_due = false;
+    return due;
+}
+
+enum store_rc stream_expire_at(struct stream *s, int64_t time)
+{
+    struct store_state before, after;
+    if (s->policy.suspended || leader_names_each(s))
+        return STORE_OK;
+    store_state(s->store, &before);
+    enum store_rc rc = store_expire(s->store, time, EXPIRE_STEP, &s->expire_at);
+    store_state(s->store, &after);
+    return rc == STORE_OK && before.msgs - after.msgs >= EXPIRE_STEP ? STORE_MORE : rc;
+}
+
+/* A replica that is behind applies in a moment what the leader stored over a long time. Without this,
+ * messages that had expired on the leader would count against the limits here and push out others. */
+void policy_expire_before(struct stream *s, int64_t ts)
+{
+    if (s->policy.ordered || s->expire_at == STORE_TIME_NONE || s->expire_at > ts)
+        return;
+    while (stream_expire_at(s, ts) == STORE_MORE) {
+    }
+}
+
+/* ---- interest ---- */
+
+void stream_set_informed(struct stream *s, bool informed)
+{
+    bool was = !s->policy.uninformed;
+    s->policy.uninformed = !informed;
+    if (informed && !was && s->leads && s->config.retention == RETENTION_INTEREST)
+        stream_check_interest(s);
+}
+
+bool policy_lacks_interest(struct stream *s, slice subject)
+{
+    return s->config.retention == RETENTION_INTEREST && !s->policy.uninformed &&
+           !members_interest(&s->members, subject);
+}
+
+bool policy_may_release(struct stream *s)
+{
+    struct policy_state *p = &s->policy;
+    if (s->leads)
+        return !p->uninformed || s->config.retention != RETENTION_INTEREST;
+    p->sweep_owed |= p->ordered || p->suspended;
+    return !p->ordered && !p->suspended;
+}

@@ -1,0 +1,53 @@
+/* policy.h: the part of a stream's configuration that decides which messages a replica keeps.
+ *
+ * The configuration reaches each replica through the meta group, at any point of the stream's own log. A
+ * midge leader therefore repeats this part in the stream's log, and replicas follow that copy alone
+ * (docs/internals/stream-apply.md). A stream is in one of two modes:
+ *
+ *     local     The policy is the configuration's, and messages expire by the server's clock. For streams
+ *               without replicas, and while a Go server or an earlier release leads.
+ *     ordered   The policy is the log's, and messages expire only when the log names a time.
+ *
+ * In either mode the policy is *suspended* while the store is not at the log position (after a
+ * restart, and during a catch-up): it may change, but removes nothing until it is resumed.
+ *
+ * Owner thread: the stream's. */
+#ifndef JETSTREAM_STREAM_POLICY_H
+#define JETSTREAM_STREAM_POLICY_H
+
+#include "jetstream/stream/stream.h"
+
+struct stream_policy {
+    struct store_limits limits;
+    bool rollups;  /* Nats-Rollup removes messages */
+    bool interest; /* retention: interest */
+};
+
+struct stream_policy stream_policy_of(const struct stream_config *);
+bool stream_policy_equal(const struct stream_policy *, const struct stream_policy *);
+void stream_policy_write(const struct stream_policy *, struct byte_buf *);
+/* Sets the reader's `bad` if the bytes are no policy. */
+void stream_policy_read(struct byte_reader *, struct stream_policy *);
+
+/* The policy that the log has set, or NULL in local mode. */
+const struct stream_policy *stream_ordered_policy(const struct stream *);
+/* Enters ordered mode with a copy of the policy, or local mode with NULL. Enforces the limits unless the
+ * policy is suspended; returns the store's error. */
+enum store_rc stream_set_policy(struct stream *, const struct stream_policy *);
+
+/* Lifts the store's limits. Returns the store's error. */
+enum store_rc stream_suspend_policy(struct stream *);
+/* Enforces the limits, if the policy was suspended. Returns the store's error. */
+enum store_rc stream_resume_policy(struct stream *);
+
+/* Removes messages that had expired at `time`, which an entry of the log names. Returns STORE_MORE if the
+ * caller has to call again, in a later turn, before it applies the next entry. */
+enum store_rc stream_expire_at(struct stream *, int64_t time);
+/* Returns true once for each time that the leader has to propose the time, because a message is due. */
+bool stream_take_expiry_request(struct stream *);
+
+/* Says whether this server has seen every change of the stream and its consumers that the log knows of. Until
+ * it has, a leader of an interest stream keeps all messages. */
+void stream_set_informed(struct stream *, bool informed);
+
+#endif
