@@ -510,6 +510,7 @@ void group_game(uint64_t seed, struct group_result *out, FILE *trace)
         "{\"name\":\"S\",\"subjects\":[\"s.*\"],\"num_replicas\":3,\"storage\":\"file\",\"retention\":\"%s\","
         "\"allow_atomic\":true,\"duplicate_window\":3600000000000}",
         retentions[seed % 3]);
+    g->w.deciders = (unsigned)(seed % (GROUP_SERVERS + 1));
     group_world_open(&g->w, seed, config, (unsigned)(seed % 3));
     g->readers = group_readers_new(&g->w);
     for (unsigned i = 0; i < CLIENTS; i++) {

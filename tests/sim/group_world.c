@@ -268,6 +268,12 @@ static bool has_leader(void *ctx)
     return group_raft(ctx).leader != 0;
 }
 
+static bool may_extend(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
 static void step_down(void *ctx)
 {
     struct group_server *s = ctx;
@@ -465,9 +471,9 @@ void group_server_start(struct group_server *s)
     ledger_init(&s->outstanding, 64 << 20);
     struct stream_group_options o = {.sink = {s, propose, applied, snapshot, draft, save_draft, purged,
                                               removed, NULL, trouble, has_leader, step_down, pause_it, wake,
-                                              NULL},
+                                              NULL, may_extend},
                                      .link = {s, hear, send, random_bytes, say},
-                                     .decides = true,
+                                     .decides = s->number < s->w->deciders,
                                      .sync = SLICE_LIT("$JSC.SYNC.simulate"),
                                      .log_bytes = s->lives % 2 == 0 ? 0 : 2000,
                                      .outstanding = &s->outstanding};

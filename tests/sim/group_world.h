@@ -65,6 +65,8 @@ struct group_world {
     struct stream_config config;
     struct consumer_config consumers[GROUP_CONSUMERS];
     unsigned consumer_count;
+    unsigned
+        deciders; /* so many servers write their decisions into the log; the others lead as Go servers do */
     struct group_server servers[GROUP_SERVERS];
     struct group_result *result;
     FILE *trace;

@@ -38,7 +38,7 @@ enum stream_group_trouble {
     STREAM_GROUP_BROKEN,
 };
 
-/* All must be there but `flow` and `has_old_peers`. None may call the group. */
+/* All must be there but `flow` and `may_extend`. None may call the group. */
 struct stream_group_sink {
     void *ctx;
     /* Propose in that term, all of them or none, in this order. */
@@ -66,8 +66,8 @@ struct stream_group_sink {
     void (*wake)(void *ctx); /* call stream_group_turn in this turn */
     /* Is all of the log committed and applied? Only for stream_group_release. */
     bool (*has_settled)(void *ctx);
-    /* Does any server refuse snapshots of version 2, as those before 2.15 do? NULL: none does. */
-    bool (*has_old_peers)(void *ctx);
+    /* May a snapshot have the extension? Servers before 2.15 refuse such a snapshot. NULL: it may not. */
+    bool (*may_extend)(void *ctx);
 };
 
 struct stream_group_options {

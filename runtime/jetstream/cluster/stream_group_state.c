@@ -73,7 +73,7 @@ static enum store_rc insert(const struct told *t, uint8_t **state, size_t *len)
  * snapshot names none, not even the extension, until every position is known. */
 enum store_rc group_encode(const struct stream_group *g, uint8_t **state, size_t *len)
 {
-    bool extends = g->decides && (g->sink.has_old_peers == NULL || !g->sink.has_old_peers(g->sink.ctx));
+    bool extends = g->sink.may_extend != NULL && g->sink.may_extend(g->sink.ctx);
     struct told t = {.unread_too = extends};
     enum store_rc rc = store_encode_state(stream_store(g->stream), g->failed, state, len);
     if (rc != STORE_OK || (!extends && !g->tells_sources) || !stream_knows_positions(g->stream))

@@ -207,9 +207,9 @@ static bool has_settled(void *ctx)
     return s.applied == s.pindex;
 }
 
-static bool has_old_peers(void *ctx)
+static bool may_extend(void *ctx)
 {
-    return config_watch_has_old_peers(((const struct replica *)ctx)->stream);
+    return !config_watch_has_old_peers(((const struct replica *)ctx)->stream);
 }
 
 static void on_step_down(void *ctx)
@@ -512,7 +512,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .trouble = on_trouble,
                                               .has_leader = has_leader,
                                               .has_settled = has_settled,
-                                              .has_old_peers = has_old_peers,
+                                              .may_extend = may_extend,
                                               .step_down = on_step_down,
                                               .pause = on_pause,
                                               .wake = on_wake},

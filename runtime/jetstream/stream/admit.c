@@ -105,7 +105,6 @@ static const struct rule rules[] = {
     {rule_expected_stream, RULE_HEADERS},
     {admit_ttl, RULE_HEADERS | RULE_CLIENTS},
     {admit_id, RULE_HEADERS},
-    {admit_last_id, RULE_HEADERS},
     {rule_no_source, RULE_HEADERS | RULE_CLIENTS},
     {rule_counter, 0},
     {admit_last_seq, RULE_HEADERS},
@@ -114,6 +113,7 @@ static const struct rule rules[] = {
     {rule_scheduler, RULE_HEADERS | RULE_CLIENTS},
     {admit_rollup, RULE_HEADERS},
     {admit_limits, 0},
+    {admit_last_id, RULE_HEADERS},
 };
 
 static enum verdict admit_behind(struct draft *d, const struct inflight *batch)
