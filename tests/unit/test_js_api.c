@@ -43,6 +43,16 @@ static bool next_line(FILE *f, char *line)
     return true;
 }
 
+/* The recorded overlap errors are the Go server's, which do not name the other stream. */
+static void drop_stream_name(char *reply)
+{
+    char *name = strstr(reply, "with an existing stream: ");
+    if (name == NULL)
+        return;
+    name = strchr(name, ':');
+    memmove(name, strchr(name, '"'), strlen(strchr(name, '"')) + 1);
+}
+
 /* What is asked in the file, as account A. */
 static void play(struct js_world *w, const char *file)
 {
@@ -61,6 +71,7 @@ static void play(struct js_world *w, const char *file)
             answer = w->sent_count == 0 ? "" : w->sent[0].data;
         }
         mask(answer[0] == 0 ? "nothing" : answer, got);
+        drop_stream_name(got);
         if (strcmp(got, want + 2) != 0)
             printf("\n> %s %s\n  want %s\n  got  %s\n", subject, body == NULL ? "" : body, want + 2, got);
         CU_ASSERT_STRING_EQUAL(got, want + 2);

@@ -304,22 +304,25 @@ static void test_limits(void)
     stream_config_free(&c);
 }
 
-/* Many subjects are compared quickly when they are literals, and refused when that would take for ever. */
+/* Many subjects are compared quickly through an index, and refused when each wildcard faces all the others.
+ */
 static void test_many_subjects(void)
 {
-    enum { MANY = 100000, ROOM = 24 };
+    enum { MANY = 20000, ROOM = 24 };
     const struct stream_rules rules = {.account = JS_ACCOUNT_UNLIMITED};
     char *text = malloc((size_t)MANY * ROOM);
     slice *subjects = malloc(MANY * sizeof(slice));
     CU_ASSERT_FATAL(text != NULL && subjects != NULL);
-    for (int patterns = 0; patterns <= 1; patterns++) {
+    for (int crossed = 0; crossed <= 1; crossed++) {
         for (size_t i = 0; i < MANY; i++) {
             char *s = text + i * ROOM;
-            subjects[i] = slice_make(s, (size_t)snprintf(s, ROOM, patterns ? "s%zu.*" : "s.%zu", i));
+            int n = !crossed ? snprintf(s, ROOM, "s%zu.*", i)
+                             : snprintf(s, ROOM, i % 2 ? "s%zu.*.x" : "*.s%zu.y", i);
+            subjects[i] = slice_make(s, (size_t)n);
         }
-        struct stream_config c = {.name = SLICE_LIT("A"), .subjects = {subjects, MANY}};
-        CU_ASSERT_EQUAL(stream_config_check(&c, &rules, &failure), !patterns);
-        if (!patterns)
+        struct stream_config c = {.name = SLICE_LIT("A"), .subjects = {subjects, MANY}, .no_ack = true};
+        CU_ASSERT_EQUAL(stream_config_check(&c, &rules, &failure), !crossed);
+        if (!crossed)
             stream_config_free(&c);
         else
             CU_ASSERT_STRING_EQUAL(failure.text, "too many subjects to compare");

@@ -1,17 +1,14 @@
 /* overlap.h: which of many subjects have something to do with one another?
  *
- * Literals are compared by sorting them, patterns with everything. Pure; any thread. */
+ * Uses a subject_set. Pure; any thread. */
 #ifndef JETSTREAM_OVERLAP_H
 #define JETSTREAM_OVERLAP_H
 
-#include <midge/slice.h>
+#include "jetstream/config/subject_set.h"
 
 /* Comparisons that one check of a configuration may take, about a second's worth. Thousands of subjects,
  * sources or transforms need far fewer; without a bound a single request could keep a thread for hours. */
 #define JS_WORK_MAX ((size_t)20 << 20)
-
-/* codec_subject_collide or codec_subject_subset. */
-typedef bool (*subject_relation)(slice a, slice b);
 
 enum overlap {
     OVERLAP_NONE,

@@ -3,6 +3,7 @@
 #include "jetstream/config/document.h"
 #include "interest/transform.h"
 #include "base/names.h"
+#include "jetstream/config/overlap.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -28,6 +29,24 @@ static bool check_mapping(struct stream_check *k, const struct subject_mapping *
                             (const char *)m->src.ptr);
     return transform_check(m->src, m->dest, why, sizeof(why)) ||
            js_fail_text(k->failure, bad_mapping, "%s", why);
+}
+
+/* Finds the first transform whose source has the relation to that of another; *first is the count of
+ * transforms when there is none. Returns false after refusing the configuration. */
+static bool find_overlap(struct stream_check *k, const struct stream_source *s, subject_relation relation,
+                         size_t *first)
+{
+    size_t count = s->subject_transforms.count;
+    slice *sources = calloc(count + 1, sizeof *sources);
+    if (sources == NULL)
+        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    for (size_t i = 0; i < count; i++)
+        sources[i] = mapping_of(s, i)->src;
+    enum overlap found = overlap_find(sources, count, relation, &k->work, first);
+    free(sources);
+    if (found != OVERLAP_FOUND)
+        *first = count;
+    return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms");
 }
 
 /* A consumer that was made for it says itself where to begin and what to take. */
@@ -74,15 +93,15 @@ static enum js_error excluded_by_mirror(const struct stream_config *c)
 static bool check_mirror_mappings(struct stream_check *k)
 {
     const struct stream_source *m = &k->c.mirror;
+    size_t overlapping = 0;
+    if (!find_overlap(k, m, codec_subject_collide, &overlapping))
+        return false;
     for (size_t i = 0; i < m->subject_transforms.count; i++) {
         if (!check_mapping(k, mapping_of(m, i), JS_ERR_MIRROR_INVALID_SUBJECT_FILTER,
-                           JS_ERR_MIRROR_INVALID_TRANSFORM_DESTINATION) ||
-            !spend(k, m->subject_transforms.count))
+                           JS_ERR_MIRROR_INVALID_TRANSFORM_DESTINATION))
             return false;
-        for (size_t j = 0; j < m->subject_transforms.count; j++) {
-            if (i != j && codec_subject_collide(mapping_of(m, i)->src, mapping_of(m, j)->src))
-                return js_fail(k->failure, JS_ERR_MIRROR_OVERLAPPING_SUBJECT_FILTERS);
-        }
+        if (i == overlapping)
+            return js_fail(k->failure, JS_ERR_MIRROR_OVERLAPPING_SUBJECT_FILTERS);
     }
     return true;
 }
@@ -205,15 +224,9 @@ static bool check_source_mappings(struct stream_check *k, const struct stream_so
                            JS_ERR_SOURCE_INVALID_TRANSFORM_DESTINATION))
             return false;
     }
-    for (size_t i = 0; i < count; i++) {
-        if (!spend(k, count))
-            return false;
-        for (size_t j = 0; j < count; j++) {
-            if (i != j && codec_subject_subset(mapping_of(s, i)->src, mapping_of(s, j)->src))
-                return js_fail(k->failure, JS_ERR_SOURCE_OVERLAPPING_SUBJECT_FILTERS);
-        }
-    }
-    return true;
+    size_t overlapping = 0;
+    return find_overlap(k, s, codec_subject_subset, &overlapping) &&
+           (overlapping == count || js_fail(k->failure, JS_ERR_SOURCE_OVERLAPPING_SUBJECT_FILTERS));
 }
 
 bool check_sources(struct stream_check *k)

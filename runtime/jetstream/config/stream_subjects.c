@@ -41,10 +41,10 @@ static bool check_subject(struct stream_check *k, slice s)
 
 static bool tell_clash(struct stream_check *k, const slice *subject)
 {
-    const slice *other = subject + 1;
+    const slice *other = k->c.subjects.items;
     char text[JS_FAILURE_TEXT];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    while (!codec_subject_collide(*subject, *other))
+    while (other == subject || !codec_subject_collide(*subject, *other))
         other++;
     codec_out_put(&out, SLICE_LIT("subject "));
     codec_quote(&out, slice_first(*subject, 128));

@@ -1,6 +1,11 @@
 #include "jetstream/meta/claims.h"
+#include "jetstream/config/subject_set.h"
 #include <midge/subject.h>
 #include <stdlib.h>
+
+/* Above this many subjects, indexing them and passing once over all claims is cheaper than a search for each.
+ */
+enum { FEW_SUBJECTS = 16 };
 
 static size_t fixed_of(slice subject)
 {
@@ -77,37 +82,51 @@ static size_t place_of(const struct claims *c, slice start)
     return low;
 }
 
-/* Among those that begin with `start`, or (`exactly`) have no other beginning: does one collide? */
-static bool clash_among(const struct claims *c, slice start, bool exactly, slice subject, const void *owner)
+/* Returns the owner of a colliding claim among those that begin with `start` or, with `exactly`, have no
+ * other beginning. */
+static const void *clash_among(const struct claims *c, slice start, bool exactly, slice subject,
+                               const void *owner)
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
         const struct claim *claim = &c->items[i];
         if (!slice_starts(beginning(claim), start) || (exactly && claim->fixed != start.len))
-            return false;
+            return NULL;
         if (claim->owner != owner && codec_subject_collide(claim->subject, subject))
-            return true;
+            return claim->owner;
     }
-    return false;
+    return NULL;
 }
 
-static bool clashes(const struct claims *c, slice subject, const void *owner)
+static const void *clash_of_one(const struct claims *c, slice subject, const void *owner)
 {
     size_t fixed = fixed_of(subject);
     /* Patterns that begin like this subject, and go on with a wildcard. */
     for (size_t i = 0; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
-        if (boundary && clash_among(c, slice_first(subject, i), true, subject, owner))
-            return true;
+        const void *other = boundary ? clash_among(c, slice_first(subject, i), true, subject, owner) : NULL;
+        if (other != NULL)
+            return other;
     }
     /* Those that begin with all that is fixed of it: of a literal, only itself. */
     return clash_among(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 
-bool claims_clash(const struct claims *c, const struct codec_json_strings *subjects, const void *owner)
+const void *claims_clash(const struct claims *c, const struct codec_json_strings *subjects, const void *owner)
 {
-    for (size_t i = 0; i < subjects->count; i++) {
-        if (clashes(c, subjects->items[i], owner))
-            return true;
+    struct subject_set set;
+    const void *other = NULL;
+    size_t work = 0;
+    if (subjects->count <= FEW_SUBJECTS || !subject_set_init(&set, subjects->items, subjects->count)) {
+        for (size_t i = 0; other == NULL && i < subjects->count; i++)
+            other = clash_of_one(c, subjects->items[i], owner);
+        return other;
     }
-    return false;
+    for (size_t i = 0; other == NULL && i < c->count; i++) {
+        const struct claim *claim = &c->items[i];
+        if (claim->owner != owner &&
+            subject_set_find(&set, &claim->subject, codec_subject_collide, &work) != NULL)
+            other = claim->owner;
+    }
+    subject_set_free(&set);
+    return other;
 }

@@ -26,7 +26,7 @@ bool claims_reserve(struct claims *, size_t more);
 /* With room for them. */
 void claims_add(struct claims *, const struct codec_json_strings *subjects, const void *owner);
 void claims_remove(struct claims *, const void *owner);
-/* Does one of them belong to somebody else already? */
-bool claims_clash(const struct claims *, const struct codec_json_strings *subjects, const void *owner);
+/* Returns an owner other than `owner` whose subjects overlap these, or NULL. */
+const void *claims_clash(const struct claims *, const struct codec_json_strings *subjects, const void *owner);
 
 #endif

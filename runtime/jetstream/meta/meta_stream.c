@@ -1,7 +1,10 @@
 /* May there be this stream? (docs/spec/jetstream-api.md 6, 7.4 and 7.5) */
 #include "jetstream/meta/meta_i.h"
 #include <midge/subject.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+enum { SOURCES_MAX = 16384 };
 
 struct meta_stream *meta_stream(const struct meta_account *a, slice name)
 {
@@ -51,14 +54,26 @@ static bool check_filters(const struct stream_config *c, struct js_failure *f)
 /* No message may belong to two streams of an account. */
 static bool check_overlap(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
-    return !claims_clash(&a->claims, &c->subjects, meta_stream(a, c->name)) ||
-           js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
+    const struct meta_stream *other = claims_clash(&a->claims, &c->subjects, meta_stream(a, c->name));
+    if (other == NULL)
+        return true;
+    f->error = JS_ERR_STREAM_SUBJECT_OVERLAP;
+    snprintf(f->text, sizeof f->text, "%s: %.*s", js_error_text(f->error), (int)other->name.len,
+             (const char *)other->name.ptr);
+    return false;
 }
 
 static bool check_replicas(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
     return c->num_replicas <= 1 || a->meta->options.clustered ||
            js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
+}
+
+/* Only requests are held to this limit: a stream that has more sources already keeps them. */
+static bool check_source_count(const struct stream_config *c, size_t had, struct js_failure *f)
+{
+    return c->sources.count <= SOURCES_MAX || c->sources.count <= had ||
+           js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a stream can have at most %d sources", SOURCES_MAX);
 }
 
 /* No folder can have a name with a zero byte in it. */
@@ -109,8 +124,8 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
                                      int64_t now, struct meta_stream **stream, struct js_failure *f)
 {
     const struct stream_rules rules = meta_stream_rules(a, c, pedantic);
-    if (!check_start(c, f) || !meta_check_new(a, c, f) || !stream_config_check(c, &rules, f) ||
-        !check_replicas(a, c, f))
+    if (!check_start(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
+        !stream_config_check(c, &rules, f) || !check_replicas(a, c, f))
         return META_REFUSED;
     *stream = meta_stream(a, c->name);
     if (*stream != NULL) {
@@ -192,9 +207,10 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
 {
     struct meta_account *a = s->account;
     const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
-    if (!stream_config_check(next, &rules, f) || !check_replicas(a, next, f) ||
-        !stream_config_check_update(&s->config, next, f) || !meta_check_growth(a, &s->config, next, f) ||
-        !check_members(s, next, f) || !check_overlap(a, next, f))
+    if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
+        !check_replicas(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
+        !meta_check_growth(a, &s->config, next, f) || !check_members(s, next, f) ||
+        !check_overlap(a, next, f))
         return false;
     /* With room for the way back. */
     if (!claims_reserve(&a->claims, next->subjects.count + s->config.subjects.count))

@@ -9,6 +9,7 @@
 
 #include "interest/transform.h"
 #include "jetstream/config/document.h"
+#include "jetstream/config/names.h"
 #include "jetstream/source/source.h"
 
 enum { HASH_LEN = 8 };
@@ -70,8 +71,10 @@ struct sourcing {
     struct stream_config *config; /* a copy of the stream's */
     struct intake **slots;
     size_t count;
-    uint64_t losses; /* stream_losses when it was last looked at */
-    bool locating;   /* it is not known yet where the intakes are */
+    size_t first_free;    /* no slot below it is free */
+    struct names by_name; /* of struct intake */
+    uint64_t losses;      /* stream_losses when it was last looked at */
+    bool locating;        /* it is not known yet where the intakes are */
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
     int64_t told_wake;

@@ -161,11 +161,7 @@ static struct intake *make_intake(struct sourcing *s, const struct stream_source
 
 static struct intake *find(const struct sourcing *s, slice name)
 {
-    for (size_t i = 0; i < s->count; i++) {
-        if (s->slots[i] != NULL && slice_eq(codec_out_slice(&s->slots[i]->name), name))
-            return s->slots[i];
-    }
-    return NULL;
+    return names_get(&s->by_name, name);
 }
 
 slice sourcing_mirrored(const struct sourcing *s)
@@ -177,8 +173,9 @@ slice sourcing_mirrored(const struct sourcing *s)
 /* One that nobody has. false without memory. */
 static bool free_slot(struct sourcing *s, size_t *slot)
 {
-    for (*slot = 0; *slot < s->count && s->slots[*slot] != NULL;)
-        ++*slot;
+    while (s->first_free < s->count && s->slots[s->first_free] != NULL)
+        s->first_free++;
+    *slot = s->first_free;
     if (*slot < s->count)
         return true;
     struct intake **more = s->count == SLOTS_MAX ? NULL : realloc(s->slots, (s->count + 1) * sizeof *more);
@@ -189,18 +186,28 @@ static bool free_slot(struct sourcing *s, size_t *slot)
     return true;
 }
 
+/* Returns NULL on allocation failure. */
+static struct intake *add(struct sourcing *s, const struct stream_source *c, slice name)
+{
+    size_t slot;
+    struct intake *in = free_slot(s, &slot) ? make_intake(s, c, name, slot) : NULL;
+    if (in != NULL && names_put(&s->by_name, codec_out_slice(&in->name), in))
+        return s->slots[slot] = in;
+    free_intake(in);
+    return NULL;
+}
+
 /* The one of that name goes on, or there is a new one. Of two sources that are the same one counts. */
 static bool want(struct sourcing *s, const struct stream_source *c, bool mirror)
 {
     struct codec_out name = js_out();
-    size_t slot;
     if (!mirror)
         source_name(c, &name);
     bool ok = codec_out_ok(&name);
     slice known = ok ? codec_out_slice(&name) : SLICE_EMPTY;
     struct intake *in = ok ? find(s, known) : NULL;
-    if (ok && in == NULL && (ok = free_slot(s, &slot)))
-        in = s->slots[slot] = make_intake(s, c, known, slot);
+    if (ok && in == NULL)
+        in = add(s, c, known);
     if (in != NULL && !in->wanted) {
         in->wanted = true;
         in->config = c;
@@ -219,8 +226,13 @@ static bool want_all(struct sourcing *s, const struct stream_config *c)
 
 static void drop(struct sourcing *s, size_t slot)
 {
+    if (s->slots[slot] == NULL)
+        return;
+    names_take(&s->by_name, codec_out_slice(&s->slots[slot]->name));
     free_intake(s->slots[slot]);
     s->slots[slot] = NULL;
+    if (slot < s->first_free)
+        s->first_free = slot;
 }
 
 static bool track(struct sourcing *s)
@@ -337,6 +349,7 @@ void sourcing_free(struct sourcing *s)
     for (size_t i = 0; i < s->count; i++)
         drop(s, i);
     free(s->slots);
+    free(s->by_name.items);
     free_config(s->config);
     free(s->account.ptr);
     free(s->domain.ptr);
