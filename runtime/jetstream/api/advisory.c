@@ -1,4 +1,5 @@
 #include "jetstream/api/advisory.h"
+#include "jetstream/api/requester.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -64,10 +65,7 @@ static bool begin(struct advisory *a, const struct js_api *api, slice account, c
 static void put_client(struct advisory *a, slice client)
 {
     codec_json_key(&a->w, SLICE_LIT("client"));
-    if (client.len == 0)
-        codec_json_null(&a->w);
-    else
-        codec_json_raw(&a->w, client);
+    js_requester_write_public(&a->w, client);
 }
 
 static void put_domain(struct advisory *a)

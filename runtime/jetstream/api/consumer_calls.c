@@ -1,6 +1,7 @@
 /* Requests that make, change and remove consumers, or ask about one. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
+#include "jetstream/api/requester.h"
 #include "jetstream/config/fields.h"
 #include "store/format/hash.h"
 #include <midge/headers.h>
@@ -195,7 +196,12 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
         call->old_consumer = own;
     else
         consumer_config_free(&own);
-    return v;
+    if (v != META_MADE || meta_consumer_is_public(*c) || !js_requester_is_client(call->r.client) ||
+        meta_consumer_claim(*c, &call->failure))
+        return v;
+    meta_consumer_drop(*c);
+    *c = NULL;
+    return META_REFUSED;
 }
 
 /* In a cluster those that fill other streams are made by the leader of the stream, for himself; unless

@@ -74,6 +74,7 @@ struct meta_consumer {
     uint64_t serial;
     uint64_t revision;
     char *offline;
+    bool of_client; /* meta_consumer_claim */
 };
 
 /* NULL without memory. */
@@ -154,5 +155,8 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struc
 
 /* Consumers that lists show: without those that fill mirrors and sources. */
 bool meta_consumer_is_public(const struct meta_consumer *);
+/* Notes that a client, not a server, has just created it. Then it counts against max_consumers even when it
+ * is marked `direct` or `sourcing`. Returns false when it exceeds that limit; the caller drops it. */
+bool meta_consumer_claim(struct meta_consumer *, struct js_failure *);
 
 #endif

@@ -4,12 +4,14 @@
 
 #include <midge/subject.h>
 
-/* Those that fill mirrors and sources are not asked, and not counted. */
-static uint64_t count_public(const struct meta_stream *s)
+/* Counts the consumers that do not fill mirrors or sources. With `claimed`, also those that only say so. */
+static uint64_t count_public(const struct meta_stream *s, bool claimed)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < s->consumers.count; i++)
-        count += meta_consumer_is_public(s->consumers.items[i].value);
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct meta_consumer *c = s->consumers.items[i].value;
+        count += meta_consumer_is_public(c) || (claimed && c->of_client);
+    }
     return count;
 }
 
@@ -30,36 +32,47 @@ static struct codec_json_strings filters_of(const struct consumer_config *c)
     return (struct codec_json_strings){(slice *)&c->filter_subject, c->filter_subject.len > 0};
 }
 
-static bool collide(struct codec_json_strings a, struct codec_json_strings b)
+/* Checks the filters of one other consumer against those in `own`. */
+static bool check_apart(const struct subject_set *own, struct codec_json_strings theirs, size_t *work,
+                        struct js_failure *f)
 {
-    for (size_t i = 0; i < a.count; i++) {
-        for (size_t j = 0; j < b.count; j++) {
-            if (codec_subject_collide(a.items[i], b.items[j]))
-                return true;
-        }
+    for (size_t i = 0; i < theirs.count; i++) {
+        if (subject_set_find(own, &theirs.items[i], codec_subject_collide, work) != NULL)
+            return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
+        if (*work > JS_WORK_MAX)
+            return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     }
-    return false;
+    return theirs.count > 0 || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
 }
 
 bool meta_check_filters(const struct meta_stream *s, slice name, const struct consumer_config *c,
                         struct js_failure *f)
 {
-    const struct codec_json_strings own = filters_of(c);
+    const struct codec_json_strings filters = filters_of(c);
+    struct subject_set own;
     size_t work = 0;
-    if (s->config.retention != RETENTION_WORKQUEUE || own.count == 0 || c->direct || c->sourcing)
+    if (s->config.retention != RETENTION_WORKQUEUE || filters.count == 0 || c->direct || c->sourcing)
         return true;
-    for (size_t i = 0; i < s->consumers.count; i++) {
+    bool ok =
+        subject_set_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    for (size_t i = 0; ok && i < s->consumers.count; i++) {
         const struct meta_consumer *other = s->consumers.items[i].value;
-        const struct codec_json_strings theirs = filters_of(&other->config);
-        if (!meta_consumer_is_public(other) || slice_eq(other->name, name))
-            continue;
-        work += own.count * theirs.count;
-        if (work > JS_WORK_MAX)
-            return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-        if (theirs.count == 0 || collide(own, theirs))
-            return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
+        if (meta_consumer_is_public(other) && !slice_eq(other->name, name))
+            ok = check_apart(&own, filters_of(&other->config), &work, f);
     }
-    return true;
+    subject_set_free(&own);
+    return ok;
+}
+
+bool meta_consumer_claim(struct meta_consumer *c, struct js_failure *f)
+{
+    if (meta_consumer_is_public(c))
+        return true;
+    int64_t most = most_consumers(c->stream);
+    c->of_client = true;
+    /* All count here: after a restart, and on other servers, it is not known who created them. */
+    return most <= 0 || c->stream->consumers.count <= (uint64_t)most ||
+           js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
 bool meta_check_join(const struct meta_stream *s, slice name, const struct consumer_config *c,
@@ -67,9 +80,8 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
 {
     if (c->direct || c->sourcing)
         return true;
-    uint64_t others = count_public(s);
     int64_t most = most_consumers(s);
-    if (most > 0 && others >= (uint64_t)most)
+    if (most > 0 && count_public(s, true) >= (uint64_t)most)
         return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
     if (s->config.retention != RETENTION_WORKQUEUE)
         return true;
@@ -77,7 +89,7 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
         return js_fail(f, JS_ERR_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK);
     if (c->deliver_policy != DELIVER_ALL)
         return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
-    if (others > 0 && filters_of(c).count == 0)
+    if (filters_of(c).count == 0 && count_public(s, false) > 0)
         return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
     return meta_check_filters(s, name, c, f);
 }

@@ -1,0 +1,46 @@
+#include "jetstream/api/requester.h"
+
+#include "delivery/client_info.h"
+
+#include <stdlib.h>
+
+/* Returns the memory that *info points into, for the caller to free; NULL when it cannot be read. */
+static void *read_info(slice description, struct client_info *info)
+{
+    /* Enough for a list of empty strings, which grows most. */
+    size_t size = CLIENT_INFO_ROOM + 16 * description.len;
+    void *memory = description.len == 0 ? NULL : malloc(size);
+    if (memory == NULL)
+        return NULL;
+    struct codec_arena arena = codec_arena_on(memory, size);
+    struct codec_json_options options = {.arena = &arena};
+    struct codec_json_error error;
+    *info = (struct client_info){.rtt = 0};
+    if (codec_json_read(&client_info_table, info, description, &options, &error))
+        return memory;
+    free(memory);
+    return NULL;
+}
+
+bool js_requester_is_client(slice description)
+{
+    struct client_info info;
+    void *memory = read_info(description, &info);
+    bool client = memory == NULL ? description.len > 0 : slice_eq_str(info.kind, "Client");
+    free(memory);
+    return client;
+}
+
+void js_requester_write_public(struct codec_json_writer *w, slice description)
+{
+    struct client_info info;
+    void *memory = read_info(description, &info);
+    if (memory == NULL) {
+        codec_json_null(w);
+        return;
+    }
+    info.jwt = SLICE_EMPTY;
+    info.alternates = (struct codec_json_strings){0};
+    codec_json_write(w, &client_info_table, &info);
+    free(memory);
+}
