@@ -1,5 +1,6 @@
 #include "identity/check.h"
 
+#include "base/zone.h"
 #include "identity/place.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
@@ -127,10 +128,10 @@ void check_user_limits(struct check *c, const struct claim_user_limits *l)
                    "start in time range is invalid ");
         check_hour(c, w[i].end, "time ranges end must contain an end", "end in time range is invalid ");
     }
-    struct place_zone *zone = l->windows_zone.len == 0 ? NULL : place_zone_new(l->windows_zone);
+    struct zone *zone = l->windows_zone.len == 0 ? NULL : zone_load(l->windows_zone);
     if (l->windows_zone.len > 0 && zone == NULL)
         check_quoted(c, "could not parse iana time zone by name: unknown time zone ", l->windows_zone, "");
-    place_zone_free(zone);
+    zone_free(zone);
 }
 
 /* ---- the kinds ---- */

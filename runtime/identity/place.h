@@ -1,6 +1,6 @@
 /* place.h: when and from where somebody may connect: hours of the day in a time zone, and networks.
  *
- * Facts: docs/spec/accounts-auth.md, 6.8 and 6.9. Pure but for place_zone_new, which reads a file of the
+ * Facts: docs/spec/accounts-auth.md, 6.8 and 6.9. Pure but for place_is_hour, which reads a file of the
  * system's zone database. */
 #ifndef IDENTITY_PLACE_H
 #define IDENTITY_PLACE_H
@@ -22,16 +22,8 @@ bool place_is_source(const struct codec_json_strings *cidrs, const char *address
 
 /* ---- hours ---- */
 
-struct place_zone;
-
 /* "HH:MM:SS" as seconds of the day. */
 bool place_clock(slice text, int *seconds);
-
-/* An IANA name, or empty: the zone of this machine. NULL: there is none, or no memory. */
-struct place_zone *place_zone_new(slice name);
-void place_zone_free(struct place_zone *z); /* NULL is fine */
-/* Seconds east of UTC at that Unix time. */
-int64_t place_zone_offset(const struct place_zone *z, int64_t at);
 
 /* May somebody connect at `now` (Unix seconds)? Then *left is for how many seconds he may stay; 0: without
  * end. The zone is unknown: nobody may. */
