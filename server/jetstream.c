@@ -180,6 +180,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .limits = limits_of(js),
         .batches = batches_of(&js->limits),
         .max_payload = o->max_payload,
+        .max_pending = o->max_pending,
         .max_buffered_msgs = js->max_buffered_msgs > 0 ? (size_t)js->max_buffered_msgs : BUFFERED_MSGS,
         .max_buffered_size = js->max_buffered_size > 0 ? (size_t)js->max_buffered_size : BUFFERED_SIZE,
         .server = client_settings(h)->info.server_name,
@@ -191,9 +192,10 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .max_infos = js->info_queue > 0 ? (size_t)js->info_queue : 0,
         .ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
         .clustering = {.on = shared,
-                       .name = o->cluster.name.len > 0 ? o->cluster.name
-                               : shared                ? client_settings(h)->info.server_name
-                                                       : o->server_name,
+                       .name = o->cluster.name.len > 0         ? o->cluster.name
+                               : shared                        ? client_settings(h)->info.server_name
+                               : o->leafnodes.remote_count > 0 ? o->server_name
+                                                               : SLICE_EMPTY,
                        .has_hub = hub && !slice_eq_str(js->extension_hint, "no_extend"),
                        .expected = servers_expected(o),
                        .max_ha_assets = js->limits.max_ha_assets,

@@ -87,6 +87,7 @@ struct stream_rig {
     char traced[STREAM_TEXT];      /* the last event */
     char log[STREAM_TEXT];
     unsigned answers;
+    bool has_zones; /* every zone exists, and is like UTC; otherwise none does */
     bool whole;     /* collect answers with their headers */
     bool all;       /* collect them, a line each */
     bool any_reply; /* do not look at the subject of answers */
@@ -195,6 +196,13 @@ static inline void rig_changed(void *ctx, int64_t bytes)
     ((struct stream_rig *)ctx)->used += bytes;
 }
 
+static inline bool rig_find_zone(void *ctx, slice name, struct schedule_zone *zone)
+{
+    (void)name;
+    *zone = (struct schedule_zone){0};
+    return ((struct stream_rig *)ctx)->has_zones;
+}
+
 /* ---- life ---- */
 
 /* A configuration out of the members that matter. */
@@ -264,6 +272,8 @@ static inline void rig_up(struct stream_rig *r, const struct stream_config *c)
                                         .trace = rig_trace},
                                .quota = {r, rig_has_room, rig_reserve, rig_changed},
                                .log = r->log_of,
+                               .find_zone = rig_find_zone,
+                               .zone_ctx = r,
                                .atomic_batches = &r->atomic,
                                .fast_batches = &r->fast};
     r->stream = stream_new(&o);

@@ -6,6 +6,7 @@
 #include "jetstream/node/consumer_replica.h"
 #include "jetstream/node/transfer.h"
 #include "jetstream/node/view.h"
+#include "jetstream/node/zones.h"
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 
@@ -155,16 +156,40 @@ static void unsubscribe(struct hosted_stream *h, struct sub **subs, size_t count
     }
 }
 
-static struct sub *take_known(struct sub **subs, size_t count, slice subject)
+/* A subscription from before an update. `sub` is NULL once the new configuration has taken it over. */
+struct known_sub {
+    slice subject;
+    struct sub *sub;
+};
+
+static int by_subject(const void *a, const void *b)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct sub *s = subs[i];
-        if (s != NULL && slice_eq(sub_subject(s), subject)) {
-            subs[i] = NULL;
-            return s;
-        }
+    return slice_cmp(((const struct known_sub *)a)->subject, ((const struct known_sub *)b)->subject);
+}
+
+/* Returns the stream's subscriptions sorted by subject, or NULL on allocation failure. */
+static struct known_sub *sort_known(const struct hosted_stream *h, size_t *count)
+{
+    struct known_sub *known = calloc(h->sub_count + 1, sizeof *known);
+    *count = 0;
+    if (known == NULL)
+        return NULL;
+    for (size_t i = 0; i < h->sub_count; i++) {
+        if (h->subs[i] != NULL)
+            known[(*count)++] = (struct known_sub){sub_subject(h->subs[i]), h->subs[i]};
     }
-    return NULL;
+    qsort(known, *count, sizeof *known, by_subject);
+    return known;
+}
+
+static struct sub *take_known(struct known_sub *known, size_t count, slice subject)
+{
+    struct known_sub *k =
+        bsearch(&(struct known_sub){.subject = subject}, known, count, sizeof *known, by_subject);
+    struct sub *sub = k == NULL ? NULL : k->sub;
+    if (k != NULL)
+        k->sub = NULL;
+    return sub;
 }
 
 static bool subscribe_direct(struct hosted_stream *h, const struct stream_config *c)
@@ -190,18 +215,24 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     const struct stream_config *c = stream_config(h->engine);
     bool leads = atomic_load(&h->leads);
     size_t count = leads ? c->subjects.count : 0;
-    struct sub **subs = calloc(count + 1, sizeof *subs);
-    if (subs == NULL)
+    size_t known_count;
+    struct known_sub *known = sort_known(h, &known_count);
+    struct sub **subs = known == NULL ? NULL : calloc(count + 1, sizeof *subs);
+    if (subs == NULL) {
+        free(known);
         return false;
+    }
     bool ok = true;
     for (size_t i = 0; i < count; i++) {
         slice subject = c->subjects.items[i];
-        subs[i] = take_known(h->subs, h->sub_count, subject);
+        subs[i] = take_known(known, known_count, subject);
         if (subs[i] == NULL)
             subs[i] = js_ingest_subscribe(h, subject);
         ok = ok && subs[i] != NULL && letterbox_follow(&h->box, h->account, subs[i]);
     }
-    unsubscribe(h, h->subs, h->sub_count);
+    for (size_t i = 0; i < known_count; i++)
+        unsubscribe(h, &known[i].sub, 1);
+    free(known);
     free(h->subs);
     h->subs = subs;
     h->sub_count = count;
@@ -331,6 +362,9 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                .account_hash = slice_make(hash, sizeof hash),
                                .ack_v2 = node->options.ack_v2,
                                .max_payload = node->options.max_payload,
+                               .max_pending = node->options.max_pending,
+                               .find_zone = js_zones_find,
+                               .zone_ctx = h->shard,
                                .sink = {.ctx = h,
                                         .answer = send_message,
                                         .republish = send_message,

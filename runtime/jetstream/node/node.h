@@ -55,6 +55,7 @@ struct js_node_options {
     struct js_server_limits limits;
     struct js_batch_limits batches;
     int64_t max_payload;
+    int64_t max_pending; /* bytes that a client may have waiting: bounds one direct get */
     size_t max_buffered_msgs,
         max_buffered_size; /* published and not yet taken by a stream: more is refused */
     slice server, version, domain;

@@ -11,10 +11,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PIECE       64         /* messages that one turn sends for one get */
-#define COUNT_PIECE 10000      /* messages that one turn counts */
-#define MULTI_MAX   1024       /* subjects of one request */
-#define BYTES_MAX   (64 << 20) /* of one answer, unless the request says less or the server more */
+#define PIECE       64          /* messages that one turn sends for one get */
+#define PIECE_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
+#define COUNT_PIECE 10000       /* messages that one turn counts */
+#define MULTI_MAX   1024        /* subjects of one request */
+#define BYTES_MAX   (64 << 20)  /* of one answer, unless the request says less or the server more */
 
 /* ---- the request ---- */
 
@@ -242,7 +243,8 @@ static enum store_rc count_pending(struct stream *s, struct direct_get *g)
 static enum store_rc send_piece(struct stream *s, struct direct_get *g)
 {
     struct store_msg m;
-    for (int i = 0; i < PIECE; i++) {
+    int64_t before = g->bytes;
+    for (int i = 0; i < PIECE && g->bytes - before < PIECE_BYTES; i++) {
         enum store_rc rc = load_next(s, g, &m);
         if (rc == STORE_AGAIN)
             return rc;

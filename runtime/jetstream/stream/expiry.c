@@ -32,8 +32,8 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why,
     buf_slice(&s->expired, m->subject);
 }
 
-/* Its rollup removes what has expired. */
-static void store_marker(struct stream *s, slice subject, int64_t now)
+/* Its rollup removes what has expired. Returns false when a limit or the quota refuses it. */
+static bool store_marker(struct stream *s, slice subject, int64_t now)
 {
     uint8_t block[160];
     char ttl[CODEC_DURATION_TEXT];
@@ -49,7 +49,7 @@ static void store_marker(struct stream *s, slice subject, int64_t now)
                              .as_stored = true,
                              .ts = now,
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
-    stream_submit(s, &e, now);
+    return stream_take(s, &e, now) != STREAM_REFUSED;
 }
 
 static void handle_expired(struct stream *s, int64_t now)
@@ -62,9 +62,7 @@ static void handle_expired(struct stream *s, int64_t now)
         bool marker = take_u8(&r) != 0;
         slice subject = take_bytes(&r, take_u32(&r));
         struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = now};
-        if (marker)
-            store_marker(s, subject, now);
-        else
+        if (!marker || !store_marker(s, subject, now))
             stream_submit(s, &gone, now);
     }
     buf_free(&expired);

@@ -202,22 +202,43 @@ static int64_t floor_day(int64_t s)
     return (s >= 0 ? s : s - DAY + 1) / DAY * DAY;
 }
 
-/* The first match behind `after`, both in seconds. Days are those of the place's clocks. */
+/* The first second in (from, to] whose offset differs from that of `from`. That of `to` does. */
+static int64_t next_transition(const struct schedule_zone *z, int64_t from, int64_t to)
+{
+    int32_t offset = ahead(z, from);
+    while (to - from > 1) {
+        int64_t mid = from + (to - from) / 2;
+        if (ahead(z, mid) == offset)
+            from = mid;
+        else
+            to = mid;
+    }
+    return to;
+}
+
+/* Finds the first second after `after` at which the zone's clocks match. So a local time that daylight saving
+ * skips does not match, and one that it repeats matches twice. Each step covers the rest of one local day, or
+ * the time up to a transition. */
 static bool next_match(const struct schedule_cron *c, const struct schedule_zone *z, int64_t after,
                        int64_t *due)
 {
-    int64_t local = after + 1 + ahead(z, after), day = floor_day(local);
-    for (int i = 0; i <= 366 * (YEARS_MAX + 1); i++, day += DAY) {
+    for (int64_t from = after + 1; from - after <= DAY * 366 * (YEARS_MAX + 1);) {
         struct tm t;
-        time_t at = (time_t)day;
-        if (gmtime_r(&at, &t) == NULL)
+        int32_t offset = ahead(z, from);
+        int64_t day = floor_day(from + offset);
+        time_t midnight = (time_t)day;
+        if (gmtime_r(&midnight, &t) == NULL)
             return false;
-        int64_t s = day_fits(c, &t) ? second_of_day(c, i == 0 ? local - day : 0) : -1;
-        if (s < 0)
-            continue;
-        int64_t guess = day + s - ahead(z, after);
-        *due = day + s - ahead(z, guess);
-        return true;
+        int64_t second = day_fits(c, &t) ? second_of_day(c, from + offset - day) : -1;
+        int64_t to = day + (second < 0 ? DAY : second) - offset;
+        if (ahead(z, to) != offset) {
+            from = next_transition(z, from, to);
+        } else if (second < 0) {
+            from = to;
+        } else {
+            *due = to;
+            return true;
+        }
     }
     return false;
 }

@@ -11,10 +11,17 @@
 #include <strings.h>
 
 #define NS_PER_MS  1000000LL
-#define APART      (250 * NS_PER_MS) /* between two looks at what is due */
-#define TRY_AGAIN  (1000 * NS_PER_MS)
+#define NS_PER_S   (1000 * NS_PER_MS)
+#define APART      (250 * NS_PER_MS) /* between two looks at what is due, once all of it has fired */
+#define TRY_AGAIN  NS_PER_S          /* after a failure of the store or the log */
+#define REFUSED    (5 * NS_PER_S)    /* until a schedule whose message was refused fires again */
+#define UNREADABLE (60 * NS_PER_S)   /* until an unreadable schedule is read again */
+#define WARN_APART (60 * NS_PER_S)
 #define FIRE_PIECE 256
 #define SCAN_PIECE 4096 /* messages that one turn reads */
+/* A leader pauses while so many messages are proposed and not yet applied. */
+#define PROPOSED_MAX   8192
+#define PROPOSED_PAUSE (5 * NS_PER_MS)
 
 /* ---- reading ---- */
 
@@ -25,7 +32,7 @@ static bool find_zone(const struct stream *s, const struct headers *h, struct sc
     *z = (struct schedule_zone){0};
     if (!header_found(h, HEADER_SCHEDULE_ZONE) || slice_eq_str(name, "UTC"))
         return true;
-    return name.len > 0 && s->options.find_zone != NULL && s->options.find_zone(s->options.zone_ctx, name, z);
+    return name.len > 0 && s->options.find_zone(s->options.zone_ctx, name, z);
 }
 
 /* When a message with these headers is due first; JS_OK and STORE_TIME_NONE: it is no schedule. */
@@ -78,6 +85,14 @@ static enum js_error check_schedule(const struct draft *d)
     return source.len > 0 && !of_stream(d->s, source) ? JS_ERR_MESSAGE_SCHEDULES_SOURCE_INVALID : JS_OK;
 }
 
+/* Would max_age remove the schedule before it fires for the first time? */
+static bool expires_unfired(const struct draft *d, int64_t due)
+{
+    const struct stream_config *c = &d->s->config;
+    return c->max_age > 0 && due >= time_after(d->now, c->max_age) &&
+           !(c->allow_msg_ttl && msg_ttl_parse(header_value(&d->headers, HEADER_TTL)) == STORE_TTL_NEVER);
+}
+
 enum verdict rule_schedule(struct draft *d)
 {
     int64_t due;
@@ -95,6 +110,9 @@ enum verdict rule_schedule(struct draft *d)
         error = JS_ERR_MESSAGE_SCHEDULES_ROLLUP_INVALID;
     if (error != JS_OK)
         return refuse(d, error);
+    if (expires_unfired(d, due))
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED,
+                           "schedule would be removed by max_age before it is due; set Nats-TTL: never");
     /* One message a schedule: the next one on its subject replaces it. */
     return rollup.len > 0 || draft_set_header(d, HEADER_ROLLUP, SLICE_LIT("sub")) ? VERDICT_PASS
                                                                                   : refuse_no_memory(d);
@@ -132,9 +150,28 @@ enum verdict rule_scheduler(struct draft *d)
 /* ---- the table ---- */
 
 struct reading {
-    const struct stream *s;
+    struct stream *s;
     int64_t now;
 };
+
+static void warn_kept(struct stream *s, slice subject, const char *what, const char *why, int64_t now)
+{
+    if (now < s->warn_again)
+        return;
+    s->warn_again = now + WARN_APART;
+    stream_log(s, 2, "JetStream schedule '%.*s' of stream '%.*s > %.*s' %s, and is kept: %s",
+               (int)subject.len, (const char *)subject.ptr, (int)s->account.len, (const char *)s->account.ptr,
+               (int)s->config.name.len, (const char *)s->config.name.ptr, what, why);
+}
+
+/* Reports a stored schedule that cannot be read, such as one whose zone this machine lacks, and returns when
+ * to read it again. That time is not a whole second, which tells it from a time at which a cron pattern
+ * fires. */
+static int64_t keep_unreadable(struct stream *s, slice subject, enum js_error why, int64_t now)
+{
+    warn_kept(s, subject, "cannot be read", js_error_text(why), now);
+    return (now + UNREADABLE) / NS_PER_S * NS_PER_S + 1;
+}
 
 static void read_message(void *ctx, const struct store_msg *m, struct schedule_message *out)
 {
@@ -144,7 +181,9 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     headers_read(&h, m->hdr);
     slice next = header_value(&h, HEADER_SCHEDULE_NEXT);
     *out = (struct schedule_message){.seq = m->seq, .subject = m->subject, .move_to = STORE_TIME_NONE};
-    read_schedule(r->s, &h, m->ts, r->now, &out->next);
+    enum js_error error = read_schedule(r->s, &h, m->ts, r->now, &out->next);
+    if (error != JS_OK && header_value(&h, HEADER_SCHEDULE).len > 0)
+        out->next = keep_unreadable(r->s, m->subject, error, r->now);
     out->scheduler = header_value(&h, HEADER_SCHEDULER);
     out->purge = slice_eq_str(next, "purge");
     if (next.len > 0 && !out->purge && js_time_read(next, &t))
@@ -159,7 +198,7 @@ void schedules_plan(struct stream *s, int64_t now)
     if (s->schedules == NULL || s->schedules_scan || !schedule_table_due(s->schedules, &due))
         return;
     s->schedule_at = due < now + APART ? now + APART : due;
-    if (planned != STORE_TIME_NONE && planned > now && planned < s->schedule_at && due <= planned)
+    if (planned != STORE_TIME_NONE && planned < s->schedule_at && due <= planned)
         s->schedule_at = planned;
 }
 
@@ -304,9 +343,48 @@ static bool keep(struct codec_out *buf, struct store_msg *m)
     return true;
 }
 
-static enum store_rc fire(struct stream *s, uint64_t seq, int64_t now)
+/* Ends the flight of a schedule that has made no message: it is due at `at`. */
+static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
 {
-    struct store_msg schedule, from;
+    const struct schedule_message m = {
+        .seq = seq, .subject = subject, .next = at, .move_to = STORE_TIME_NONE};
+    (void)schedule_table_stored(s->schedules, &m); /* its entry exists, so nothing is allocated */
+}
+
+/* Stores or proposes the message that a schedule makes. `next` is STORE_TIME_NONE for its last one. */
+static enum store_rc make_message(struct stream *s, const struct store_msg *schedule, const struct headers *h,
+                                  int64_t next, int64_t now)
+{
+    struct store_msg from;
+    struct js_failure why = {0};
+    slice source = header_value(h, HEADER_SCHEDULE_SOURCE);
+    enum store_rc rc = source.len > 0 ? store_load_last(s->store, source, &from) : STORE_NOT_FOUND;
+    if (rc == STORE_AGAIN)
+        return rc;
+    if (rc != STORE_OK)
+        from = *schedule;
+    write_headers(&s->copy_hdr, schedule, &from, next);
+    if (!out_set(&s->fired, from.data) || !codec_out_ok(&s->copy_hdr))
+        return STORE_NO_MEMORY;
+    const struct stream_entry e = {.kind = STREAM_STORE,
+                                   .sourced = true,
+                                   .ts = now,
+                                   .message = {.subject = header_value(h, HEADER_SCHEDULE_TARGET),
+                                               .hdr = codec_out_slice(&s->copy_hdr),
+                                               .data = codec_out_slice(&s->fired)},
+                                   .why = &why};
+    enum stream_applied came = stream_take(s, &e, now);
+    if (came == STREAM_REFUSED) { /* by a limit or the quota, which may have room later */
+        warn_kept(s, schedule->subject, "could not fire", why.text, now);
+        put_back(s, schedule->subject, schedule->seq, (now + REFUSED) / NS_PER_S * NS_PER_S);
+    }
+    return came == STREAM_LATER || came == STREAM_BROKEN ? STORE_WRITE_FAILED : STORE_OK;
+}
+
+/* Fires the schedule in message `seq`, which was due at `due`. */
+static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t now)
+{
+    struct store_msg schedule;
     struct headers h;
     int64_t next = STORE_TIME_NONE;
     enum store_rc rc = store_load(s->store, seq, &schedule);
@@ -315,36 +393,62 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t now)
     if (!keep(&s->firing, &schedule))
         return STORE_NO_MEMORY;
     headers_read(&h, schedule.hdr);
-    if (header_value(&h, HEADER_SCHEDULE).len == 0) /* a file told of one */
+    slice pattern = header_value(&h, HEADER_SCHEDULE);
+    if (pattern.len == 0) /* a file told of one */
         return STORE_NOT_FOUND;
-    slice source = header_value(&h, HEADER_SCHEDULE_SOURCE),
-          target = header_value(&h, HEADER_SCHEDULE_TARGET);
-    from = schedule;
-    if (source.len > 0 && (rc = store_load_last(s->store, source, &from)) == STORE_AGAIN)
-        return rc;
-    if (rc != STORE_OK)
-        from = schedule;
-    int64_t due = now;
-    schedule_table_find(s->schedules, schedule.subject, &seq, &due);
-    if (!slice_starts(header_value(&h, HEADER_SCHEDULE), SLICE_LIT("@at ")))
-        read_schedule(s, &h, due, now, &next);
-    write_headers(&s->copy_hdr, &schedule, &from, next);
-    out_set(&s->fired, from.data);
-    const struct stream_entry e = {.kind = STREAM_STORE,
-                                   .sourced = true,
-                                   .ts = now,
-                                   .message = {.subject = target,
-                                               .hdr = codec_out_slice(&s->copy_hdr),
-                                               .data = codec_out_slice(&s->fired)}};
-    if (!codec_out_ok(&s->copy_hdr) || s->fired.len != from.data.len)
-        return STORE_NO_MEMORY;
-    return stream_submit(s, &e, now) ? STORE_OK : STORE_WRITE_FAILED;
+    bool once = slice_starts(pattern, SLICE_LIT("@at "));
+    enum js_error error = read_schedule(s, &h, due, now, &next);
+    bool was_unreadable = header_found(&h, HEADER_SCHEDULE_ZONE) && due % NS_PER_S != 0;
+    if (error == JS_OK && !was_unreadable)
+        return make_message(s, &schedule, &h, once ? STORE_TIME_NONE : next, now);
+    put_back(s, schedule.subject, seq,
+             error == JS_OK ? next : keep_unreadable(s, schedule.subject, error, now));
+    return STORE_OK;
+}
+
+static void fire_when_fetched(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    struct stream *s = ctx;
+    (void)count;
+    if (failure == NULL)
+        s->schedule_at = STREAM_NOW;
+}
+
+/* Fires the next schedule that is due. STORE_EOF: none is. After a failure the schedule is still due. */
+static enum store_rc fire_next(struct stream *s, int64_t now)
+{
+    slice subject;
+    uint64_t seq;
+    int64_t due;
+    if (!schedule_table_due(s->schedules, &due) || !schedule_table_fire(s->schedules, now, &subject, &seq))
+        return STORE_EOF;
+    enum store_rc rc = fire(s, seq, due, now);
+    if (rc == STORE_OK || rc == STORE_NOT_FOUND || rc == STORE_EOF)
+        return STORE_OK;
+    /* With a log, or before a fetch, nothing was stored: the table, and so `subject`, is unchanged. */
+    if (is_replicated(s) || rc == STORE_AGAIN)
+        put_back(s, subject, seq, due);
+    else if (s->schedules != NULL)
+        schedule_table_reset(s->schedules); /* it alone is in flight */
+    return rc;
+}
+
+/* Fires a bounded number of due schedules. Returns true when more may be due now. */
+static bool fire_piece(struct stream *s, int64_t now)
+{
+    enum store_rc rc = STORE_OK;
+    for (int i = 0; i < FIRE_PIECE && rc == STORE_OK && !s->rewound; i++)
+        rc = fire_next(s, now);
+    s->schedule_at = rc == STORE_OK ? now : rc == STORE_EOF ? STORE_TIME_NONE : now + TRY_AGAIN;
+    if (rc == STORE_EOF)
+        schedules_plan(s, now);
+    if (rc == STORE_AGAIN)
+        stream_when_ready(s, fire_when_fetched, s);
+    return rc == STORE_OK;
 }
 
 bool schedules_fire(struct stream *s, int64_t now)
 {
-    slice subject;
-    uint64_t seq;
     if (s->rewound)
         return false;
     if (s->schedules_scan && s->ready) /* they were allowed a moment ago */
@@ -354,16 +458,14 @@ bool schedules_fire(struct stream *s, int64_t now)
         s->schedules_stale = false;
         schedules_plan(s, now);
     }
-    if (s->schedules == NULL || s->schedule_at == STORE_TIME_NONE || s->schedule_at > now || !s->leads)
+    if (s->schedule_at == STORE_TIME_NONE || s->schedule_at > now)
         return false;
-    for (int i = 0; i < FIRE_PIECE && schedule_table_fire(s->schedules, now, &subject, &seq); i++) {
-        enum store_rc rc = fire(s, seq, now);
-        if (rc == STORE_OK || rc == STORE_NOT_FOUND)
-            continue;
-        schedule_table_reset(s->schedules); /* all that are in flight are tried again */
-        s->schedule_at = now + TRY_AGAIN;
+    if (s->schedules == NULL || !s->leads) {
+        s->schedule_at = STORE_TIME_NONE; /* stream_lead plans again */
         return false;
     }
-    schedules_plan(s, now);
+    if (s->inflight.msgs < PROPOSED_MAX)
+        return fire_piece(s, now);
+    s->schedule_at = now + PROPOSED_PAUSE;
     return false;
 }

@@ -1,0 +1,128 @@
+/* What a stream does when time passes: much work at once, work that is refused, and zones that go missing. */
+#include "stream_rig.h"
+
+#define SCHEDULES "\"subjects\":[\"s.>\"],\"allow_msg_schedules\":true,\"allow_msg_ttl\":true"
+#define MARKERS   "\"subjects\":[\"s.>\"],\"max_age\":1000000000,\"subject_delete_marker_ttl\":60000000000"
+#define TO        "Nats-Schedule-Target: s.out\n"
+#define SECOND    INT64_C(1000000000)
+#define MS        INT64_C(1000000)
+
+static struct store_state state_of(const struct stream_rig *r)
+{
+    struct store_state st;
+    store_state(stream_store(r->stream), &st);
+    return st;
+}
+
+static uint64_t fired(const struct stream_rig *r)
+{
+    struct store_subject_state st = {0};
+    store_subject_state(stream_store(r->stream), SLICE_LIT("s.out"), &st);
+    return st.msgs;
+}
+
+static void test_due_schedules_do_not_wait_for_a_timer(void)
+{
+    struct stream_rig r;
+    char subject[32];
+    rig_start(&r, SCHEDULES, "memory");
+    for (int i = 0; i < 3000; i++) {
+        snprintf(subject, sizeof subject, "s.%d", i);
+        rig_publish(&r, subject, "Nats-Schedule: @at 2000-01-01T00:00:00Z\n" TO, "");
+    }
+    rig_pass(&r, 260 * MS);
+    CU_ASSERT_EQUAL(fired(&r), 3000);
+    CU_ASSERT_EQUAL(state_of(&r).msgs, 3000);
+    rig_stop(&r);
+}
+
+/* Each turn begins with a publish here, as on a busy stream. */
+static void test_publishes_do_not_postpone_schedules(void)
+{
+    struct stream_rig r;
+    rig_start(&r, SCHEDULES, "memory");
+    rig_publish(&r, "s.a", "Nats-Schedule: @at 2000-01-01T00:00:00Z\n" TO, "");
+    for (int i = 0; i < 3; i++) {
+        r.now += 100 * MS;
+        rig_publish(&r, "s.b", NULL, "");
+    }
+    CU_ASSERT_EQUAL(fired(&r), 1);
+    rig_stop(&r);
+}
+
+static void test_refused_schedule_fires_when_there_is_room(void)
+{
+    struct stream_rig r;
+    rig_start(&r, SCHEDULES, "file");
+    rig_publish(&r, "s.a", "Nats-Schedule: @at 2000-01-01T00:00:00Z\n" TO, "");
+    r.limit = r.used;
+    rig_pass(&r, 12 * SECOND);
+    CU_ASSERT_EQUAL(fired(&r), 0);
+    CU_ASSERT_PTR_NOT_NULL(strstr(r.log, "could not fire, and is kept"));
+    r.limit = 0;
+    rig_pass(&r, 12 * SECOND);
+    CU_ASSERT_EQUAL(fired(&r), 1);
+    rig_stop(&r);
+}
+
+static void test_schedule_beyond_max_age_is_refused(void)
+{
+    struct stream_rig r;
+    rig_start(&r, SCHEDULES ",\"max_age\":10000000000", "memory");
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_publish(&r, "s.a", "Nats-Schedule: @every 12s\n" TO, ""), "max_age"));
+    CU_ASSERT_EQUAL(state_of(&r).last, 0);
+    rig_publish(&r, "s.a", "Nats-Schedule: @every 12s\nNats-TTL: never\n" TO, "");
+    rig_publish(&r, "s.b", "Nats-Schedule: @every 8s\n" TO, "");
+    rig_pass(&r, 13 * SECOND);
+    CU_ASSERT_EQUAL(fired(&r), 2);
+    rig_stop(&r);
+}
+
+/* With and without sched.db, the stream comes up on a machine that lacks the zone. */
+static void test_schedule_with_a_missing_zone_is_kept(void)
+{
+    for (int with_file = 0; with_file < 2; with_file++) {
+        struct stream_rig r;
+        struct stream_config c;
+        rig_start(&r, SCHEDULES, "file");
+        r.has_zones = true;
+        rig_publish(&r, "s.a", "Nats-Schedule: * * * * * *\nNats-Schedule-Time-Zone: Some/Where\n" TO, "");
+        rig_config(&c, SCHEDULES, "file");
+        rig_down(&r);
+        if (!with_file)
+            buf_free(&r.schedules);
+        r.has_zones = false;
+        rig_up(&r, &c);
+        rig_pass(&r, 200 * SECOND);
+        CU_ASSERT_EQUAL(state_of(&r).msgs, 1);
+        CU_ASSERT_EQUAL(fired(&r), 0);
+        CU_ASSERT_PTR_NOT_NULL(strstr(r.log, "schedule 's.a' of stream ' > S' cannot be read, and is kept"));
+        r.has_zones = true;
+        rig_pass(&r, 65 * SECOND);
+        CU_ASSERT(fired(&r) >= 3);
+        stream_config_free(&c);
+        rig_stop(&r);
+    }
+}
+
+/* Expiry is what gives a full account room again, so it cannot wait for room for its marker. */
+static void test_message_expires_though_its_marker_is_refused(void)
+{
+    struct stream_rig r;
+    rig_start(&r, MARKERS, "file");
+    rig_publish(&r, "s.a", NULL, "x");
+    r.limit = r.used;
+    rig_pass(&r, 2 * SECOND);
+    CU_ASSERT_EQUAL(state_of(&r).msgs, 0);
+    rig_stop(&r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_due_schedules_do_not_wait_for_a_timer),
+    UNIT_TEST(test_publishes_do_not_postpone_schedules),
+    UNIT_TEST(test_refused_schedule_fires_when_there_is_room),
+    UNIT_TEST(test_schedule_beyond_max_age_is_refused),
+    UNIT_TEST(test_schedule_with_a_missing_zone_is_kept),
+    UNIT_TEST(test_message_expires_though_its_marker_is_refused),
+};
+UNIT_MAIN("stream_timers", tests)
