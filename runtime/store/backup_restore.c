@@ -15,6 +15,9 @@
 #define MAGIC     "NATSARC1"
 #define MAGIC_LEN 8
 
+/* S2 padding unpacks to nothing. No backup has more of it before its first byte than the largest chunk. */
+#define UNKNOWN_MAX (UINT64_C(17) << 20)
+
 enum form { FORM_UNKNOWN, FORM_ARCHIVE, FORM_TAR };
 
 struct restore {
@@ -24,6 +27,7 @@ struct restore {
     struct byte_buf packed; /* bytes not yet unpacked */
     struct byte_buf plain;  /* of an entry that is not whole yet */
     enum form form;
+    uint64_t fed; /* packed bytes so far */
     struct tar_reader tar;
     struct store *store; /* version 2: once the state is known */
     struct store_state state;
@@ -367,6 +371,9 @@ enum store_rc restore_feed(struct restore *r, slice bytes)
             break;
         rc = take_plain(r, out);
     }
+    r->fed += bytes.len;
+    if (rc == STORE_OK && r->form == FORM_UNKNOWN && r->fed > UNKNOWN_MAX)
+        return fail(r, STORE_CORRUPT, "backup format not recognized within the size limit");
     if (rc == STORE_OK) {
         if (in.len > 0)
             memmove(r->packed.ptr, in.ptr, in.len);

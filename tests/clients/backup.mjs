@@ -27,11 +27,13 @@ async function request(nc, subject, body) {
     return answer.json();
 }
 
-// All chunks of a snapshot, and how they came.
+// All chunks of a snapshot, and how they came. As in the `nats` tool, a wildcard covers the inbox from the start, and
+// the inbox itself is subscribed only after the reply.
 async function snapshot(nc, stream, options = {}) {
     const inbox = `_INBOX.snapshot.${Math.random().toString(36).slice(2)}`;
-    const sub = nc.subscribe(inbox);
+    const wildcard = nc.subscribe('_INBOX.snapshot.*', { callback: () => {} });
     const answer = await request(nc, `STREAM.SNAPSHOT.${stream}`, { deliver_subject: inbox, ...options });
+    const sub = nc.subscribe(inbox);
     const chunks = [];
     const replies = [];
     assert.equal(answer.error, undefined);
@@ -39,6 +41,7 @@ async function snapshot(nc, stream, options = {}) {
         const msg = await next(sub);
         if (msg.data.length === 0) {
             sub.unsubscribe();
+            wildcard.unsubscribe();
             return { answer, chunks, replies, status: msg.headers?.code ?? 0 };
         }
         chunks.push(Buffer.from(msg.data));

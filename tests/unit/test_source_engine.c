@@ -251,6 +251,50 @@ static void test_updates(void)
     stop(&w);
 }
 
+/* A reset consumer counts from 1 again. One of its numbers then fits by chance, after messages were passed
+ * over. */
+static void test_reset_consumer_is_asked_again(void)
+{
+    struct world w;
+    start(&w, "\"sources\":[{\"name\":\"O\"}]", "memory");
+    grant(&w, "c", 0);
+    receive(&w, "o", "$JS.ACK.O.c.1.1.1.1000.0", NULL, "one");
+    receive(&w, "o", "$JS.ACK.O.c.1.2.1.1000.0", NULL, "two");
+    CU_ASSERT_EQUAL(w.listening, 0);
+    await_request(&w);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "\"opt_start_seq\":2"));
+    stop(&w);
+}
+
+/* An origin that has not reset the consumer names deliveries that never arrived. */
+static void test_mirror_skips_only_what_was_acknowledged(void)
+{
+    struct world w;
+    struct store_state st;
+    start(&w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    receive(&w, "r", "", NULL,
+            "{\"name\":\"c\",\"config\":{\"deliver_subject\":\"to\",\"ack_policy\":\"flow_control\"},"
+            "\"delivered\":{\"consumer_seq\":9,\"stream_seq\":9},\"ack_floor\":{\"stream_seq\":4}}");
+    store_state(stream_store(w.rig.stream), &st);
+    CU_ASSERT_EQUAL(st.last, 4);
+    stop(&w);
+}
+
+static void test_first_retry_comes_soon(void)
+{
+    struct world w;
+    start(&w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    int64_t waited[6];
+    for (int i = 0; i < 6; i++) {
+        int64_t failed = w.rig.now;
+        receive(&w, "r", "", NULL, "{\"error\":{\"err_code\":10059,\"description\":\"stream not found\"}}");
+        await_request(&w);
+        waited[i] = w.rig.now - failed;
+    }
+    CU_ASSERT(waited[0] < SECOND && waited[5] >= 8 * SECOND);
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -258,6 +302,9 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
+        UNIT_TEST(test_reset_consumer_is_asked_again),
+        UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),
+        UNIT_TEST(test_first_retry_comes_soon),
     };
     return unit_run("source_engine", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -18,6 +18,8 @@
 #define API_RESET    "$JS.API.CONSUMER.RESET."
 #define API_DELETE   "$JS.API.CONSUMER.DELETE."
 #define METADATA_MAX 3
+/* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
+#define UNREACHABLE_FAILS 2
 
 static slice text_of(const struct codec_out *out)
 {
@@ -207,10 +209,13 @@ static void send_request(struct intake *in, int64_t now)
                                      .data = codec_out_slice(&body)};
     in->state = INTAKE_ASKS;
     in->at = now + (durable ? RESET_WAIT : ANSWER_WAIT);
-    if (!ok)
+    if (!ok) {
         fail(in, setup_error(in), "insufficient resources", now);
-    else if (!sink->send(sink->ctx, &m))
-        intake_retry(in, true, now); /* nobody is there yet */
+    } else if (!sink->send(sink->ctx, &m)) {
+        /* Nothing left this server, so trying often is cheap, and a link that returns is used at once. */
+        in->fails = in->fails < UNREACHABLE_FAILS ? in->fails : UNREACHABLE_FAILS;
+        intake_retry(in, true, now);
+    }
     free(reply.ptr);
     free(to.ptr);
     free(hdr.ptr);

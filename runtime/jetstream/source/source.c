@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #define SECOND    INT64_C(1000000000)
-#define PACE      (2 * SECOND)  /* between two requests */
-#define BACKOFF   (10 * SECOND) /* more for each failure in a row */
+#define PACE      (2 * SECOND) /* between two requests */
+#define BACKOFF   (SECOND / 4) /* after the first failure; it doubles with each further one */
 #define MOST      (120 * SECOND)
 #define SILENCE   (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
 #define PATIENCE  (10 * SECOND) /* the same where the consumer is not of our making */
@@ -44,8 +44,10 @@ static int64_t jitter(const struct sourcing *s)
 static int64_t delay(const struct intake *in, int64_t now)
 {
     int64_t since = in->asked == STORE_TIME_NONE ? PACE : now - in->asked;
-    int64_t more = (int64_t)(in->fails < 12 ? in->fails : 12) * BACKOFF;
-    return (since < PACE ? PACE - since : 0) + (more < MOST ? more : MOST) + jitter(in->all);
+    if (in->fails == 0)
+        return (since < PACE ? PACE - since : 0) + jitter(in->all);
+    int64_t backoff = BACKOFF << (in->fails < 12 ? in->fails - 1 : 11);
+    return (backoff < MOST ? backoff : MOST) + jitter(in->all);
 }
 
 /* ---- one intake ---- */
