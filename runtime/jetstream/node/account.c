@@ -164,13 +164,13 @@ static bool set_limits(struct js_account *a, const struct account_jetstream *js)
 void js_account_loaded(struct js_account *a)
 {
     a->state = JS_ACCOUNT_ON;
-    js_accounts_follow(a->node); /* which may have changed meanwhile */
+    js_account_follow(a); /* the configuration may have changed meanwhile */
     js_start_go_on(a->node);
 }
 
 /* ---- the configuration ---- */
 
-/* `account` NULL: it has gone from the configuration. What takes longer ends in another js_accounts_follow.
+/* `account` NULL: it has gone from the configuration. What takes longer ends in js_account_follow.
  */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
@@ -210,11 +210,14 @@ static bool follow(struct js_account *a, struct account *account, const struct a
 /* One without JetStream is told so when it asks. */
 static struct js_account *add(struct js_node *n, struct account *account)
 {
-    struct js_account *a = calloc(1, sizeof *a);
+    struct js_account *a = calloc(1, sizeof *a + account->name.len);
     if (a == NULL)
         return NULL;
+    slice name = slice_make(memcpy(a->name, account->name.ptr, account->name.len), account->name.len);
     a->letter = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->box);
-    if (a->letter == NULL) {
+    if (a->letter == NULL || !names_put(&n->accounts_by_name, name, a)) {
+        if (a->letter != NULL)
+            sub_free(a->letter);
         free(a);
         return NULL;
     }
@@ -230,10 +233,16 @@ static struct js_account *add(struct js_node *n, struct account *account)
 
 struct js_account *js_account_find(const struct js_node *n, slice name)
 {
-    struct js_account *a = n->accounts;
-    while (a != NULL && !slice_eq(a->account->name, name))
-        a = a->next;
-    return a;
+    return names_get(&n->accounts_by_name, name);
+}
+
+void js_account_follow(struct js_account *a)
+{
+    const struct js_node *n = a->node;
+    const struct accounts *t = accounts_now(n->options.accounts);
+    struct account *account = n->off ? NULL : accounts_find(t, a->account->name);
+    if (!n->home_shard->stopped && !follow(a, account, accounts_jetstream_of(t, a->account->name)))
+        log_err(n->options.log, "out of memory for JetStream");
 }
 
 void js_accounts_follow(struct js_node *n)

@@ -51,7 +51,7 @@ static void one_closed(struct js_account *a, enum store_rc rc)
     a->purge = NULL;
     if (purge != NULL)
         answer_purge(n, purge, a->closing_rc);
-    js_accounts_follow(n);
+    js_account_follow(a);
 }
 
 static void run_closed(struct net_task *t, struct net_loop *l)

@@ -43,9 +43,7 @@ static bool api_interest(void *ctx, slice account, slice subject)
 static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
 {
     struct js_node *n = ctx;
-    struct js_account *a = n->accounts;
-    while (a != NULL && !slice_eq(a->account->name, account))
-        a = a->next;
+    struct js_account *a = js_account_find(n, account);
     if (a == NULL || replicas > 1)
         return (struct js_usage){0};
     int64_t memory = atomic_load(&a->memory), storage = atomic_load(&a->storage);
@@ -297,6 +295,7 @@ void js_node_free(struct js_node *n)
         js_api_free(n->api);
     if (n->meta != NULL)
         js_meta_free(n->meta);
+    free(n->accounts_by_name.items);
     while (n->accounts != NULL) {
         struct js_account *a = n->accounts;
         n->accounts = a->next;

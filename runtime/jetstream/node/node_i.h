@@ -56,6 +56,7 @@ struct js_account {
     uint8_t told_usage[32];       /* clustered_usage.c's: what the other servers know */
     unsigned usage_turns;
     struct js_account *next;
+    uint8_t name[]; /* its key in accounts_by_name */
 };
 
 struct js_node {
@@ -70,6 +71,7 @@ struct js_node {
     struct meta *meta;
     struct js_api *api;
     struct js_account *accounts;
+    struct names accounts_by_name;
     unsigned placed;            /* streams given to shards so far */
     atomic_uint stores_opening; /* slow_open.c's: by jobs, of all shards */
     struct ledger atomic_batches, fast_batches;
@@ -188,6 +190,8 @@ int64_t js_load_created(struct js_account *, slice stream, slice consumer);
 /* [meta's loop] Make true what the present table of accounts says: who may ask, who has JetStream and how
  * much of it. */
 void js_accounts_follow(struct js_node *);
+/* [meta's loop] The same for one account, whose loading or closing has just ended. */
+void js_account_follow(struct js_account *);
 void js_account_loaded(struct js_account *);
 struct js_account *js_account_find(const struct js_node *, slice name); /* NULL: it was never there */
 /* [meta's loop, at its end] */
