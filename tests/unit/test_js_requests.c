@@ -42,26 +42,26 @@ static slice random_subject(char text[TEXT], uint64_t *seed)
     return slice_make(text, len);
 }
 
-static void test_subject_set_agrees_with_comparing_each(void)
+static void test_overlap_index_agrees_with_comparing_each(void)
 {
     enum { COUNT = 120 };
     struct list l = list_new(COUNT);
     uint64_t seed = 1;
     size_t found = 0, work = 0, wrong = 0;
     for (int round = 0; round < 100; round++) {
-        struct subject_set set;
+        struct overlap_index set;
         subject_relation relation = round % 2 == 0 ? codec_subject_collide : codec_subject_subset;
         for (size_t i = 0; i < COUNT; i++)
             l.subjects[i] = random_subject(l.texts[i], &seed);
-        CU_ASSERT_FATAL(subject_set_init(&set, l.subjects, COUNT));
+        CU_ASSERT_FATAL(overlap_index_init(&set, l.subjects, COUNT));
         for (size_t i = 0; i < COUNT; i++) {
             bool related = false;
             for (size_t j = 0; j < COUNT; j++)
                 related |= i != j && relation(l.subjects[i], l.subjects[j]);
-            wrong += related != (subject_set_find(&set, &l.subjects[i], relation, &work) != NULL);
+            wrong += related != (overlap_index_find(&set, &l.subjects[i], relation, &work) != NULL);
             found += related;
         }
-        subject_set_free(&set);
+        overlap_index_free(&set);
     }
     CU_ASSERT_EQUAL(wrong, 0);
     CU_ASSERT(found > 1000 && found < 11000);
@@ -166,7 +166,7 @@ static void test_direct_consumers_of_clients_count(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_subject_set_agrees_with_comparing_each),
+    UNIT_TEST(test_overlap_index_agrees_with_comparing_each),
     UNIT_TEST(test_overlap_check_grows_linearly),
     UNIT_TEST(test_long_lists),
     UNIT_TEST(test_advisories_have_no_jwt),

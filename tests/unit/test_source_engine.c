@@ -257,7 +257,7 @@ static void test_reset_consumer_is_asked_again(void)
 {
     struct world w;
     start(&w, "\"sources\":[{\"name\":\"O\"}]", "memory");
-    grant(&w, "c", 0);
+    grant(&w, "c", 1);
     receive(&w, "o", "$JS.ACK.O.c.1.1.1.1000.0", NULL, "one");
     receive(&w, "o", "$JS.ACK.O.c.1.2.1.1000.0", NULL, "two");
     CU_ASSERT_EQUAL(w.listening, 0);

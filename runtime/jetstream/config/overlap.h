@@ -1,10 +1,10 @@
 /* overlap.h: which of many subjects have something to do with one another?
  *
- * Uses a subject_set. Pure; any thread. */
+ * Uses an overlap_index. Pure; any thread. */
 #ifndef JETSTREAM_OVERLAP_H
 #define JETSTREAM_OVERLAP_H
 
-#include "jetstream/config/subject_set.h"
+#include "jetstream/config/overlap_index.h"
 
 /* Comparisons that one check of a configuration may take, about a second's worth. Thousands of subjects,
  * sources or transforms need far fewer; without a bound a single request could keep a thread for hours. */

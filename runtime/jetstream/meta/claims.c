@@ -1,5 +1,5 @@
 #include "jetstream/meta/claims.h"
-#include "jetstream/config/subject_set.h"
+#include "jetstream/config/overlap_index.h"
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -113,10 +113,10 @@ static const void *clash_of_one(const struct claims *c, slice subject, const voi
 
 const void *claims_clash(const struct claims *c, const struct codec_json_strings *subjects, const void *owner)
 {
-    struct subject_set set;
+    struct overlap_index set;
     const void *other = NULL;
     size_t work = 0;
-    if (subjects->count <= FEW_SUBJECTS || !subject_set_init(&set, subjects->items, subjects->count)) {
+    if (subjects->count <= FEW_SUBJECTS || !overlap_index_init(&set, subjects->items, subjects->count)) {
         for (size_t i = 0; other == NULL && i < subjects->count; i++)
             other = clash_of_one(c, subjects->items[i], owner);
         return other;
@@ -124,9 +124,9 @@ const void *claims_clash(const struct claims *c, const struct codec_json_strings
     for (size_t i = 0; other == NULL && i < c->count; i++) {
         const struct claim *claim = &c->items[i];
         if (claim->owner != owner &&
-            subject_set_find(&set, &claim->subject, codec_subject_collide, &work) != NULL)
+            overlap_index_find(&set, &claim->subject, codec_subject_collide, &work) != NULL)
             other = claim->owner;
     }
-    subject_set_free(&set);
+    overlap_index_free(&set);
     return other;
 }

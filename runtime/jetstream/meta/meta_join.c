@@ -33,11 +33,11 @@ static struct codec_json_strings filters_of(const struct consumer_config *c)
 }
 
 /* Checks the filters of one other consumer against those in `own`. */
-static bool check_apart(const struct subject_set *own, struct codec_json_strings theirs, size_t *work,
+static bool check_apart(const struct overlap_index *own, struct codec_json_strings theirs, size_t *work,
                         struct js_failure *f)
 {
     for (size_t i = 0; i < theirs.count; i++) {
-        if (subject_set_find(own, &theirs.items[i], codec_subject_collide, work) != NULL)
+        if (overlap_index_find(own, &theirs.items[i], codec_subject_collide, work) != NULL)
             return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
         if (*work > JS_WORK_MAX)
             return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -49,18 +49,18 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
                         struct js_failure *f)
 {
     const struct codec_json_strings filters = filters_of(c);
-    struct subject_set own;
+    struct overlap_index own;
     size_t work = 0;
     if (s->config.retention != RETENTION_WORKQUEUE || filters.count == 0 || c->direct || c->sourcing)
         return true;
     bool ok =
-        subject_set_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+        overlap_index_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; ok && i < s->consumers.count; i++) {
         const struct meta_consumer *other = s->consumers.items[i].value;
         if (meta_consumer_is_public(other) && !slice_eq(other->name, name))
             ok = check_apart(&own, filters_of(&other->config), &work, f);
     }
-    subject_set_free(&own);
+    overlap_index_free(&own);
     return ok;
 }
 

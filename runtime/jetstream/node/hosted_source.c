@@ -3,6 +3,7 @@
 #include "jetstream/node/hosted.h"
 
 #include "delivery/client_info.h"
+#include "jetstream/node/clock.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/source/source.h"
 #include "store/files.h"
@@ -354,6 +355,15 @@ bool hosted_source_update(struct hosted_stream *h, int64_t now)
     if (!c->has_mirror || !c->mirror_direct)
         stand_back(s);
     return sourcing_update(s->engine, now);
+}
+
+void hosted_source_clock_stepped(struct hosted_stream *h, int64_t step)
+{
+    struct hosted_source *s = h->source;
+    if (s == NULL || s->engine == NULL)
+        return;
+    s->saved += step;
+    sourcing_clock_stepped(s->engine, step);
 }
 
 void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, struct codec_out *sources)

@@ -1,6 +1,8 @@
 #include "jetstream/node/shard.h"
 
+#include "jetstream/node/clock.h"
 #include "jetstream/node/node_i.h"
+#include "jetstream/node/zones.h"
 #include "store/files.h"
 
 #include <stdio.h>
@@ -162,6 +164,7 @@ static void retry_failed(struct js_shard *s, int64_t now)
 static void on_tick(void *ctx)
 {
     struct js_shard *s = ctx;
+    js_clock_follow(s);
     int64_t now = js_shard_now(s);
     struct hosted_stream *h = s->next_maintained != NULL ? s->next_maintained : s->streams;
     for (unsigned n = 0; h != NULL && n < MAINTAINED_MAX; n++) {
@@ -197,6 +200,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     s->loop = &o->loops->loops[index];
     s->delivery = &o->delivery->per_loop[index];
     s->poll.fn = run_poll;
+    js_clock_start(s);
     s->host = (struct store_host){.disk = o->env->disk,
                                   .port = storage_port_new(w->storage, notify, s),
                                   .cache = store_cache_new(cache),
@@ -209,6 +213,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
 
 void js_shard_close(struct js_shard *s)
 {
+    js_zones_free(s);
     if (s->host.port != NULL)
         storage_port_free(s->host.port);
     if (s->host.cache != NULL)

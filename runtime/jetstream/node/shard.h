@@ -4,6 +4,7 @@
 #ifndef JETSTREAM_SHARD_H
 #define JETSTREAM_SHARD_H
 
+#include "base/names.h"
 #include "jetstream/node/node.h"
 #include "store/dir_lock.h"
 #include "store/storage.h"
@@ -20,6 +21,8 @@ struct js_shard {
     struct net_task poll; /* completions of the storage wait */
     atomic_bool poll_posted;
     struct net_timer tick;
+    _Atomic int64_t clock_offset;  /* [any] clock.h */
+    struct names zones;            /* zones.h */
     struct net_timer round;        /* for the next step of a store's backlog of maintenance */
     struct hosted_stream *streams; /* all of this loop */
     struct hosted_stream *next_maintained;
@@ -59,10 +62,10 @@ void js_shard_begin(struct js_shard *);
 /* [loop] Close all streams. */
 void js_shard_stop(struct js_shard *);
 
-/* Nanoseconds of the Unix epoch. */
+/* [any] Nanoseconds of the Unix epoch; clock.h says how it follows the wall clock. */
 static inline int64_t js_shard_now(const struct js_shard *s)
 {
-    return env_wall_ns(s->loop->env);
+    return env_mono_ns(s->loop->env) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
 }
 /* Run fn at that time of the Unix epoch, or soon after. */
 void js_shard_arm(struct js_shard *, struct net_timer *, int64_t at, void (*fn)(void *ctx), void *ctx);

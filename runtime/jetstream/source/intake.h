@@ -9,7 +9,7 @@
 
 #include "interest/transform.h"
 #include "jetstream/config/document.h"
-#include "jetstream/config/names.h"
+#include "base/names.h"
 #include "jetstream/source/source.h"
 
 enum { HASH_LEN = 8 };

@@ -1,5 +1,7 @@
 #include "jetstream/source/intake.h"
 
+#include "jetstream/stream/clock_step.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -422,6 +424,19 @@ void sourcing_run(struct sourcing *s, int64_t now)
     }
     if (next != STORE_TIME_NONE)
         wake(s, next);
+}
+
+void sourcing_clock_stepped(struct sourcing *s, int64_t step)
+{
+    time_shift(&s->told_wake, step);
+    for (size_t i = 0; i < s->count; i++) {
+        struct intake *in = s->slots[i];
+        if (in == NULL)
+            continue;
+        time_shift(&in->at, step);
+        time_shift(&in->asked, step);
+        time_shift(&in->heard, step);
+    }
 }
 
 bool sourcing_receive(struct sourcing *s, const struct sourcing_letter *l, int64_t now)

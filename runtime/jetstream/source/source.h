@@ -64,6 +64,9 @@ void sourcing_free(struct sourcing *);
 /* The time of wake_at has come, or the stream had a turn. */
 void sourcing_run(struct sourcing *, int64_t now);
 
+/* The wall clock has jumped by `step`. Moves every deadline along. */
+void sourcing_clock_stepped(struct sourcing *, int64_t step);
+
 struct sourcing_letter {
     uint32_t tag;
     slice subject; /* as the message is stored at its origin */

@@ -1,4 +1,4 @@
-#include "jetstream/config/subject_set.h"
+#include "jetstream/config/overlap_index.h"
 
 #include <stdlib.h>
 
@@ -25,9 +25,9 @@ static int by_tokens(const void *a, const void *b)
     return (x.len > y.len) - (x.len < y.len);
 }
 
-bool subject_set_init(struct subject_set *s, const slice *subjects, size_t count)
+bool overlap_index_init(struct overlap_index *s, const slice *subjects, size_t count)
 {
-    *s = (struct subject_set){.sorted = reallocarray(NULL, count + 1, sizeof(const slice *))};
+    *s = (struct overlap_index){.sorted = reallocarray(NULL, count + 1, sizeof(const slice *))};
     if (s->sorted == NULL)
         return false;
     for (; s->count < count; s->count++)
@@ -36,10 +36,10 @@ bool subject_set_init(struct subject_set *s, const slice *subjects, size_t count
     return true;
 }
 
-void subject_set_free(struct subject_set *s)
+void overlap_index_free(struct overlap_index *s)
 {
     free(s->sorted);
-    *s = (struct subject_set){0};
+    *s = (struct overlap_index){0};
 }
 
 struct query {
@@ -115,8 +115,8 @@ static const slice *search(struct query *q, struct range r, size_t at)
     return found;
 }
 
-const slice *subject_set_find(const struct subject_set *s, const slice *subject, subject_relation relation,
-                              size_t *work)
+const slice *overlap_index_find(const struct overlap_index *s, const slice *subject,
+                                subject_relation relation, size_t *work)
 {
     struct query q = {.sorted = s->sorted, .subject = subject, .relation = relation};
     const slice *found = search(&q, (struct range){.high = s->count}, 0);
