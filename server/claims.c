@@ -311,7 +311,7 @@ void claims_start(struct claims *c)
         c->inbox[12 + i] = digits[random[i] % 62];
     letterbox_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
     if (!subscribe(c))
-        log_err(c->host->log, "out of memory: requests about accounts are not answered");
+        log_err(c->host->log, "out of memory: requests about accounts get no reply");
     bool full = c->resolver.kind == OPT_RESOLVER_FULL,
          folder = full || c->resolver.kind == OPT_RESOLVER_CACHE;
     if (folder) {

@@ -98,8 +98,7 @@ static void update(struct claims_call *c, struct tenant_work *w, struct token *t
         const char *why = is_folder(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? take_in(w, t, false) : NULL;
         if (unused != NULL)
-            log_err(c->claims->host->log, "Account [%.*s] stays as it was: %s", LOG_SLICE(t->subject),
-                    unused);
+            log_err(c->claims->host->log, "Account [%.*s] is not updated: %s", LOG_SLICE(t->subject), unused);
         if (unused == NULL && why == NULL && !is_folder(w))
             why = resolver_save(w->resolver, c->data, t, false, w->now);
         if (unused != NULL && !is_folder(w))
@@ -285,7 +284,7 @@ static void run_answer(struct claims_call *c, struct tenant_work *w)
         if (why == NULL && c->wish != NULL)
             name_exporters(c, w->set, t);
         if (why != NULL)
-            log_wrn(log, "Account [%.*s] of another server can not be used: %s", LOG_SLICE(account), why);
+            log_wrn(log, "Account [%.*s] of another server cannot be used: %s", LOG_SLICE(account), why);
         token_unref(t);
     }
     if (c->wish != NULL)

@@ -240,9 +240,9 @@ void server_cluster_reload(struct fabric *f, const struct options *o, struct net
     arena_free(a);
     fabric_set_cluster(f, c->name);
     if (!fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count))
-        log_err(log, "out of memory: routes are shared as before");
+        log_err(log, "out of memory: routes keep their old pool and accounts");
     if (!turn_tls(f, c, tls))
-        log_err(log, "out of memory: routes are secured as before");
+        log_err(log, "out of memory: routes keep their old TLS settings");
     fabric_set_advertise(f, !c->no_advertise);
     fabric_set_dialling(f, c->connect_backoff, retries(c));
     fabric_renew_routes(f); /* other keys may be pinned */

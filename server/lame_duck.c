@@ -101,7 +101,7 @@ void lame_duck_start(struct lame_duck *d)
         return;
     }
     if (net_gather(d->host->loops, tell_clients, NULL, NULL) < 0)
-        log_err(d->host->log, "out of memory: clients are not told of lame duck mode");
+        log_err(d->host->log, "out of memory: clients are not notified of lame duck mode");
     net_arm(first_loop(d), &d->timer, first_loop(d)->now + d->grace, on_grace_over, d);
 }
 

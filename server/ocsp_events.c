@@ -85,7 +85,7 @@ static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const
     size_t len = strlen(reason) + 1;
     struct news *n = malloc(sizeof *n + len);
     if (n == NULL) {
-        log_err(o->log, "out of memory: no event of a certificate that was refused");
+        log_err(o->log, "out of memory: the event for a refused certificate is not sent");
         return;
     }
     *n = (struct news){.task = {.fn = run_tell}, .ocsp = o, .kind = kind, .peer = peer, .link = link};

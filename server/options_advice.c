@@ -60,7 +60,7 @@ const char *options_advice(const struct options *o, size_t i)
         bool (*holds)(const struct options *o);
         const char *text;
     } rules[] = {
-        {is_open, "authorization: the user, password or token is empty, so anybody may connect"},
+        {is_open, "authorization: the user, password or token is empty, so any client may connect"},
         {refuses_all, "max_connections is not above 0: every client is refused; without it 65536 are served"},
         {below_0_max_control_line, "max_control_line is below 0: 4096 is used"},
         {below_0_ping_interval_ns, "ping_interval is below 0: 2 minutes are used"},

@@ -105,17 +105,17 @@ static const char *advice(struct opt_reader *r, const struct cfg_value *v, enum 
     slice shown = arena_printf(r->report->arena, "%s", text ? opt_quote(r, v->string) : opt_show(r, v));
     const char *way;
     if (text && slice_starts(v->string, SLICE_LIT("${")))
-        way = " is a text: a variable is written $NAME, without quotes";
+        way = " is a string: a variable is written $NAME, without quotes";
     else if (text && want == CFG_INTEGER && is_number(v->string))
-        way = " stands in quotes: write the number without them";
+        way = " is quoted: write the number without them";
     else if (want == CFG_INTEGER)
-        way = " is no whole number";
+        way = " is not an integer";
     else if (want == CFG_BOOL)
         way = " is neither true nor false";
     else
-        return want == CFG_STRING ? "write the text in quotes"
-               : want == CFG_MAP  ? "a block { ... } is wanted"
-                                  : "a list [ ... ] is wanted";
+        return want == CFG_STRING ? "write the string in quotes"
+               : want == CFG_MAP  ? "expected a block { ... }"
+                                  : "expected a list [ ... ]";
     shown = arena_printf(r->report->arena, "%.*s%s", OPT_S(shown), way);
     return shown.ptr == NULL ? "out of memory" : (const char *)shown.ptr;
 }
@@ -221,7 +221,7 @@ bool opt_duration(struct opt_reader *r, const struct cfg_value *v, const char *f
     if (v->type == CFG_INTEGER)
         opt_misuse(r, v, field,
                    "%s should be converted to a duration (%" PRId64
-                   " means seconds: write a text like \"2m\")",
+                   " means seconds: write a string like \"2m\")",
                    field, v->integer);
     else
         opt_misuse(r, v, field, "%s should be converted to a duration", field);

@@ -95,7 +95,7 @@ static bool set_prof_block_rate(struct opt_reader *r, void *into, const struct c
     if (!opt_integer(r, e->value, &rate))
         return false;
     if (rate > 0)
-        opt_error(r, e->value, "midge has no profile of blocked threads: leave \"prof_block_rate\" out");
+        opt_error(r, e->value, "midge has no block profile: remove \"prof_block_rate\"");
     return true;
 }
 

@@ -176,7 +176,7 @@ static const char *check_header(const struct options *o, const struct opt_pair *
                                  "websocket: invalid header \"%.*s\", \"Sec-WebSocket-\" prefix not allowed",
                                  OPT_S(h->key)));
     if (breaks_line(h->key) || breaks_line(h->value))
-        return "websocket: a header has a line end in it";
+        return "websocket: a header contains a line break";
     return NULL;
 }
 

@@ -41,7 +41,7 @@ static void renew_gateway(const struct peer_tls *p, const struct opt_tls *block,
     if (block == NULL || tls != NULL)
         gateways_set_tls(p->gateways, remote, tls);
     else
-        log_err(p->log, "%s connections are secured as before: %s", ocsp_kind(TLS_OF_GATEWAYS), err);
+        log_err(p->log, "%s connections keep their old TLS settings: %s", ocsp_kind(TLS_OF_GATEWAYS), err);
 }
 
 /* All of them together: they are watched together. */

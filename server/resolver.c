@@ -304,7 +304,7 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
 {
     char why[ERRTEXT_MAX];
     if (r->o.dir.len >= sizeof r->dir) {
-        snprintf(err, RESOLVER_ERROR_MAX, "the path of the resolver's folder is too long");
+        snprintf(err, RESOLVER_ERROR_MAX, "the path of the resolver's directory is too long");
         return false;
     }
     memcpy(r->dir, r->o.dir.ptr, r->o.dir.len);
@@ -312,7 +312,7 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
     if (rc == 0 || rc == -EEXIST)
         rc = read_folder(r, now);
     if (rc < 0)
-        snprintf(err, RESOLVER_ERROR_MAX, "resolver folder %.500s: %s", r->dir, errtext(rc, why));
+        snprintf(err, RESOLVER_ERROR_MAX, "resolver directory %.500s: %s", r->dir, errtext(rc, why));
     return rc >= 0;
 }
 

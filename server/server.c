@@ -214,7 +214,7 @@ static void tenants_changed(void *ctx)
 {
     struct server *s = ctx;
     if (net_gather(s->host.loops, server_take_settings, all_have_settings, s) < 0)
-        log_err(server_log(s), "out of memory: live connections keep what their accounts allowed");
+        log_err(server_log(s), "out of memory: open connections keep their old permissions");
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);
 }

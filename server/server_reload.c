@@ -47,7 +47,8 @@ static void follow_jetstream(struct server *s)
     if (s->jetstream != NULL) {
         jetstream_reload(s->jetstream, s->options, server_log(s));
     } else if (on && s->leafs != NULL && jetstream_has_hub(s->options)) {
-        log_wrn(server_log(s), "JetStream begins when the server is started anew: its hub may lead it");
+        log_wrn(server_log(s),
+                "JetStream starts after the next restart, because it may have to join the hub's cluster");
     } else if (on) {
         s->jetstream = jetstream_open(s->options, &s->host, server_has_others, s, err);
         if (s->jetstream != NULL)
@@ -100,7 +101,7 @@ static void run_leafs(struct net_task *task, struct net_loop *l)
     const struct opt_leafnodes *b = &settings_options(client_settings(&s->host))->leafnodes;
     (void)l;
     if (!leaf_nodes_set_door(s->leafs, &((struct leafs_task *)task)->door))
-        log_err(server_log(s), "out of memory: leaf nodes come in as before");
+        log_err(server_log(s), "out of memory: the leaf node listener keeps its old settings");
     leaf_nodes_set(s->leafs, b->remotes, b->remote_count);
     free(task);
 }
@@ -262,7 +263,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
     ledger_set_limit(&s->host.connections, options->max_connections);
     server_take_dial_reports(&s->host, options);
     if (!peer_watch_take(&s->host, options, &s->control))
-        log_err(server_log(s), "out of memory: connections to other servers are watched as before");
+        log_err(server_log(s),
+                "out of memory: connections to other servers keep their old ping and write settings");
     imports_publish(&s->imports, accounts, s->host.loops);
     tenants_commit(s->tenants, tenants);
     tenants_unlock(s->tenants);
@@ -278,7 +280,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
     peer_tls_renew(&peers, settings_options(old), options);
     server_log_advice(s);
     if (opened)
-        log_wrn(server_log(s), "The new configuration has no users: anybody may connect now");
+        log_wrn(server_log(s), "The new configuration has no users: any client may connect now");
     follow_jetstream(s);
     apply_areas(s, diff->areas);
     if (old != s->born_with && old != s->leafs_with)

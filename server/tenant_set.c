@@ -129,7 +129,7 @@ void tenant_set_free(struct tenant_set *s)
 const char *tenant_set_put(struct tenant_set *s, struct token *t, int64_t now)
 {
     const char *why =
-        t->kind == TOKEN_ACCOUNT ? trust_account_fault(s->trust, t, now) : "it is not of an account";
+        t->kind == TOKEN_ACCOUNT ? trust_account_fault(s->trust, t, now) : "it is not an account JWT";
     if (why != NULL)
         return why;
     if (slice_eq_str(t->subject, s->system))
@@ -139,9 +139,10 @@ const char *tenant_set_put(struct tenant_set *s, struct token *t, int64_t now)
 
 static const char *take(struct tenant_set *s, struct token *t, slice account, int64_t now)
 {
-    const char *why = slice_eq(t->subject, account) ? tenant_set_put(s, t, now) : "it is of another account";
+    const char *why =
+        slice_eq(t->subject, account) ? tenant_set_put(s, t, now) : "it is the JWT of another account";
     if (why != NULL)
-        log_wrn(s->log, "Account [%.*s] can not be used: %s", LOG_SLICE(account), why);
+        log_wrn(s->log, "Account [%.*s] cannot be used: %s", LOG_SLICE(account), why);
     return why;
 }
 

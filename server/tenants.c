@@ -322,7 +322,7 @@ static bool publish(struct tenants *t, struct tenant_set *s)
     epoch_leave(&t->reader);
     epoch_collect(&t->reader, SIZE_MAX); /* nobody waits for this thread */
     if (imports == NULL) {
-        log_err(log_of(t), "Accounts stay as they were: %s", err);
+        log_err(log_of(t), "Accounts are not updated: %s", err);
         return false;
     }
     tenant_set_free(t->now);
@@ -478,7 +478,7 @@ void tenants_grant(struct tenants *t, struct account_wish *w)
             "Account fetch failed: the resolver has no usable JWT for %s, which another server uses",
             w->account);
     else if (!w->found)
-        log_wrn(log_of(t), "Account fetch failed: no token of %s can be had", w->account);
+        log_wrn(log_of(t), "Account fetch failed: no JWT found for %s", w->account);
     w->next = NULL;
     answer(t, w);
 }

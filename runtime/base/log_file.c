@@ -158,7 +158,7 @@ static void rotate(struct file_sink *f, const struct log_line *cause)
     note(f, cause, LOG_ERR, CRLF, "%s for rotation (%s), will attempt next rotation at size %" PRId64, what,
          errtext(err, why), f->limit);
     if (renamed && rename(backup, f->path) != 0)
-        note(f, cause, LOG_ERR, CRLF, "The log goes on in \"%s\" (%s)", backup, errtext(errno, why));
+        note(f, cause, LOG_ERR, CRLF, "Logging continues in \"%s\" (%s)", backup, errtext(errno, why));
 }
 
 static bool file_write(struct log_sink *s, const struct log_line *line)

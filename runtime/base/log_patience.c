@@ -26,7 +26,7 @@ bool log_patiently(struct log_patience *p, const struct log_line *line, struct l
     if (ok && p->muted_for > 0) {
         char text[96];
         struct log_line note = *line;
-        int n = snprintf(text, sizeof text, "%s was too slow: %llu lines are lost", who,
+        int n = snprintf(text, sizeof text, "%s was too slow: %llu lines were dropped", who,
                          (unsigned long long)p->lost);
         note.level = LOG_WRN;
         note.text = slice_make(text, (size_t)n);

@@ -199,9 +199,9 @@ const char *codec_fabric_error_text(int kind)
     case CODEC_FABRIC_MAX_CONTROL_LINE:
         return "maximum control line exceeded";
     case CODEC_FABRIC_SUB_ARGS:
-        return "interest takes a subject, perhaps a queue with its weight, and what stands before them";
+        return "interest takes a subject, perhaps a queue with its weight, and the fields that precede them";
     case CODEC_FABRIC_UNSUB_ARGS:
-        return "the end of interest takes a subject, perhaps a queue, and what stands before them";
+        return "the end of interest takes a subject, perhaps a queue, and the fields that precede them";
     case CODEC_FABRIC_MSG_ARGS:
         return "a message takes a subject, perhaps replies and queues, and its size";
     case CODEC_FABRIC_REPLY_INDICATOR:

@@ -47,7 +47,7 @@ const char *codec_mqtt_error_text(int kind)
         [CODEC_MQTT_PACKET_TOO_LONG] = "packet longer than the limit",
         [CODEC_MQTT_BAD_LENGTH] = "a packet of fixed length has another length",
         [CODEC_MQTT_TRUNCATED] = "the packet ends inside a field",
-        [CODEC_MQTT_TRAILING_BYTES] = "bytes behind the last field of the packet",
+        [CODEC_MQTT_TRAILING_BYTES] = "bytes after the last field of the packet",
         [CODEC_MQTT_BAD_UTF8] = "a string is not UTF-8",
         [CODEC_MQTT_NUL_IN_STRING] = "a string contains NUL",
         [CODEC_MQTT_EMPTY_TOPIC] = "an empty topic or filter",

@@ -107,7 +107,7 @@ static void tell_clients(struct fabric *f, struct epoch_reader *r)
     const struct client_places all = {.plain = gather_urls(f, false), .websocket = gather_urls(f, true)};
     if (all.plain.items == NULL || all.websocket.items == NULL ||
         !client_set_urls(f->options.clients, r, slice_str(f->cluster), &own, &all))
-        log_err(f->options.terms.log, "out of memory: clients do not hear of other servers");
+        log_err(f->options.terms.log, "out of memory: clients are not notified of other servers");
     free(all.plain.items);
     free(all.websocket.items);
 }

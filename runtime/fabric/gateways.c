@@ -141,7 +141,7 @@ static void take_accounts(struct net_loop *l, void *ctx)
 void gateways_accounts_changed(struct gateways *gs)
 {
     if (net_gather(gs->options.terms.loops, take_accounts, NULL, gs) < 0)
-        log_err(gs->options.terms.log, "out of memory: other clusters do not hear of new accounts");
+        log_err(gs->options.terms.log, "out of memory: other clusters are not notified of new accounts");
 }
 
 void gateways_tell_urls(struct gateways *gs, struct touched *t)

@@ -355,7 +355,7 @@ static struct token *read_block(const struct chunks *c, bool generic, char err[T
             continue;
         }
         if (room == most) {
-            fail(err, "token is too large for its text");
+            fail(err, "token needs too much memory for its size");
             return NULL;
         }
         room = need > room * 2 ? need : room * 2;

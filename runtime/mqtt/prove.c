@@ -80,7 +80,7 @@ bool mqtt_ask_proof(struct client *c, const struct codec_mqtt_connect *p, const 
     client_make_nonce(c);
     if (!slice_eq_str(method.text, MQTT_AUTH_METHOD) || c->nonce[0] == '\0') {
         mqtt_send_connack(c, false, MQTT_BAD_AUTH_METHOD);
-        mqtt_fail(c, "no such way to authenticate is configured");
+        mqtt_fail(c, "this authentication method is not configured");
         return true;
     }
     ask(c, p->properties, said);
@@ -110,7 +110,7 @@ void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p)
     if (m->proof == NULL || p->reason != MQTT_GO_ON || !ours) {
         if (!m->greeted)
             mqtt_send_connack(c, false, MQTT_PROTOCOL_ERROR);
-        mqtt_fail(c, "AUTH that nobody asked for");
+        mqtt_fail(c, "unexpected AUTH packet");
         return;
     }
     struct mqtt_proof *proof = m->proof;

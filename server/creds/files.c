@@ -91,7 +91,7 @@ void write_text(const char *path, slice text, bool secret, bool fresh)
     const char *to = fresh ? path : (const char *)beside.ptr;
     int fd = open(to, O_WRONLY | O_CREAT | O_CLOEXEC | (fresh ? O_EXCL : O_TRUNC), secret ? 0600 : 0644);
     if (fd < 0)
-        die("%s: %s", path, errno == EEXIST ? "it exists, and is not written over" : strerror(errno));
+        die("%s: %s", path, errno == EEXIST ? "the file exists and is not overwritten" : strerror(errno));
     for (size_t done = 0; done < text.len;) {
         ssize_t n = write(fd, text.ptr + done, text.len - done);
         if (n < 0)

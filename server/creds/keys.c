@@ -11,7 +11,7 @@ static void name_key(struct key *k)
     bool ok = k->kind == CODEC_NKEY_CURVE ? crypto_scalarmult_base(key, k->seed) == 0
                                           : nkey_public_of_seed(k->seed, key);
     if (!ok)
-        die("no key can be made here");
+        die("cannot generate a key");
     codec_nkey_encode_public(k->kind, key, k->public);
     k->public[CODEC_NKEY_PUBLIC] = '\0';
 }
@@ -20,7 +20,7 @@ struct key new_key(enum codec_nkey_kind kind)
 {
     struct key k = {.kind = kind};
     if (sodium_init() < 0)
-        die("no random numbers can be had");
+        die("cannot get random numbers");
     randombytes_buf(k.seed, sizeof k.seed);
     name_key(&k);
     return k;
@@ -39,7 +39,7 @@ struct key read_key(const char *path, enum codec_nkey_kind kind)
     struct key k = {.kind = kind};
     slice text = token_in_file(read_text(path), NULL);
     if (!codec_nkey_decode_seed(text, &k.kind, k.seed) || k.kind != kind)
-        die("%s has no seed of the kind that is needed", path);
+        die("%s does not hold a seed of the required kind", path);
     name_key(&k);
     return k;
 }
@@ -59,9 +59,9 @@ slice sign(const struct key *by, slice about, slice name, int64_t expires, slice
     struct token_head head = {
         .subject = about, .name = name, .issued = (int64_t)time(NULL), .expires = expires};
     if (text == NULL || !token_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
-        die("the token could not be signed");
+        die("the JWT could not be signed");
     if (out.len > TOKEN_MAX)
-        die("the token would be larger than servers take");
+        die("the JWT would be larger than servers accept");
     return codec_out_slice(&out);
 }
 

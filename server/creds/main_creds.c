@@ -14,38 +14,34 @@
 #define SYSTEM "SYS"
 
 static const char usage[] =
-    "usage: midge creds COMMAND [options] ...\n"
-    "\n"
-    "Makes the keys and tokens of operator mode in a folder, and explains those of others.\n"
-    "\n"
-    "  operator NAME          a new operator, with its system account SYS and that one's user admin\n"
+    "usage: midge creds COMMAND [options] ...\n\n"
+    "Creates the keys and JWTs of operator mode in a directory, and explains existing ones.\n\n"
+    "  operator NAME          a new operator, with its system account SYS and that account's user admin\n"
     "  account NAME           a new account, or a change of one\n"
     "  user ACCOUNT NAME      a new user: ACCOUNT/NAME.creds is for its client\n"
-    "  revoke ACCOUNT NAME    take back what was issued to a user so far\n"
+    "  revoke ACCOUNT NAME    revoke the JWTs issued to a user so far\n"
     "  config                 print the lines for the server's configuration\n"
-    "  show FILE              what a token, a credentials file or a seed says (- is the standard input)\n"
-    "  key KIND               print a new key: user, account, operator, server or curve\n"
-    "\n"
-    "  -d, --dir DIR          the folder, instead of the present one\n"
-    "  -h, --help             this text\n"
-    "\n"
-    "of account:\n"
-    "      --connections N    at most so many at a time (-1: no limit, as for all)\n"
+    "  show FILE              explain a JWT, a credentials file or a seed (- is the standard input)\n"
+    "  key KIND               print a new key: user, account, operator, server or curve\n\n"
+    "  -d, --dir DIR          the directory to work in (default: the current one)\n"
+    "  -h, --help             this text\n\n"
+    "Options of account:\n"
+    "      --connections N    maximum connections (-1: unlimited, for every limit)\n"
     "      --payload N        bytes of a message\n"
-    "      --subscriptions N  of a connection\n"
+    "      --subscriptions N  subscriptions of a connection\n"
     "      --disk N           bytes of JetStream on disk\n"
     "      --memory N         bytes of JetStream in memory\n"
     "      --export-stream SUBJECT, --export-service SUBJECT\n"
     "      --import-stream ACCOUNT:SUBJECT, --import-service ACCOUNT:SUBJECT\n"
-    "of user:\n"
+    "Options of user:\n"
     "      --publish SUBJECT, --subscribe SUBJECT, --no-publish SUBJECT, --no-subscribe SUBJECT\n"
-    "                         what it may; without them everything. Each may stand more than once\n"
+    "                         permissions (default: everything); each may be repeated\n"
     "      --expires TIME     from now on: 12h, 30m\n"
-    "      --bearer           its token is enough, without its key\n"
-    "of config:\n"
-    "      --resolver DIR     keep accounts in this folder, where they can be changed while the server runs\n"
-    "\n"
-    "Files with seeds have mode 0600 and are never written over.\n";
+    "      --bearer           the JWT alone is enough to log in, without the key\n"
+    "Options of config:\n"
+    "      --resolver DIR     keep accounts in this directory, where they can be changed while the server "
+    "runs\n\n"
+    "Files with seeds have mode 0600 and are never overwritten.\n";
 
 enum {
     OPT_CONNECTIONS = 256,
@@ -113,7 +109,7 @@ static void only(const struct call *c, int from, int to)
 {
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id < from || c->given[i].id > to)
-            die("--%s is not for this command", name_of(c->given[i].id));
+            die("--%s does not apply to this command", name_of(c->given[i].id));
     }
 }
 
@@ -180,9 +176,12 @@ static void make_user(const struct call *c, const char *account, const char *use
     struct key by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT),
                k = new_key(CODEC_NKEY_USER);
     slice token = sign(&by, slice_str(k.public), slice_str(user), expires, nats), seed = seed_text(&k);
-    slice text = format("-----BEGIN NATS USER JWT-----\n%.*s\n------END NATS USER JWT------\n\n"
-                        "Who has what follows is this user: keep it secret.\n\n"
-                        "-----BEGIN USER NKEY SEED-----\n%.*s------END USER NKEY SEED------\n",
+    slice text = format("-----BEGIN NATS USER JWT-----\n"
+                        "%.*s\n"
+                        "------END NATS USER JWT------\n\n"
+                        "Anyone who has the following seed can log in as this user. Keep it secret.\n\n"
+                        "-----BEGIN USER NKEY SEED-----\n"
+                        "%.*s------END USER NKEY SEED------\n",
                         (int)token.len, (const char *)token.ptr, (int)seed.len, (const char *)seed.ptr);
     const char *path = path_to(account, (const char *)format("%s.creds", user).ptr);
     write_text(path, text, true, true);
@@ -390,8 +389,8 @@ static bool show_seed(slice text, const char *of)
     struct key k = key_of_seed(kind, secret);
     printf("%-12s of the %s %s%s\n", "seed", kind_of(kind), k.public,
            of == NULL                  ? ""
-           : strcmp(of, k.public) == 0 ? ", which the token is for"
-                                       : ": not the one that the token is for");
+           : strcmp(of, k.public) == 0 ? ", the subject of the JWT"
+                                       : ": not the subject of the JWT");
     return true;
 }
 

@@ -98,7 +98,7 @@ void show_token(slice text)
     char err[TOKEN_ERROR_MAX];
     struct token *t = kept(token_read(text, err));
     if (t == NULL)
-        die("no valid token: %s", err);
+        die("not a valid JWT: %s", err);
     struct token *claims = kept(token_read_generic(text, err));
     struct check c = {0};
     check_token(&c, t);

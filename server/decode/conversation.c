@@ -185,7 +185,7 @@ static bool take_event(struct conversation *c, enum codec_direction d, struct co
 static bool find_more(struct conversation *c, enum codec_direction d, bool *ok)
 {
     struct stream *st = &c->streams[d];
-    const char *problem = "a message is longer than this tool takes";
+    const char *problem = "a message is longer than this tool accepts";
     if (codec_wire_payload_left(&st->wire) > WHOLE_MAX - 2 && stream_at_hand(st).len > 0)
         return *ok = take_piece(c, st);
     enum stream_rc rc = stream_at_hand(st).len > STREAM_MAX ? STREAM_BAD : stream_unpack(st, &problem);
@@ -281,7 +281,7 @@ static void begin_proxy(struct conversation *c)
     if (!dialer->proxy)
         skip(acceptor);
     else if (stream_at_hand(acceptor).len > STREAM_MAX)
-        give_up(c, CODEC_FROM_ACCEPTOR, 0, "it goes on before the PROXY header has ended");
+        give_up(c, CODEC_FROM_ACCEPTOR, 0, "data arrived before the PROXY header was complete");
 }
 
 /* Begins the streams that have bytes, once the protocol is known. `final`: no more bytes will come to tell.

@@ -9,22 +9,18 @@
 #include <unistd.h>
 
 static const char usage[] =
-    "usage: midge capture [options] --to HOST:PORT [FILE]\n"
-    "\n"
+    "usage: midge capture [options] --to HOST:PORT [FILE]\n\n"
     "Listens, passes every connection on to HOST:PORT, records both directions in FILE (see `midge decode`) "
     "and prints\n"
-    "the events as they come.\n"
-    "\n"
-    "  -t, --to HOST:PORT      where connections go\n"
-    "  -l, --listen HOST:PORT  where they come from; default 127.0.0.1:0, the port is told on standard "
-    "error\n"
+    "the events as they come.\n\n"
+    "  -t, --to HOST:PORT      the server to forward connections to\n"
+    "  -l, --listen HOST:PORT  where to listen; default 127.0.0.1:0, the port is printed on standard error\n"
     "  -p, --protocol NAME     client (or nats), route, gateway, leaf, mqtt, http, ws, proxy; or auto\n"
     "                          (default): guess it\n"
     "  -f, --format NAME       text (default), json, msgpack: of what is printed\n"
     "  -q, --quiet             print nothing\n"
-    "  -n, --connections N     end after so many connections\n"
-    "  -h, --help              this text\n"
-    "\n"
+    "  -n, --connections N     exit after N connections\n"
+    "  -h, --help              this text\n\n"
     "Ends on SIGINT or SIGTERM; the capture is complete then.\n";
 
 static volatile sig_atomic_t stop;

@@ -10,26 +10,23 @@
 enum { EXIT_OK, EXIT_TROUBLE, EXIT_MALFORMED };
 
 static const char usage[] =
-    "usage: midge decode [options] [FILE]\n"
-    "\n"
+    "usage: midge decode [options] [FILE]\n\n"
     "Prints the events of a raw stream, a capture of `midge capture` or a packet file (pcap, pcapng), one a "
     "line.\n"
-    "Without FILE, or for -, standard input is read.\n"
-    "\n"
+    "Without FILE, or for -, standard input is read.\n\n"
     "  -p, --protocol NAME  client (or nats), route, gateway, leaf, mqtt, http, ws, proxy; or auto\n"
     "                       (default): guess it\n"
     "  -f, --format NAME    text (default), json (an object a line), msgpack\n"
-    "      --from SIDE      who speaks in a raw stream: dialer (client) or acceptor (server); default: "
+    "      --from SIDE      the sender of a raw stream: dialer (client) or acceptor (server); default: "
     "guess\n"
     "      --raw            the input is a raw stream, whatever its first byte is\n"
     "      --port PORT      in packet files: the port of the acceptor where no SYN was seen\n"
     "      --raft           show the RAFT messages that servers' messages carry\n"
     "      --color WHEN     auto (default), always, never\n"
     "      --no-progress    no bar on the terminal\n"
-    "  -h, --help           this text\n"
-    "\n"
-    "Exit code: 0, 2 when a stream was malformed (its offset is told on standard error), 1 for other "
-    "trouble.\n";
+    "  -h, --help           this text\n\n"
+    "Exit code: 0, 2 when a stream was malformed (its offset is printed on standard error), 1 for other "
+    "errors.\n";
 
 struct settings {
     enum codec_protocol protocol;

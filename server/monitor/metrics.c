@@ -91,7 +91,8 @@ static void put_varz_state(const struct metrics *m, const struct varz *v)
         {"varz_out_bytes", "Bytes of messages delivered.", (double)v->out_bytes},
         {"varz_slow_consumers", "Times that a connection did not read fast enough.",
          (double)v->slow_consumers},
-        {"varz_stale_connections", "Connections closed because they did not answer.", (double)v->stale},
+        {"varz_stale_connections", "Connections closed because they did not reply to PINGs.",
+         (double)v->stale},
         {"varz_stalled_clients", "Times that a fast producer was held back.", (double)v->stalled},
         {"varz_subscriptions", "Subscriptions of all accounts.", (double)v->subscriptions},
     };
@@ -112,9 +113,9 @@ static void put_varz_limits(const struct metrics *m, const struct options *o)
 static void put_subsz(const struct metrics *m, const struct sublist_stats *s, uint64_t cached)
 {
     put_number(m, "subsz_num_subscriptions", "Subscriptions of all accounts.", (double)s->count);
-    put_number(m, "subsz_num_cache", "Subjects whose subscribers are remembered.", (double)cached);
-    put_number(m, "subsz_num_inserts", "Subscriptions that came since the start.", (double)s->inserts);
-    put_number(m, "subsz_num_removes", "Subscriptions that went since the start.", (double)s->removes);
+    put_number(m, "subsz_num_cache", "Subjects in the match cache.", (double)cached);
+    put_number(m, "subsz_num_inserts", "Subscriptions added since the start.", (double)s->inserts);
+    put_number(m, "subsz_num_removes", "Subscriptions removed since the start.", (double)s->removes);
     put_number(m, "subsz_num_matches", "Subjects looked up since the start.", (double)s->matches);
     put_number(m, "subsz_max_fanout", "Most subscriptions that one message matched.", (double)s->fanout_max);
 }
@@ -172,7 +173,9 @@ static void put_syncs(const struct metrics *m, const struct disk *disk)
     char text[FLOAT_TEXT_MAX];
     if (!disk_sync_times(disk, &t))
         return;
-    text_printf(m->text, "# HELP gnatsd_%s Time that syncs of files took.\n# TYPE gnatsd_%s histogram\n",
+    text_printf(m->text,
+                "# HELP gnatsd_%s Duration of fsync calls.\n"
+                "# TYPE gnatsd_%s histogram\n",
                 name, name);
     for (size_t i = 0; i <= DISK_SYNC_BOUNDS; i++) {
         bool last = i == DISK_SYNC_BOUNDS;
@@ -203,14 +206,14 @@ static void put_all(struct ask *a)
     varz_gather(monitor, &v);
     subsz_gather(monitor, &stats);
     put_word(&m, "varz_server_name", "Name of the server.", s->info.server_name);
-    put_word(&m, "varz_version", "Version of nats-server that it stands for.", s->info.version);
+    put_word(&m, "varz_version", "Version of nats-server that midge is compatible with.", s->info.version);
     put_number(&m, "varz_start", "Time of the start in milliseconds of Unix time.", (double)start_ms);
     put_varz_state(&m, &v);
     put_varz_limits(&m, s->owner);
     put_subsz(&m, &stats, subsz_cached(h));
     put_accounts(&m, accounts_now(&h->accounts));
     put_syncs(&m, h->env->disk);
-    put_number(&m, "healthz_status", "0: the server is well.", healthz_ok(monitor) ? 0 : 1);
+    put_number(&m, "healthz_status", "0: the server is healthy.", healthz_ok(monitor) ? 0 : 1);
 }
 
 void ask_metrics(struct ask *a)

@@ -208,8 +208,7 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
     log_inf(log_of(m), "Starting %s monitor on %s", o->https_port != 0 ? "https" : "http", where);
     if (!is_loopback(&addr) && o->https_port == 0)
         log_wrn(log_of(m),
-                "Monitoring on %s is open to everybody who can reach it: it has no TLS and asks for "
-                "no password",
+                "Monitoring on %s is open to anyone who can reach it: it has no TLS and no authentication",
                 where);
     return true;
 }

@@ -136,7 +136,7 @@ int tool_bench(struct tool *t)
     struct run r = {.tool = t, .body = calloc(1, t->size + 1)};
     int n = snprintf(top, sizeof top, "%s/midge-bench-XXXXXX", t->tree.dir);
     if (r.body == NULL || n >= (int)sizeof top || mkdtemp(top) == NULL || !files_path(r.dir, top, "bench")) {
-        fprintf(stderr, "midge-store: %s: no folder can be made there\n", t->tree.dir);
+        fprintf(stderr, "midge-store: %s: cannot create a directory there\n", t->tree.dir);
         free(r.body);
         return TOOL_TROUBLE;
     }

@@ -83,7 +83,7 @@ static void check_members(struct check *c, const char *file, slice json, const c
 static void on_log(void *ctx, const char *line)
 {
     const char *at = strstr(line, "] ");
-    check_add(ctx, FINDING(FINDING_NOTE, .file = ""), "a start says: %s", at != NULL ? at + 2 : line);
+    check_add(ctx, FINDING(FINDING_NOTE, .file = ""), "recovery reports: %s", at != NULL ? at + 2 : line);
 }
 
 static void add_lost(struct check *c)
@@ -162,7 +162,7 @@ static void check_consumers(struct check *c, uint64_t last)
     struct tree_consumer *list;
     size_t count;
     if (!tree_consumers(&c->opened, &list, &count))
-        check_add(c, FINDING(FINDING_DAMAGE, .file = "obs"), "the folder cannot be read");
+        check_add(c, FINDING(FINDING_DAMAGE, .file = "obs"), "the directory cannot be read");
     for (size_t i = 0; i < count; i++) {
         struct finding f = {.kind = FINDING_DAMAGE};
         snprintf(f.file, sizeof f.file, "obs/%s", list[i].name);
@@ -187,9 +187,9 @@ static void check_purge(struct check *c)
     struct disk_stat st;
     if (files_path(path, c->stream->dir, "__new_msgs__") && disk_stat(c->tree->disk, path, &st) == 0)
         check_add(c, FINDING(FINDING_NOTE, .file = "__new_msgs__"),
-                  "a purge was cut off: a start completes or undoes it");
+                  "a purge was cut off: recovery completes or undoes it");
     if (files_path(path, c->stream->dir, "__msgs__") && disk_stat(c->tree->disk, path, &st) == 0)
-        check_add(c, FINDING(FINDING_NOTE, .file = "__msgs__"), "left by a purge: a start removes it");
+        check_add(c, FINDING(FINDING_NOTE, .file = "__msgs__"), "left by a purge: recovery removes it");
 }
 
 /* Without its metadata nothing of an encrypted stream can be read. */

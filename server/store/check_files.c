@@ -87,9 +87,9 @@ static void add_damage(struct check *c, const char *name, const struct damage *d
         check_add(c, f, "the checksum of message %llu does not match: %zu bytes", (unsigned long long)d->seq,
                   d->len);
     else if (d->tail)
-        check_add(c, f, "%zu bytes at the end are no whole record", d->len);
+        check_add(c, f, "%zu bytes at the end are not a complete record", d->len);
     else
-        check_add(c, f, "%zu bytes are no record", d->len);
+        check_add(c, f, "%zu bytes are not a record", d->len);
 }
 
 /* Where something was found in the plain bytes, and of which sequence. */
@@ -117,13 +117,13 @@ static void walk_block(struct check *c, const char *name, struct byte_buf *plain
         }
         if (s.mended)
             check_add(c, at_record(FINDING_DAMAGE, name, at, &r),
-                      "the record is damaged, and its checksum tells how to mend it");
+                      "the record is damaged, and its checksum allows a repair");
         b->messages += r.kind == RECORD_MESSAGE;
         if (r.kind == RECORD_TOMBSTONE || r.seq == 0)
             continue;
         if (r.seq <= b->last)
             check_add(c, at_record(FINDING_NOTE, name, at, &r),
-                      "sequence %llu comes behind %llu: it is passed over", (unsigned long long)r.seq,
+                      "sequence %llu comes after %llu and is skipped", (unsigned long long)r.seq,
                       (unsigned long long)b->last);
         else
             b->last = r.seq;
@@ -182,7 +182,7 @@ void check_blocks(struct check *c)
     struct block_list l = {.c = c};
     int rc = files_path(msgs, c->stream->dir, "msgs") ? disk_list(c->tree->disk, msgs, add_name, &l) : -1;
     if (rc < 0) {
-        check_add(c, FINDING(FINDING_DAMAGE, .file = "msgs"), "the folder cannot be read");
+        check_add(c, FINDING(FINDING_DAMAGE, .file = "msgs"), "the directory cannot be read");
         return;
     }
     if (c->block_count > 0)
@@ -226,7 +226,7 @@ static void compare_block(struct check *c, const struct index_block *b)
         check_add(c, in_file(FINDING_DAMAGE, name), "missing: index.db has messages %llu to %llu in it",
                   (unsigned long long)b->first, (unsigned long long)b->last);
     else if (s->last < b->last && !seqset_has(&b->deleted, b->last))
-        check_add(c, in_file(FINDING_DAMAGE, name), "it ends at message %llu; index.db knows of %llu",
+        check_add(c, in_file(FINDING_DAMAGE, name), "it ends at message %llu; index.db expects %llu",
                   (unsigned long long)s->last, (unsigned long long)b->last);
 }
 
@@ -263,7 +263,7 @@ static void compare_tail(struct check *c, const struct index_tail *tail)
         return;
     if (last->index != tail->last_block || memcmp(last->last_sum, tail->last_sum, 8) != 0)
         check_add(c, in_file(FINDING_NOTE, "index.db"),
-                  "older than the blocks: a start reads the blocks instead");
+                  "older than the blocks: recovery reads the blocks instead");
 }
 
 static void decode_index(struct check *c, slice plain)
@@ -304,7 +304,7 @@ void check_index(struct check *c)
     enum store_rc rc = files_read(c->tree->disk, path, 1ULL << 32, &file);
     uint8_t sum[STORE_SUM_SIZE];
     if (rc == STORE_NOT_FOUND) {
-        check_add(c, in_file(FINDING_NOTE, "index.db"), "missing: a start reads the blocks instead");
+        check_add(c, in_file(FINDING_NOTE, "index.db"), "missing: recovery reads the blocks instead");
     } else if (rc != STORE_OK) {
         check_add(c, in_file(FINDING_DAMAGE, "index.db"), "cannot be read: %s", store_rc_text(rc));
     } else if (file.len < INDEX_DB_MIN) {
@@ -353,7 +353,7 @@ static void check_side_file(struct check *c, const char *path, const char *shown
         while (fault == SIDE_GOOD)
             fault = next_entry(&r, name);
         if (fault != SIDE_END)
-            check_add(c, f, "%s: a start finds its content in the messages again",
+            check_add(c, f, "%s: recovery rebuilds it from the messages",
                       fault == SIDE_VERSION ? "unknown version" : "cut off");
     } else if (rc != STORE_NOT_FOUND) {
         check_add(c, f, "cannot be read: %s", store_rc_text(rc));

@@ -7,23 +7,18 @@
 #include <time.h>
 
 static const char usage[] =
-    "usage: midge store COMMAND [options] STORE_DIR\n"
-    "\n"
-    "Looks into a store directory (what `store_dir` names in a configuration: it holds `jetstream/`) of "
-    "midge or\n"
-    "of the Go server. Nothing in it is changed: what a server's start would repair is repaired in memory.\n"
-    "\n"
+    "usage: midge store COMMAND [options] STORE_DIR\n\n"
+    "Inspects a store directory (the `store_dir` of a configuration, which holds `jetstream/`) of midge or\n"
+    "of the Go server. It is never changed: the recovery of a server's start is done in memory.\n\n"
     "  ls       accounts and streams with their size on disk\n"
     "  info     the state of each stream and of its consumers\n"
     "  dump     every message\n"
     "  verify   read everything and report what is damaged\n"
-    "  repair   salvage what is sound into a fresh directory\n"
-    "  bench    what a disk gives a store\n"
-    "\n"
-    "`midge store COMMAND --help` has more.\n"
-    "\n"
-    "Exit code: 0; 2 when something is damaged or cannot be read (the rest was worked on); 1 for other "
-    "trouble.\n";
+    "  repair   copy what is intact to a new directory\n"
+    "  bench    measure how fast a store is on this disk\n\n"
+    "`midge store COMMAND --help` has more.\n\n"
+    "Exit code: 0; 2 when something is damaged or cannot be read (the rest was processed); 1 for other "
+    "errors.\n";
 
 static const char common_options[] =
     "\n"
@@ -36,10 +31,9 @@ static const char common_options[] =
     "it\n"
     "                       nothing expires\n"
     "      --no-progress    no bar on the terminal\n"
-    "  -h, --help           this text\n"
-    "\n"
-    "Exit code: 0; 2 when something is damaged or cannot be read (the rest was worked on); 1 for other "
-    "trouble.\n";
+    "  -h, --help           this text\n\n"
+    "Exit code: 0; 2 when something is damaged or cannot be read (the rest was processed); 1 for other "
+    "errors.\n";
 
 struct command {
     const char *name;
@@ -56,8 +50,10 @@ static const struct command commands[] = {
      "usage: midge store info [options] STORE_DIR\n\nThe state of each stream and of its consumers.\n\n"
      "  -f, --format NAME    text (default), json (an object a line), msgpack\n"},
     {"dump", tool_dump, 1,
-     "usage: midge store dump [options] STORE_DIR\n\nEvery message: account, stream, seq, time, subject, "
-     "headers, data (headers_b64 and data_b64 where they\nare no UTF-8).\n\n"
+     "usage: midge store dump [options] STORE_DIR\n\n"
+     "Every message: account, stream, seq, time, subject, headers, data (headers_b64 and data_b64 where "
+     "they\n"
+     "are not UTF-8).\n\n"
      "  -f, --format NAME    json (default: an object a line), msgpack\n"
      "      --subject FILTER only messages on these subjects (wildcards)\n"
      "      --from SEQ       from this sequence on\n"
@@ -65,18 +61,21 @@ static const struct command commands[] = {
      "      --since TIME     from this time on (2026-11-23T06:52:11.5Z)\n"
      "      --until TIME     up to this time\n"},
     {"verify", tool_verify, 1,
-     "usage: midge store verify [options] STORE_DIR\n\nReads every record, checks every checksum and every "
-     "total, and reports what is damaged and where. A note is\nwhat a start puts right.\n\n"
+     "usage: midge store verify [options] STORE_DIR\n\n"
+     "Reads every record, checks every checksum and every total, and reports what is damaged and where. A "
+     "note is\n"
+     "something that recovery corrects.\n\n"
      "  -f, --format NAME    text (default), json (an object a finding and a stream), msgpack\n"},
     {"repair", tool_repair, 2,
-     "usage: midge store repair [options] STORE_DIR NEW_DIR\n\nSalvages every sound message and consumer "
-     "into "
-     "NEW_DIR, which a server can start on. Sequences and times stay;\nwhat is lost becomes deleted. "
-     "STORE_DIR is not changed. Raft groups are not copied: a cluster's servers catch up\nfrom one "
-     "another.\n\n"},
+     "usage: midge store repair [options] STORE_DIR NEW_DIR\n\n"
+     "Salvages every intact message and consumer into NEW_DIR, which a server can start on. Sequences and "
+     "times stay;\n"
+     "what is lost becomes deleted. STORE_DIR is not changed. Raft groups are not copied: a cluster's "
+     "servers catch up\n"
+     "from one another.\n\n"},
     {"bench", tool_bench, 1,
-     "usage: midge store bench [options] DIR\n\nTimes a store in a new folder below DIR, which is removed "
-     "again.\n\n"
+     "usage: midge store bench [options] DIR\n\n"
+     "Times a store in a new directory under DIR, which is removed again.\n\n"
      "  -f, --format NAME    text (default), json, msgpack\n"
      "      --count N        messages (200000)\n"
      "      --size N         bytes of each (128)\n"},
@@ -217,7 +216,7 @@ static int read_arguments(struct tool *t, const struct command *c, int argc, cha
             return TOOL_TROUBLE;
         }
         if (!take_option(t, option, optarg))
-            return complain("no value that can be used:", optarg);
+            return complain("invalid value:", optarg);
     }
     if (argc - optind != c->operands) {
         fputs(c->help, stderr);

@@ -116,7 +116,7 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
     if (file_store_open(&opt, &o->store) != STORE_OK)
         return false;
     if (!known)
-        tool_damage(r->tool, s, "its configuration is made anew: limits and all else are the defaults");
+        tool_damage(r->tool, s, "its configuration is recreated with default limits and settings");
     return known || make_meta(o);
 }
 
@@ -216,7 +216,7 @@ static void copy_consumers(struct salvage_run *r, struct opened *o, const char *
     char text[1600];
     bool listed = tree_consumers(o, &list, &count);
     if (!listed)
-        tool_damage(r->tool, o->where, "the folder of its consumers cannot be read");
+        tool_damage(r->tool, o->where, "its consumer directory cannot be read");
     for (size_t i = 0; listed && i < count; i++) {
         enum store_rc rc = list[i].good ? copy_consumer(r, o, dir, &list[i]) : STORE_CORRUPT;
         snprintf(text, sizeof text, "consumer %s is not salvaged: %s", list[i].name,

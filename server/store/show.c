@@ -172,7 +172,7 @@ static void info_one(struct tool *t, struct tree *tree, const struct tree_stream
     if (!tree_open_stream(tree, s, &o, tool_log, &lines, why)) {
         tool_damage(t, s, why);
     } else if (!tree_consumers(&o, &consumers, &count)) {
-        tool_damage(t, s, "the folder of its consumers cannot be read");
+        tool_damage(t, s, "its consumer directory cannot be read");
     } else {
         struct store_state st;
         store_state(o.store, &st);

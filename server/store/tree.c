@@ -77,8 +77,8 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
     enum store_rc rc = files_list_dir(t->disk, root, &l);
     if (rc != STORE_OK) {
         snprintf(why, 256,
-                 rc == STORE_NOT_FOUND ? "no store directory: it has no folder `jetstream`"
-                                       : "the folder `jetstream` cannot be read");
+                 rc == STORE_NOT_FOUND ? "not a store directory: it has no subdirectory `jetstream`"
+                                       : "the directory `jetstream` cannot be read");
         return false;
     }
     bool ok = true;
@@ -91,7 +91,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
     int opened = ok ? storage_open(&so, &t->storage) : 0;
     if (!ok || opened < 0) {
         snprintf(why, 256, "%s",
-                 ok ? "midge's journal cannot be read" : "a folder of streams cannot be read");
+                 ok ? "midge's journal cannot be read" : "a directory of streams cannot be read");
         return false;
     }
     t->host = (struct store_host){.disk = t->disk,

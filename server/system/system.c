@@ -276,7 +276,7 @@ void system_start(struct system *s)
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
     if (!subscribe(s))
-        log_err(h->log, "out of memory: some requests of the system account are not answered");
+        log_err(h->log, "out of memory: some system requests get no reply");
     statsz_begin(s);
     connections_begin(s);
 }

@@ -95,7 +95,7 @@ static void test_refusals(void)
 {
     CU_ASSERT_EQUAL(run("operator Again"), 1);
     CU_ASSERT_EQUAL(run("user red ada"), 1);
-    CU_ASSERT_PTR_NOT_NULL(strstr(out, "not written over"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(out, "not overwritten"));
     CU_ASSERT_EQUAL(run("user nobody ada"), 1);
     CU_ASSERT_EQUAL(run("account ../red"), 1);
     CU_ASSERT_EQUAL(run("account red --publish a"), 1);
@@ -111,7 +111,7 @@ static void test_show(void)
     token_in_file(file("red/ada.creds", 0600), &second);
     snprintf(seed, sizeof seed, "%.*s", (int)second.len, (const char *)second.ptr);
     CU_ASSERT_EQUAL(run("show %s/red/ada.creds", dir), 0);
-    CU_ASSERT_PTR_NOT_NULL(strstr(out, "which the token is for"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(out, "the subject of the JWT"));
     CU_ASSERT_PTR_NULL(strstr(out, seed));
     CU_ASSERT_EQUAL(run("show %s/operator.seed", dir), 0);
     CU_ASSERT_PTR_NOT_NULL(strstr(out, "of the operator O"));

@@ -474,7 +474,7 @@ static void test_syslog_stuck(void)
     w.wall += 3600 * INT64_C(1000000000);
     log_inf(l, "again");
     receive(fd, buf, sizeof buf);
-    CU_ASSERT_TRUE(matches(buf, "^<4>.*: syslog was too slow: 2 lines are lost\n$"));
+    CU_ASSERT_TRUE(matches(buf, "^<4>.*: syslog was too slow: 2 lines were dropped\n$"));
     receive(fd, buf, sizeof buf);
     CU_ASSERT_TRUE(matches(buf, ": again\n$"));
     close(fd);
@@ -509,8 +509,8 @@ static void test_stderr_stuck(void)
     close(saved);
     close(ends[0]);
     close(ends[1]);
-    CU_ASSERT_TRUE(
-        matches(buf, "^\n.*\\[WRN\\] standard error was too slow: 2 lines are lost\n.*\\[INF\\] again\n$"));
+    CU_ASSERT_TRUE(matches(
+        buf, "^\n.*\\[WRN\\] standard error was too slow: 2 lines were dropped\n.*\\[INF\\] again\n$"));
 }
 
 static void test_syslog_tcp(void)

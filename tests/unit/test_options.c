@@ -161,9 +161,9 @@ static void test_report_layout(void)
 {
     check_report(
         "port: x\nping_interval: 5\nfoo: 1",
-        "c.conf:2:1: invalid use of field \"ping_interval\": ping_interval should be converted to a "
-        "duration (5 means seconds: write a text like \"2m\")\n"
-        "c.conf:1:0: interface conversion: interface {} is string, not int64 (\"x\" is no whole number)\n"
+        "c.conf:2:1: invalid use of field \"ping_interval\": ping_interval should be converted to a duration "
+        "(5 means seconds: write a string like \"2m\")\n"
+        "c.conf:1:0: interface conversion: interface {} is string, not int64 (\"x\" is not an integer)\n"
         "c.conf:3:1: unknown field \"foo\"\n\n");
     check_report("port: 1 x",
                  "Parse error on line 1: 'Expected a top-level value to end with a new line, comment or "
@@ -180,18 +180,19 @@ static void test_advice(void)
 {
 #define WRONG(is, want) "c.conf:1:0: interface conversion: interface {} is " is ", not " want " "
     check_report("port: \"4222\"",
-                 WRONG("string", "int64") "(\"4222\" stands in quotes: write the number without them)\n\n");
-    check_report("port: \"${PORT:4222}\"",
-                 WRONG("string", "int64") "(\"${PORT:4222}\" is a text: a variable is written $NAME, without "
-                                          "quotes)\n\n");
-    check_report("max_payload: 1.5", WRONG("float64", "int64") "(1.5 is no whole number)\n\n");
+                 WRONG("string", "int64") "(\"4222\" is quoted: write the number without them)\n\n");
+    check_report(
+        "port: \"${PORT:4222}\"",
+        WRONG("string",
+              "int64") "(\"${PORT:4222}\" is a string: a variable is written $NAME, without quotes)\n\n");
+    check_report("max_payload: 1.5", WRONG("float64", "int64") "(1.5 is not an integer)\n\n");
     check_report("debug: \"true\"", WRONG("string", "bool") "(\"true\" is neither true nor false)\n\n");
     check_report("log_time: true\nprot: 1\nnothing_like_it: 1",
                  "c.conf:1:0: unknown field \"log_time\" (did you mean logtime?)\n"
                  "c.conf:2:1: unknown field \"prot\" (did you mean port?)\n"
                  "c.conf:3:1: unknown field \"nothing_like_it\"\n\n");
-    check_report("no_auth_user: 5", WRONG("int64", "string") "(write the text in quotes)\n\n");
-    check_report("tls: 1", WRONG("int64", "map[string]interface {}") "(a block { ... } is wanted)\n\n");
+    check_report("no_auth_user: 5", WRONG("int64", "string") "(write the string in quotes)\n\n");
+    check_report("tls: 1", WRONG("int64", "map[string]interface {}") "(expected a block { ... })\n\n");
 #undef WRONG
 }
 

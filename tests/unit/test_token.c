@@ -206,7 +206,7 @@ static void test_growth(void)
     struct token_head head = {.subject = SLICE_LIT(ACCOUNT)};
     CU_ASSERT(token_write(&out, &head, slice_str(nats), CODEC_NKEY_OPERATOR, seed));
     CU_ASSERT_PTR_NULL(token_read(codec_out_slice(&out), err));
-    CU_ASSERT_STRING_EQUAL(err, "token is too large for its text");
+    CU_ASSERT_STRING_EQUAL(err, "token needs too much memory for its size");
     free(room);
     free(nats);
 }

@@ -64,8 +64,8 @@ void js_hub_open(struct js_cluster *c)
     atomic_store(&c->hub.known, (int)known);
     if (known == UNHEARD)
         log_inf(c->options.log,
-                "JetStream waits for the hub of its system account, whose domain says whether "
-                "it leads itself; with `extension_hint: no_extend` it does");
+                "JetStream is waiting for the hub of its system account, whose domain decides whether this "
+                "cluster joins it; `extension_hint: no_extend` skips the wait");
 }
 
 bool js_hub_leads(const struct js_cluster *c)
@@ -98,6 +98,6 @@ bool js_cluster_joins(struct js_cluster *c, bool same_domain)
         note(c, JOINED); /* before anything of the hub's table is here */
     else if (known == APART)
         log_wrn(c->options.log,
-                "JetStream of this cluster stays its own, though its hub has the same domain");
+                "JetStream of this cluster stays independent, although its hub has the same domain");
     return known != APART;
 }

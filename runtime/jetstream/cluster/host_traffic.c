@@ -112,7 +112,7 @@ static void look_here(struct net_loop *l, void *ctx)
 void js_traffic_look(struct js_cluster *c)
 {
     if (net_gather(c->options.loops, look_here, NULL, c) != 0)
-        log_err(c->options.log, "out of memory: raft groups stay in the accounts that they talk in");
+        log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");
 }
 
 struct account *js_group_account(const struct js_cluster *c, const struct raft_group *g)

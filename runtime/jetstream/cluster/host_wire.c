@@ -63,7 +63,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
         *first = i;
         return;
     }
-    log_err(w->cluster->options.log, "out of memory: a raft group does not hear \"%.*s\"",
+    log_err(w->cluster->options.log, "out of memory: a raft group is not subscribed to \"%.*s\"",
             LOG_SLICE(subject));
     account_unref(a, &w->delivery->loop->reader);
     if (i != NONE)

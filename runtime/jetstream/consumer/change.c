@@ -54,7 +54,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
         retry(c, pending[i].key, now);
     free(pending);
     if (failed)
-        say(c, 2, "out of memory: what is pending waits for its time");
+        say(c, 2, "out of memory: pending messages are redelivered only after their ack wait");
     consumer_bound(c, false, now);
 }
 

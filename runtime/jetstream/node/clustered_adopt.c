@@ -92,7 +92,7 @@ static size_t adopt_stream(struct js_clustered *c, struct js_account *a, const c
     } else {
         log_wrn(
             c->node->options.log,
-            "JetStream stream '%.*s > %s' is not taken into the cluster, which has another one of that name",
+            "JetStream stream '%.*s > %s' is not adopted by the cluster, which has another one of that name",
             LOG_SLICE(a->account->name), name);
         left = 0;
     }
@@ -169,7 +169,7 @@ void js_clustered_asked_to_adopt(struct js_clustered *c, slice body)
         if (claims_clash(&a->claims, &config.subjects, NULL))
             log_wrn(
                 c->node->options.log,
-                "JetStream stream '%.*s > %.*s' is not taken into the cluster: another one has its subjects",
+                "JetStream stream '%.*s > %.*s' is not adopted by the cluster: another one has its subjects",
                 LOG_SLICE(f.account), LOG_SLICE(f.stream));
         else if (!meta_lead_adopt_stream(c->lead, f.account, &config, js_time_ns(f.created), f.peer, &why))
             log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);

@@ -331,7 +331,7 @@ static void add(struct js_clustered *c, slice account, slice stream, slice consu
 {
     struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);
     if (g == NULL) {
-        log_err(c->node->options.log, "out of memory: '%.*s > %.*s' stays where it is", LOG_SLICE(account),
+        log_err(c->node->options.log, "out of memory: '%.*s > %.*s' is not moved", LOG_SLICE(account),
                 LOG_SLICE(stream));
         return;
     }

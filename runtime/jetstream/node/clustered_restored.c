@@ -147,7 +147,7 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     for (const struct found_consumer *f = consumers; f != NULL; f = js_load_next(f)) {
         struct found_named k = js_load_named(f);
         if (!remember(c, s, &k))
-            log_err(c->node->options.log, "out of memory: the cluster does not get consumer '%.*s'",
+            log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
                     LOG_SLICE(k.name));
     }
     ask(c);

@@ -246,7 +246,7 @@ static void run_order(struct js_clustered *c, struct order *o, bool complete)
 {
     const struct js_failure why = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
     if (o == NULL)
-        log_err(c->node->options.log, "out of memory for what the JetStream cluster has decided");
+        log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
     else if (complete)
         js_task_run(c->node, &o->task);
     else

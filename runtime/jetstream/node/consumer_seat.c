@@ -53,8 +53,7 @@ bool consumer_seat_begin(struct consumer_seat *c, slice state, int64_t now, stru
     if (state.len == 0 || consumer_store_has_state(c->state))
         return true;
     if (!consumer_state_read_json(&s, state))
-        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
-                            "the state to begin with can not be read");
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "the initial state cannot be read");
     enum store_rc rc = consumer_store_update(c->state, &s, true, now, reason);
     consumer_state_free(&s);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",

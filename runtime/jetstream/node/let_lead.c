@@ -34,6 +34,6 @@ void js_node_let_lead(struct js_node *n, slice account, bool on)
     if (p != NULL && net_gather(n->options.loops, each_loop, free, p) == 0)
         return;
     free(p);
-    log_err(n->options.log, "out of memory: who leads the streams of account %.*s stays as it is",
+    log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",
             LOG_SLICE(account));
 }

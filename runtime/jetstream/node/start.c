@@ -49,7 +49,7 @@ void js_start_go_on(struct js_node *n)
     net_disarm(n->home, &n->patience);
     net_disarm(n->home, &n->progress);
     if (n->opened > 0)
-        log_inf(n->options.log, "JetStream took up %zu streams in %.3f s", n->opened,
+        log_inf(n->options.log, "JetStream recovered %zu streams in %.3f s", n->opened,
                 (double)(env_mono_ns(n->options.env) - n->began) / 1e9);
     n->opened = 0;
     let_in(n);

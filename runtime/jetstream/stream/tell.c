@@ -33,7 +33,7 @@ static void tell(struct stream *s, const struct mark_item *it)
     if (!mark_queue_first(&s->waiting, &first) && is_due(s, it->mark))
         emit(s, it);
     else if (!mark_queue_put(&s->waiting, it)) /* then he asks again when his time is up */
-        stream_log(s, 3, "No memory for an answer on stream '%.*s'", (int)s->config.name.len,
+        stream_log(s, 3, "Out of memory for a reply on stream '%.*s'", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
 }
 

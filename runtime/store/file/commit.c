@@ -222,7 +222,7 @@ enum store_rc fs_renew_suspects(struct file_store *fs)
 {
     uint32_t number;
     while (!fs->commit.out && storage_suspect(fs->host.port, fs->dir, &number)) {
-        fs_log(fs, 2, "Block %u: a sync has failed, so it is written anew", number);
+        fs_log(fs, 2, "Block %u: an fsync failed, so the block is rewritten", number);
         enum store_rc rc = fs_renew_block(fs, number, UINT64_MAX);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;

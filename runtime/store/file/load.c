@@ -162,9 +162,9 @@ static void heal(const struct block *b, const struct image *m, size_t at, size_t
     }
     free(bytes);
     if (rc == 0)
-        fs_log(fs, 2, "Block %u: the damaged record at offset %zu was mended", b->index, at);
+        fs_log(fs, 2, "Block %u: the damaged record at offset %zu was repaired", b->index, at);
     else
-        fs_log(fs, 3, "Block %u: the damaged record at offset %zu was mended, but not in the file: %s",
+        fs_log(fs, 3, "Block %u: the damaged record at offset %zu was repaired, but not in the file: %s",
                b->index, at, store_rc_text(files_rc(rc)));
 }
 

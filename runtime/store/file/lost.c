@@ -95,7 +95,7 @@ static enum store_rc remember_last(struct file_store *fs)
 /* The books still count a message that can not be read: from the blocks alone it is not there. */
 enum store_rc fs_remove_lost(struct file_store *fs, uint64_t seq)
 {
-    fs_log(fs, 2, "Sequence %llu is to be removed, but was lost to damage: counting anew",
+    fs_log(fs, 2, "Sequence %llu is to be removed, but was lost to damage: recounting the messages",
            (unsigned long long)seq);
     if (fs->quiet) {
         fs->recount = true;

@@ -157,8 +157,8 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
     if (rc == -ENOENT) { /* the block was removed for good */
         rc = 0;
     } else if (rc == 0 && key != STORE_OK) {
-        fs_log(rp->fs, 3, "Block %u: %zu bytes of the journal can not be put there (%s) and are lost",
-               e->block, e->bytes.len, store_rc_text(key));
+        fs_log(rp->fs, 3, "Block %u: %zu bytes of the journal cannot be replayed (%s) and are lost", e->block,
+               e->bytes.len, store_rc_text(key));
         fs_add_lost(rp->fs, 0, 0, e->bytes.len);
         disk_close(f);
     } else if (rc == 0) {
@@ -195,11 +195,11 @@ enum store_rc fs_replay(struct file_store *fs)
     int rc = storage_claims(fs->host.port, fs->dir, replay_entry, &rp);
     enum store_rc renewed = rc == 0 ? renew_touched(&rp) : files_rc(rc);
     if (rp.conflict)
-        fs_log(fs, 2, "The journal is older than what another server has written: given up");
+        fs_log(fs, 2, "The journal is older than what another server has written: it is discarded");
     else if (rp.bytes > 0)
         fs_log(fs, 1, "%llu bytes were restored from the journal", (unsigned long long)rp.bytes);
     if (rp.older)
-        fs_log(fs, 2, "Entries of the journal are older than their blocks: passed over");
+        fs_log(fs, 2, "Entries of the journal are older than their blocks and are skipped");
     seqset_free(&rp.touched);
     free(rp.sound);
     buf_free(&rp.plain);
