@@ -46,6 +46,7 @@ add_subdirectory(server/decode)
 if(MIDGE_TESTS)
     enable_testing()
     midge_tests()
+    include(cmake/soak.cmake)
 endif()
 
 # After the tests: these folders have some of their own.

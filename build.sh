@@ -22,9 +22,11 @@ Each command installs the packages that it needs (with apt-get, as root or by su
   bench [jetstream | cluster | mqtt | fabric | identity] [NAME]
                           measure a load beside the Go server, or run a named micro-benchmark; --baseline MIDGE as
                           the first argument measures an earlier build, too
+  bench chart             redraw docs/performance.svg
   fuzz [NAME] [SECONDS]   run one fuzzer, or each in turn; fuzz keep [NAME] adds what they found to the seeds
   coverage [FILE]         report the branches of the codec toolkit that its unit tests take; with FILE, those not taken
-  parity                  play all scenarios on midge and on the Go server, and rewrite the differences and their evidence
+  parity                  play all scenarios on midge and on the Go server, and rewrite docs/evidence.md
+  parity differences      rewrite differences.md from docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]
                           install the server, its tools, the codec library, headers and documents (/usr/local)
   dist                    make a source tarball that builds without Ragel and re2c

@@ -19,6 +19,14 @@ check() {
     printf 'lint: %s, %d s\n' "$name" $((SECONDS - start)) >&2
 }
 
+# The list of the topology matrix's known failures may have no line that its first version lacked.
+known_failures_only_shrink() {
+    local list=tests/scenarios/known_failures.txt first
+    first=$(git log --format=%H --diff-filter=A -- "$list" | head -n 1)
+    git show "$first:$list" | awk 'NR == FNR { old[$0]; next }
+        !/^#/ && !($0 in old) { print "lint: a new known failure: " $0; bad = 1 } END { exit bad }' - "$list"
+}
+
 ./build.sh deps lint || exit
 ./build.sh gen || exit # the compile commands, and what sources include
 mkdir -p build/lint/cppcheck
@@ -34,6 +42,7 @@ check shellcheck shellcheck -x -e SC2317,SC2015,SC2016 "${shell_files[@]}"
 check flake8 flake8 --max-line-length 120 "${python_files[@]}"
 check mypy mypy --cache-dir build/lint/mypy "${python_files[@]}"
 check 'mypy, strict' mypy --cache-dir build/lint/mypy --strict "${typed_files[@]}"
+check 'known failures' known_failures_only_shrink
 check layers tools/layers.py
 check clang-format clang-format-14 --dry-run -Werror "${layout_files[@]}"
 check cppcheck cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \

@@ -23,7 +23,7 @@ bool matrix_samples(struct cell cell, unsigned every)
     unsigned sum = cell.topology;
     for (size_t i = 0; i < cell.scenario->title.len; i++)
         sum += cell.scenario->title.ptr[i];
-    return every <= 1 || sum % every == 0;
+    return every <= 1 || (sum % every == 0 && cell.scenario->retry.len == 0);
 }
 
 /* Returns the last two components of a path. */

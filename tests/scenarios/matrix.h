@@ -19,7 +19,8 @@ struct cell {
 bool matrix_read_topologies(const char *list, unsigned *mask);
 
 /* Returns true for about one cell in `every`. The choice depends only on the title and the topology, so
- * adding a scenario does not move others into or out of the sample. */
+ * adding a scenario does not move others into or out of the sample. A sample leaves out the
+ * scenarios that ask for a retry: they depend on the clock, and a topology makes every step slower. */
 bool matrix_samples(struct cell cell, unsigned every);
 
 /* Returns true if `list` has the line "TOPOLOGY DIRECTORY/FILE TITLE" of this cell. */

@@ -7,7 +7,7 @@
 
 bool play_fail(struct play *p, const char *format, ...)
 {
-    char text[1024];
+    char text[4096];
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);

@@ -21,7 +21,7 @@ static bool fail_expected(struct play *p, const struct io_conn *conn, slice expe
     bytes_add_str(&text, "\n  ");
     bytes_add_str(&text, instead);
     bytes_add_str(&text, ": ");
-    bytes_add_shown(&text, io_pending(conn), 300);
+    bytes_add_shown(&text, io_pending(conn), 1500);
     play_fail(p, "%s", bytes_str(&text));
     bytes_free(&text);
     return false;

@@ -2,6 +2,7 @@
 
 `nodes` are all servers and `entries` those that take the scenario's connections, in turn. `formed` tells whether the
 servers have found each other. With `replicas` above 1 the proxy creates every stream with that many replicas.
+`domain` is a JetStream domain that the scenario did not ask for, and `operator` holds the JWTs of operator mode.
 """
 import copy
 import json
@@ -26,9 +27,16 @@ def cluster_block(name, node, members):
             "routes": [f"nats://127.0.0.1:{other.routes}" for other in members if other is not node]}
 
 
+def have_leaders(jsz):
+    """Tells whether every stream and consumer that a restarted server has recovered knows its leader."""
+    streams = [stream for account in jsz.get("account_details", []) for stream in account.get("stream_detail", [])]
+    consumers = [consumer for stream in streams for consumer in stream.get("consumer_detail", [])]
+    return all(asset.get("cluster", {}).get("leader") for asset in streams + consumers)
+
+
 class Cluster:
     """Three servers with routes."""
-    operator = None
+    operator = domain = None
     replicas = 3
 
     def __init__(self, name, config):
@@ -48,10 +56,11 @@ class Cluster:
             return False
         if not self.jetstream:
             return True
-        views = [node.get("jsz").get("meta_cluster", {}) for node in self.members]
+        pages = [node.get("jsz?consumers=true") for node in self.members]
+        views = [page.get("meta_cluster", {}) for page in pages]
         followers = [peer for node, view in zip(self.members, views) if view.get("leader") == node.name
                      for peer in view.get("replicas") or [] if peer["current"]]
-        return (all(view.get("leader") for view in views) and len(followers) == 2
+        return (all(view.get("leader") for view in views) and len(followers) == 2 and all(map(have_leaders, pages))
                 and all(node.get("healthz")["status"] == "ok" for node in self.members))
 
     def activate(self):
@@ -113,7 +122,7 @@ class Gateway(Cluster):
 class Leaf:
     """A hub with the scenario's configuration, and a leaf node that has one remote for each account."""
     LEAF_KEYS = ("users", "default_permissions", "mappings")  # imports and JetStream are the hub's alone
-    operator = None
+    operator = domain = None
     replicas = 1
 
     def __init__(self, name, _config):
@@ -134,10 +143,12 @@ class Leaf:
         users = [{"user": f"leaf{i}", "password": "leaf", "account": name} for i, name in enumerate(names)]
         self.remotes = [{"url": f"nats-leaf://{user['user']}:leaf@127.0.0.1:{self.hub.links}",
                          "account": user["account"]} for user in users]
-        shared = {"default_js_domain": dict.fromkeys(names, "")}  # lets API requests cross the leaf connection
+        if is_on(config.get("jetstream")):  # the leaf node's clients use the hub's domain without naming it
+            self.domain = None if "domain" in hub["jetstream"] else "hub"
+            leaf["default_js_domain"] = dict.fromkeys(names, hub["jetstream"].setdefault("domain", "hub"))
         self.hub.configure({**hub, "leafnodes": {"listen": f"127.0.0.1:{self.hub.links}",
                                                  "authorization": {"users": users}}})
-        self.leaf.configure({**leaf, **shared, "leafnodes": {"remotes": self.remotes}})
+        self.leaf.configure({**leaf, "leafnodes": {"remotes": self.remotes}})
 
     def formed(self):
         return all(node.get("leafz")["leafnodes"] == len(self.remotes) for node in self.nodes)

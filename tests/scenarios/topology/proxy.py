@@ -7,7 +7,8 @@ server sleeps, and only then passes on the output and takes the next operation. 
 The proxy changes these bytes and no others:
 - CONNECT carries the user's JWT in operator mode, and account keys in messages become account names again.
 - A request to create or update a stream asks for the topology's replicas.
-- JetStream API responses lose their cluster details and report one replica.
+- JetStream API responses lose their cluster details and the topology's domain, and report one replica.
+- The proxy answers the servers' PINGs, since a scenario takes longer here than on one server.
 """
 import itertools
 import json
@@ -22,6 +23,7 @@ WITH_PAYLOAD = re.compile(rb"(H?PUB|H?MSG)[ \t]+\S+.*[ \t](\d+)\r\n", re.IGNOREC
 ORDERED = re.compile(rb"(?P<publish>PUB [^$\s]\S* \d+\r\n)|(?P<interest>(UN)?SUB .*\r\n)")
 STREAM_CONFIG = re.compile(rb"PUB \$JS\.(\w+\.)?API\.STREAM\.(CREATE|UPDATE)\.")
 CLUSTER_INFO = re.compile(rb',"cluster":\{(?:[^{}]|\{[^{}]*\})*\}')
+PING = (b"PING\r\n", b"")
 API_RESPONSE = b'{"type":"io.nats.jetstream.api.'
 NAMES_LEADER = re.compile(re.escape(API_RESPONSE) + rb"v1\.stream_(info|list)")  # on a single server, too
 
@@ -114,6 +116,8 @@ class Proxy:
         if self.layout.operator:
             for key, name in self.layout.operator.names.items():
                 new = new.replace(key.encode(), name.encode())
+        if self.layout.domain:
+            new = new.replace(b',"domain":"%s"' % self.layout.domain.encode(), b"")
         if self.layout.replicas > 1 and new.startswith(API_RESPONSE):
             line = line.replace(b"  ", b" ")  # what the system account sends has an empty reply field
             new = CLUSTER_INFO.sub(b',"cluster":{"leader":"s"}' if NAMES_LEADER.match(new) else b"", new)
@@ -140,8 +144,10 @@ class Proxy:
 
     def write_clients(self):
         for link in list(self.links):
-            frames = iter(lambda: take_frame(link.from_server), None)
-            send(link.client, b"".join(self.to_client(*frame) for frame in frames))
+            frames = list(iter(lambda: take_frame(link.from_server), None))
+            if not link.forwarded:
+                send(link.server, b"PONG\r\n" * frames.count(PING))
+            send(link.client, b"".join(self.to_client(*frame) for frame in frames if frame != PING))
             if not link.server_open:
                 self.close(link)
 

@@ -1,0 +1,10 @@
+# The simulation programs that only `./build.sh soak` needs, and the test of the seeds that have ever failed.
+foreach(name js share)
+    midge_warnings_for(tests/sim/main_${name}_sim.c)
+    add_executable(${name}-sim tests/sim/main_${name}_sim.c)
+    target_link_libraries(${name}-sim PRIVATE midge-sim)
+endforeach()
+if(NOT MIDGE_SANITIZE STREQUAL "thread")
+    add_test(NAME failed_seeds COMMAND tests/sim/seed.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(failed_seeds PROPERTIES TIMEOUT 300)
+endif()

@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Runs the seeded simulations by name.
+#
+#     seed.sh --list                    the names
+#     seed.sh BUILD NAME SEED           one seed, with its trace
+#     seed.sh BUILD                     every seed of failed_seeds.txt; prints "N passed, N failed"
+set -uo pipefail
+cd "$(dirname "$0")/../.." || exit
+names=(raft group cluster fabric js share store-crash)
+
+run_seed() {
+    case $1 in
+    raft) "$build/raft-sim" --seed "$2" ;;
+    store-crash) SEEDS=$2 "$build/tests/test_store_crash" ;;
+    *) "$build/$1-sim" "$2" ;;
+    esac
+}
+
+[ "${1:-}" != --list ] || { printf '%s\n' "${names[@]}" && exit; }
+build=${1:?usage: seed.sh --list | BUILD [NAME SEED]}
+if [ $# -eq 3 ]; then
+    run_seed "$2" "$3"
+    exit
+fi
+passed=0 failed=0
+while read -r name seed _; do
+    if output=$(run_seed "$name" "$seed" 2>&1 </dev/null); then
+        passed=$((passed + 1))
+    else
+        failed=$((failed + 1))
+        printf 'FAIL %s %s\n%s\n' "$name" "$seed" "$(tail -n 20 <<<"$output" | sed 's/^/  /')"
+    fi
+done < <(grep -v '^#' tests/sim/failed_seeds.txt)
+echo "$passed passed, $failed failed"
+[ "$failed" = 0 ] && [ "$passed" -gt 0 ]

@@ -1,0 +1,69 @@
+#!/usr/bin/env bash
+# soak.sh [MINUTES]: the campaigns that are too long for CI (default: 60 minutes, after the builds).
+#
+# The whole topology matrix runs first, on midge and on the Go server; its time counts, but it always runs to its end. What
+# remains, and at least a quarter of MINUTES, goes to simulations with fresh seeds (half), real processes under faults
+# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "matrix simulations faults fuzzers". SOAK_SEED sets
+# the first seed. A failing seed is appended to tests/sim/failed_seeds.txt, where it is a test from then on.
+# The logs are in build/soak. The last line is "N passed, N failed", counted in campaigns.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+minutes=${1:-60} parts=" ${SOAK_PARTS:-matrix simulations faults fuzzers} "
+first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
+build=build/release out=build/soak passed=0 failed=0
+[[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
+
+./build.sh deps test && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
+export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server} NODE_PATH=$PWD/build/npm/node_modules
+mkdir -p "$out"
+
+# campaign NAME COMMAND...: runs it with its output in a log, and prints its last line.
+campaign() {
+    local name=$1 start=$SECONDS result=PASS
+    shift
+    if "$@" >"$out/$name.log" 2>&1; then passed=$((passed + 1)); else failed=$((failed + 1)) result=FAIL; fi
+    printf '%s %s (%d s): %s\n' "$result" "$name" $((SECONDS - start)) "$(tail -n 1 "$out/$name.log")"
+}
+
+matrix() {
+    "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all \
+        --known tests/scenarios/known_failures.txt tests/scenarios
+}
+
+# simulate NAME SECONDS: runs one fresh seed after the other, and stops at the first that fails.
+simulate() {
+    local seed=$first_seed end=$((SECONDS + $2))
+    while tests/sim/seed.sh "$build" "$1" "$seed" >"$out/$1.trace" 2>&1; do
+        seed=$((seed + 1))
+        [ "$SECONDS" -lt "$end" ] || { echo "$((seed - first_seed)) seeds from $first_seed are clean" && return 0; }
+    done
+    echo "$1 $seed found by the soak run" >>tests/sim/failed_seeds.txt
+    echo "seed $seed failed; see $out/$1.trace, or run: tests/sim/seed.sh $build $1 $seed"
+    return 1
+}
+
+SECONDS=0
+if [[ $parts == *" matrix "* ]]; then
+    campaign matrix-midge matrix "$build/midge"
+    campaign matrix-go matrix "$NATS_SERVER"
+fi
+left=$((minutes * 60 - SECONDS))
+[ "$left" -ge $((minutes * 15)) ] || left=$((minutes * 15))
+if [[ $parts == *" simulations "* ]]; then
+    mapfile -t simulations < <(tests/sim/seed.sh --list)
+    for name in "${simulations[@]}"; do
+        campaign "$name" simulate "$name" $((left / 2 / ${#simulations[@]}))
+    done
+fi
+if [[ $parts == *" faults "* ]]; then
+    seconds=$((left / 8 < 15 ? 15 : left / 8))
+    campaign raft-processes tests/raft_process/soak.sh "$seconds" "$first_seed"
+    campaign cluster-processes env SERVER_UNDER_TEST="$build/midge" CERTS="$build/certs" \
+        node tests/clients/faults.mjs "$seconds" "$first_seed"
+fi
+if [[ $parts == *" fuzzers "* ]]; then
+    harnesses=(fuzz/fuzz_*.c)
+    campaign fuzzers tools/fuzz.sh $((left / 4 / ${#harnesses[@]} + 1))
+fi
+echo "$passed passed, $failed failed"
+[ "$failed" = 0 ]
