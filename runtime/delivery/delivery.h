@@ -218,6 +218,8 @@ struct delivery {
     struct codec_out way_back;             /* the subject of an answer to another cluster */
     const struct delivery_ops *const *ops; /* by kind: the host's, or those of: */
     struct msg_trace *trace;               /* msg_trace.h; NULL: the message in hand is not traced */
+    /* [read by any loop] Messages that this loop took from, and gave to, routes, gateways and leaf nodes. */
+    _Atomic uint64_t peer_in_msgs, peer_in_bytes, peer_out_msgs, peer_out_bytes;
     struct delivery_level levels[DELIVERY_DEPTH_MAX];
 };
 

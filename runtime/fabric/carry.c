@@ -60,7 +60,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
                                    .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
-    size_t waits = frame_fill(&e, &texts, to, m) ? link_send(&r->link, &d->loop->touched, &e, m) : 0;
+    size_t waits = frame_fill(&e, &texts, to, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, m);
     return waits > 0;

@@ -61,7 +61,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
                                    .msg = {.account = a->name}};
     struct frame_texts texts;
-    bool sent = frame_fill(&e, &texts, to, m) && link_send(&g->link, &d->loop->touched, &e, m);
+    bool sent = frame_fill(&e, &texts, to, m) && link_send(&g->link, d, &e, m);
     frame_texts_free(&texts);
     free(reply.ptr);
     return sent;

@@ -36,7 +36,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
     struct frame_texts texts;
     note_reply(f, rules, m->reply, d->loop->now);
-    bool sent = frame_fill(&e, &texts, to, m) && known && link_send(&f->link, &d->loop->touched, &e, m);
+    bool sent = frame_fill(&e, &texts, to, m) && known && link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
     free(hdr.ptr);
     return sent;

@@ -268,6 +268,9 @@ static void count(struct link *l, uint32_t size)
 {
     add(&l->in_msgs, 1);
     add(&l->in_bytes, size);
+    struct delivery *d = delivery_on(l->terms->delivery, l->conn.loop);
+    add(&d->peer_in_msgs, 1);
+    add(&d->peer_in_bytes, size);
 }
 
 static slice moved(slice s, const uint8_t *from, const uint8_t *to)
@@ -525,13 +528,16 @@ static void write_frame(struct link *l, struct touched *t, const struct codec_fa
     o->bytes += size;
 }
 
-size_t link_send(struct link *l, struct touched *t, const struct codec_fabric_event *e, struct message *m)
+size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m)
 {
     struct outbox *o = &l->conn.out;
     outbox_lock(o);
     bool open = o->state == OUTBOX_OPEN;
-    if (open)
-        write_frame(l, t, e, codec_fabric_msg_room(&e->msg), m);
+    if (open) {
+        write_frame(l, &d->loop->touched, e, codec_fabric_msg_room(&e->msg), m);
+        add(&d->peer_out_msgs, 1);
+        add(&d->peer_out_bytes, message_size(m));
+    }
     size_t waits = open ? o->pending : 0;
     outbox_unlock(o);
     return waits;

@@ -186,7 +186,7 @@ slice link_compression(const struct link *l);
 /* CONNECT, or whatever ends the handshake, has come. */
 void link_authenticated(struct link *l);
 /* [any loop] Append one frame for a message. Returns how many bytes wait now; 0: it was not taken. */
-size_t link_send(struct link *l, struct touched *t, const struct codec_fabric_event *e, struct message *m);
+size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
 
 /* Who tells peers of a change: a loop, which writes at the end of its turn; or another thread, a reload's,
  * whose words are handed over at once. */

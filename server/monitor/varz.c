@@ -39,6 +39,20 @@ static uint64_t load(const _Atomic uint64_t *n)
     return atomic_load_explicit(n, memory_order_relaxed);
 }
 
+static void add_traffic(struct varz *v, const struct client_counters *clients, const struct delivery *d)
+{
+    uint64_t in_msgs = load(&clients->in_msgs), in_bytes = load(&clients->in_bytes);
+    uint64_t out_msgs = load(&clients->out_msgs), out_bytes = load(&clients->out_bytes);
+    v->in_client_msgs += in_msgs;
+    v->in_client_bytes += in_bytes;
+    v->out_client_msgs += out_msgs;
+    v->out_client_bytes += out_bytes;
+    v->in_msgs += in_msgs + load(&d->peer_in_msgs);
+    v->in_bytes += in_bytes + load(&d->peer_in_bytes);
+    v->out_msgs += out_msgs + load(&d->peer_out_msgs);
+    v->out_bytes += out_bytes + load(&d->peer_out_bytes);
+}
+
 void varz_gather(struct monitor *m, struct varz *v)
 {
     struct client_host *h = m->config.host;
@@ -53,10 +67,7 @@ void varz_gather(struct monitor *m, struct varz *v)
     for (unsigned i = 0; i < h->loops->count; i++) {
         const struct client_counters *n = &h->per_loop[i].counters;
         v->total_connections += load(&n->total);
-        v->in_msgs += load(&n->in_msgs);
-        v->in_bytes += load(&n->in_bytes);
-        v->out_msgs += load(&n->out_msgs);
-        v->out_bytes += load(&n->out_bytes);
+        add_traffic(v, n, &h->delivery->per_loop[i]);
         v->slow_consumers += load(&n->slow_consumers);
         v->stale += load(&n->stale);
         v->stalled += load(&n->stalled);
@@ -218,12 +229,12 @@ static void put_traffic(struct codec_json_writer *w, const struct varz *v)
     codec_json_put_uint(w, "leafnodes", v->leafs);
     codec_json_put_uint(w, "in_msgs", v->in_msgs);
     codec_json_put_uint(w, "in_bytes", v->in_bytes);
-    codec_json_put_uint(w, "in_client_msgs", v->in_msgs);
-    codec_json_put_uint(w, "in_client_bytes", v->in_bytes);
+    codec_json_put_uint(w, "in_client_msgs", v->in_client_msgs);
+    codec_json_put_uint(w, "in_client_bytes", v->in_client_bytes);
     codec_json_put_uint(w, "out_msgs", v->out_msgs);
     codec_json_put_uint(w, "out_bytes", v->out_bytes);
-    codec_json_put_uint(w, "out_client_msgs", v->out_msgs);
-    codec_json_put_uint(w, "out_client_bytes", v->out_bytes);
+    codec_json_put_uint(w, "out_client_msgs", v->out_client_msgs);
+    codec_json_put_uint(w, "out_client_bytes", v->out_client_bytes);
     codec_json_put_uint(w, "slow_consumers", v->slow_consumers);
     codec_json_put_uint(w, "stale_connections", v->stale);
     codec_json_put_uint(w, "stalled_clients", v->stalled);

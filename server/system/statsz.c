@@ -160,9 +160,9 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
     codec_json_put_int(w, "active_accounts", active_accounts(s));
     codec_json_put_uint(w, "subscriptions", v.subscriptions);
     put_traffic(w, "sent", v.out_msgs, v.out_bytes);
-    put_traffic(w, "sent_to_clients", v.out_msgs, v.out_bytes);
+    put_traffic(w, "sent_to_clients", v.out_client_msgs, v.out_client_bytes);
     put_traffic(w, "received", v.in_msgs, v.in_bytes);
-    put_traffic(w, "received_from_clients", v.in_msgs, v.in_bytes);
+    put_traffic(w, "received_from_clients", v.in_client_msgs, v.in_client_bytes);
     codec_json_put_uint(w, "slow_consumers", v.slow_consumers);
     if (v.slow_consumers > 0 && shared->slow.len > 0)
         put_raw(w, "slow_consumer_stats", shared->slow);
