@@ -295,6 +295,17 @@ static void test_first_retry_comes_soon(void)
     stop(&w);
 }
 
+/* The request may have gone to a server that died. */
+static void test_lost_request_is_repeated_soon(void)
+{
+    struct world w;
+    start(&w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    int64_t asked = w.rig.now;
+    await_request(&w);
+    CU_ASSERT(w.rig.now - asked < 6 * SECOND);
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -302,6 +313,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
+        UNIT_TEST(test_lost_request_is_repeated_soon),
         UNIT_TEST(test_reset_consumer_is_asked_again),
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),
         UNIT_TEST(test_first_retry_comes_soon),

@@ -8,16 +8,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND       INT64_C(1000000000)
-#define ANSWER_WAIT  (30 * SECOND)
-#define RESET_WAIT   (5 * SECOND) /* the consumer is there: it only has to begin anew */
-#define HEARTBEAT    SECOND
-#define INACTIVE     (10 * SECOND)
-#define ACK_WAIT     (INT64_C(22) * 3600 * SECOND)
-#define API_CREATE   "$JS.API.CONSUMER.CREATE."
-#define API_RESET    "$JS.API.CONSUMER.RESET."
-#define API_DELETE   "$JS.API.CONSUMER.DELETE."
-#define METADATA_MAX 3
+#define SECOND          INT64_C(1000000000)
+#define ANSWER_WAIT_MIN (5 * SECOND) /* doubles with each timeout in a row: the origin may only be slow */
+#define ANSWER_WAIT_MAX (30 * SECOND)
+#define HEARTBEAT       SECOND
+#define INACTIVE        (10 * SECOND)
+#define ACK_WAIT        (INT64_C(22) * 3600 * SECOND)
+#define API_CREATE      "$JS.API.CONSUMER.CREATE."
+#define API_RESET       "$JS.API.CONSUMER.RESET."
+#define API_DELETE      "$JS.API.CONSUMER.DELETE."
+#define METADATA_MAX    3
 /* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
 #define UNREACHABLE_FAILS 2
 
@@ -190,6 +190,12 @@ static enum js_error setup_error(const struct intake *in)
     return intake_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_SETUP_FAILED : JS_ERR_SOURCE_CONSUMER_SETUP_FAILED;
 }
 
+static int64_t answer_wait(const struct intake *in)
+{
+    int64_t wait = ANSWER_WAIT_MIN << (in->unanswered < 3 ? in->unanswered : 3);
+    return wait < ANSWER_WAIT_MAX ? wait : ANSWER_WAIT_MAX;
+}
+
 static void send_request(struct intake *in, int64_t now)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
@@ -208,7 +214,7 @@ static void send_request(struct intake *in, int64_t now)
                                      .hdr = codec_out_slice(&hdr),
                                      .data = codec_out_slice(&body)};
     in->state = INTAKE_ASKS;
-    in->at = now + (durable ? RESET_WAIT : ANSWER_WAIT);
+    in->at = now + (durable ? ANSWER_WAIT_MIN : answer_wait(in));
     if (!ok) {
         fail(in, setup_error(in), "insufficient resources", now);
     } else if (!sink->send(sink->ctx, &m)) {
@@ -473,6 +479,7 @@ void intake_answered(struct intake *in, const struct sourcing_letter *l, int64_t
     slice identity = SLICE_EMPTY;
     intake_deaf(in, &in->answers);
     in->error = (struct js_failure){0};
+    in->unanswered = 0;
     if (!js_document_read(&answer_table, &a, l->data, false, &why)) {
         in->error = why;
         intake_retry(in, true, now);
@@ -494,5 +501,6 @@ void intake_answered(struct intake *in, const struct sourcing_letter *l, int64_t
 
 void intake_unanswered(struct intake *in, int64_t now)
 {
+    in->unanswered++;
     intake_retry(in, true, now);
 }

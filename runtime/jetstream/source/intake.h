@@ -48,6 +48,7 @@ struct intake {
     struct codec_out deliver;  /* where it sends to */
     int64_t asked;             /* when it was last asked for; STORE_TIME_NONE: never */
     unsigned fails;            /* in a row */
+    unsigned unanswered;       /* the same for requests that timed out */
 
     /* how far it is */
     uint64_t seq;      /* of the origin's last message that was dealt with */
