@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "codec/bytes.h"
+#include <assert.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -13,6 +14,10 @@ enum { MAX_INFLIGHT = 10000 };
 
 struct js_api *js_api_new(const struct js_api_options *options)
 {
+    assert(options->meta != NULL && options->sink.run != NULL && options->sink.send != NULL);
+    assert(options->sink.interest != NULL && options->sink.usage != NULL);
+    assert(options->sink.random != NULL && options->sink.log != NULL);
+    assert(!options->clustered || (options->sink.whose != NULL && options->sink.alternates != NULL));
     struct js_api *api = calloc(1, sizeof(*api));
     if (api == NULL)
         return NULL;

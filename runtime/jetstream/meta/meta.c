@@ -1,9 +1,11 @@
 /* Accounts, and what all their streams take together. */
 #include "jetstream/meta/meta_i.h"
+#include <assert.h>
 #include <stdlib.h>
 
 struct meta *js_meta_new(const struct meta_options *options)
 {
+    assert(options->has_interest != NULL);
     struct meta *m = calloc(1, sizeof(*m));
     if (m != NULL)
         m->options = *options;

@@ -10,6 +10,7 @@
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 
+#include <assert.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -354,6 +355,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
 {
     struct js_node *node = h->shard->node;
     char hash[8];
+    assert(node->options.max_payload > 0 && node->options.max_pending > 0);
     hash_name8(h->account->name, hash);
     struct stream_options o = {.config = c,
                                .created = created,

@@ -2,6 +2,7 @@
 
 #include "jetstream/stream/clock_step.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -324,6 +325,9 @@ static void restart(struct sourcing *s, int64_t now)
 
 struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
 {
+    assert(o->stream != NULL && o->sink.send != NULL && o->sink.subscribe != NULL &&
+           o->sink.unsubscribe != NULL);
+    assert(o->sink.wake_at != NULL && o->sink.random != NULL && o->sink.log != NULL);
     struct sourcing *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;

@@ -1,6 +1,7 @@
 /* A stream's life, and what time does to it. */
 #include "jetstream/stream/stream_impl.h"
 
+#include <assert.h>
 #include <midge/quote.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -146,8 +147,20 @@ static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
     memcpy(out, all, sizeof(all));
 }
 
+static void assert_connected(const struct stream_options *o)
+{
+    (void)o;
+    assert(o->sink.answer != NULL && o->sink.republish != NULL && o->sink.batch_abandoned != NULL);
+    assert(o->sink.log != NULL && o->sink.wake_at != NULL);
+    assert(o->quota.server_has_room != NULL && o->quota.reserve != NULL && o->quota.changed != NULL);
+    assert(o->find_zone != NULL || !o->config->allow_msg_schedules);
+    assert(o->atomic_batches != NULL || !o->config->allow_atomic);
+    assert(o->fast_batches != NULL || !o->config->allow_batched);
+}
+
 struct stream *stream_new(const struct stream_options *o)
 {
+    assert_connected(o);
     struct stream *s = calloc(1, sizeof(*s));
     if (s == NULL)
         return NULL;

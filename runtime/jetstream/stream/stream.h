@@ -193,8 +193,8 @@ struct stream_options {
     struct ledger *atomic_batches; /* open ones of the whole server; they outlive the stream */
     struct ledger *fast_batches;
     struct stream_log log; /* propose NULL: one replica */
-    /* The clocks of a place by its IANA name, for cron patterns; false: there is no such place. NULL: UTC
-     * alone. */
+    /* Finds a time zone by its IANA name, for cron patterns; false: there is none. Required with schedules.
+     */
     bool (*find_zone)(void *ctx, slice name, struct schedule_zone *);
     void *zone_ctx;
     /* The positions of sources that the last stop has left (stream_sources_write): empty when there are none.
