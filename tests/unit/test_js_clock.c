@@ -72,6 +72,28 @@ static void test_ack_wait_keeps_its_length(void)
     }
 }
 
+static const char *publish_with_id(struct world *w)
+{
+    sim_client_send(w->reader, "HPUB S out.c 28 28\r\nNATS/1.0\r\nNats-Msg-Id: 1\r\n\r\n\r\n");
+    sim_client_expect(w->reader, "\"seq\":");
+    return sim_client_sync(w->reader);
+}
+
+static void test_duplicate_window_keeps_its_length(void)
+{
+    for (int64_t step = -STEP; step <= STEP; step += 2 * STEP) {
+        struct world w;
+        begin(&w, "{\"name\":\"S\",\"duplicate_window\":10000000000}");
+        publish_with_id(&w);
+        sim_env_skew(sim_server_env(w.server), step);
+        sim_server_run(w.server, 5 * SECOND);
+        CU_ASSERT_PTR_NOT_NULL(strstr(publish_with_id(&w), "duplicate"));
+        sim_server_run(w.server, 6 * SECOND);
+        CU_ASSERT_PTR_NULL(strstr(publish_with_id(&w), "duplicate"));
+        sim_server_free(w.server);
+    }
+}
+
 static void test_max_age_follows_the_wall_clock(void)
 {
     struct world w;
@@ -86,6 +108,7 @@ static void test_max_age_follows_the_wall_clock(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_heartbeats_go_on),
     UNIT_TEST(test_ack_wait_keeps_its_length),
+    UNIT_TEST(test_duplicate_window_keeps_its_length),
     UNIT_TEST(test_max_age_follows_the_wall_clock),
 };
 UNIT_MAIN("js_clock", tests)

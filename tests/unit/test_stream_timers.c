@@ -105,6 +105,21 @@ static void test_schedule_with_a_missing_zone_is_kept(void)
     }
 }
 
+/* No consumer wants anything here. The messages that fire only use up sequences. */
+static void test_interest_stream_keeps_its_schedules(void)
+{
+    struct stream_rig r;
+    rig_start(&r, SCHEDULES ",\"retention\":\"interest\"", "file");
+    rig_publish(&r, "s.a", "Nats-Schedule: @every 10s\n" TO, "");
+    rig_publish(&r, "s.b", "Nats-Schedule: @at 2000-01-01T00:00:00Z\n" TO, "");
+    stream_settled(r.stream, 1);
+    stream_check_interest(r.stream);
+    rig_pass(&r, 35 * SECOND);
+    CU_ASSERT_EQUAL(state_of(&r).msgs, 1);
+    CU_ASSERT_EQUAL(state_of(&r).last, 6);
+    rig_stop(&r);
+}
+
 /* Expiry is what gives a full account room again, so it cannot wait for room for its marker. */
 static void test_message_expires_though_its_marker_is_refused(void)
 {
@@ -123,6 +138,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_refused_schedule_fires_when_there_is_room),
     UNIT_TEST(test_schedule_beyond_max_age_is_refused),
     UNIT_TEST(test_schedule_with_a_missing_zone_is_kept),
+    UNIT_TEST(test_interest_stream_keeps_its_schedules),
     UNIT_TEST(test_message_expires_though_its_marker_is_refused),
 };
 UNIT_MAIN("stream_timers", tests)

@@ -1,6 +1,7 @@
 #include "jetstream/node/clock.h"
 
 #include "jetstream/node/node_i.h"
+#include "jetstream/stream/clock_step.h"
 
 #include <stdlib.h>
 
@@ -36,6 +37,7 @@ static void move_deadlines(struct hosted_stream *h, int64_t step)
         const struct hosted_consumer *c = h->consumers.items[i].value;
         consumer_clock_stepped(c->engine, step);
     }
+    stream_clock_stepped(h->engine, step, js_shard_now(h->shard));
     hosted_source_clock_stepped(h, step);
     h->ids_due += h->ids_due != 0 ? step : 0;
     h->schedules_due += h->schedules_due != 0 ? step : 0;

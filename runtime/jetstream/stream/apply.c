@@ -253,12 +253,21 @@ static enum stream_applied skip_it(struct stream *s, const struct draft *d, uint
     store_state(s->store, &st);
     *seq = st.last;
     accepted(s, d, *seq);
+    if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
+        schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, d->now);
     roll_up(s, d, *seq);
     answer_stored(d, *seq, false);
     return STREAM_APPLIED;
 }
 
 /* ---- entries ---- */
+
+bool draft_is_unwanted(const struct draft *d)
+{
+    struct stream *s = d->s;
+    return s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject) &&
+           !schedule_is_needed(s, d->hdr);
+}
 
 /* The leader's decision holds. If the last consumer of a kept message has left since, the message is removed
  * through the log like the others of that consumer. */
@@ -268,7 +277,7 @@ static bool lacks_interest(const struct draft *d)
     const struct stream_decision *decision = &d->entry->decision;
     if (decision->made && (decision->no_interest || !s->leads))
         return decision->no_interest;
-    bool none = s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject);
+    bool none = draft_is_unwanted(d);
     if (none && decision->made) {
         struct store_state st;
         store_state(s->store, &st);

@@ -5,6 +5,7 @@
  * part. Nothing else goes while they are being written: limits and rollups wait for the last one. So when the
  * power goes in between, what has arrived of the batch is cut off at the next start (recover.c), and the
  * stream is as it was. */
+#include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_impl.h"
 
 #include <inttypes.h>
@@ -91,6 +92,13 @@ void atomic_batches_drop(struct stream *s)
 {
     while (s->atomic != NULL)
         drop(s, &s->atomic);
+}
+
+void atomic_batches_clock_stepped(struct stream *s, int64_t step)
+{
+    time_shift(&s->atomic_at, step);
+    for (struct atomic_batch *b = s->atomic; b != NULL; b = b->next)
+        b->touched += step;
 }
 
 void atomic_batches_expire(struct stream *s, int64_t now)

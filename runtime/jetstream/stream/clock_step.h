@@ -13,4 +13,9 @@ static inline void time_shift(int64_t *time, int64_t step)
         *time += step;
 }
 
+struct stream;
+
+/* Moves the duplicate window, the timeouts of batches and maintenance. The caller gives the stream a turn. */
+void stream_clock_stepped(struct stream *, int64_t step, int64_t now);
+
 #endif

@@ -4,6 +4,7 @@
  * Each message is stored by itself. A batch here is only what its publisher has been told. With several
  * replicas its messages go to the log, and what they lead to is told when they come back from there. All
  * replicas follow that, so that the next leader can go on with the batch. */
+#include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_impl.h"
 
 #include <inttypes.h>
@@ -57,6 +58,13 @@ void fast_batches_drop(struct stream *s)
 {
     while (s->fast != NULL)
         drop(s, &s->fast);
+}
+
+void fast_batches_clock_stepped(struct stream *s, int64_t step)
+{
+    time_shift(&s->fast_at, step);
+    for (struct fast_batch *b = s->fast; b != NULL; b = b->next)
+        b->touched += step;
 }
 
 void fast_batches_expire(struct stream *s, int64_t now)

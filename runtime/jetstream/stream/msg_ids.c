@@ -138,6 +138,14 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
         (void)resize(t, t->cap / 4); /* else it stays large */
 }
 
+void msg_ids_shift(struct msg_ids *t, int64_t step, int64_t now)
+{
+    for (size_t i = 0; i < t->used; i++) {
+        struct msg_id *m = &t->ring[place_of(t, i)];
+        m->ts = m->ts < now - step ? wrap_add(m->ts, step) : now;
+    }
+}
+
 void msg_ids_undo(struct msg_ids *t, uint64_t last)
 {
     for (; t->used > 0; t->used--) {

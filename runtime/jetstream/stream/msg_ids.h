@@ -30,6 +30,8 @@ uint64_t msg_ids_find(const struct msg_ids *, slice id, int64_t now, int64_t win
 /* Forget at most `max` entries that are out of the window. *due: when the next one will be; INT64_MIN: there
  * is none. */
 void msg_ids_expire(struct msg_ids *, int64_t now, int64_t window, size_t max, int64_t *due);
+/* Moves the time of every entry by `step`, but not beyond `now`. */
+void msg_ids_shift(struct msg_ids *, int64_t step, int64_t now);
 /* Forget those above this sequence. */
 void msg_ids_undo(struct msg_ids *, uint64_t last);
 /* The sequence of the newest entry; 0: there is none. */

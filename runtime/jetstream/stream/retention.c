@@ -44,7 +44,7 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
 {
     slice subject;
     enum store_rc rc = store_subject_at(s->store, seq, &subject);
-    if (rc == STORE_OK && !is_needed(s, seq, subject, true))
+    if (rc == STORE_OK && !schedule_may_be_needed(s, subject, seq) && !is_needed(s, seq, subject, true))
         rc = let_go(s, seq);
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
@@ -126,7 +126,8 @@ static bool sweep(struct stream *s)
         return false;
     enum store_rc rc = store_batch(s->store, STORE_ALL, m->sweep_from, msg, SWEEP_PIECE, &count, &next);
     for (size_t i = 0; i < count; i++) {
-        if (msg[i].seq <= m->sweep_to && !is_needed(s, msg[i].seq, msg[i].subject, false))
+        if (msg[i].seq <= m->sweep_to && !schedule_is_needed(s, msg[i].hdr) &&
+            !is_needed(s, msg[i].seq, msg[i].subject, false))
             go[gone++] = msg[i].seq;
     }
     for (size_t i = 0; i < gone; i++)

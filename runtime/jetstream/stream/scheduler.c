@@ -32,7 +32,7 @@ static bool find_zone(const struct stream *s, const struct headers *h, struct sc
     *z = (struct schedule_zone){0};
     if (!header_found(h, HEADER_SCHEDULE_ZONE) || slice_eq_str(name, "UTC"))
         return true;
-    return name.len > 0 && s->options.find_zone(s->options.zone_ctx, name, z);
+    return name.len > 0 && s->options.find_zone != NULL && s->options.find_zone(s->options.zone_ctx, name, z);
 }
 
 /* When a message with these headers is due first; JS_OK and STORE_TIME_NONE: it is no schedule. */
@@ -188,6 +188,21 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     out->purge = slice_eq_str(next, "purge");
     if (next.len > 0 && !out->purge && js_time_read(next, &t))
         out->move_to = js_time_ns(t);
+}
+
+bool schedule_is_needed(const struct stream *s, slice hdr)
+{
+    return s->config.allow_msg_schedules && msg_has_schedule(hdr);
+}
+
+bool schedule_may_be_needed(const struct stream *s, slice subject, uint64_t seq)
+{
+    uint64_t held;
+    int64_t next;
+    if (!s->config.allow_msg_schedules)
+        return false;
+    return s->schedules == NULL || s->schedules_scan ||
+           (schedule_table_find(s->schedules, subject, &held, &next) && held == seq);
 }
 
 /* Never later than what is planned already, or those who keep storing schedules would put it off for ever. */

@@ -108,7 +108,7 @@ struct stream {
 
     struct mappings mappings;
     uint64_t mapped;    /* subjects so far */
-    int64_t warn_again; /* of copies that can not be sent */
+    int64_t warn_again; /* no warning about republishing or schedules before this time */
 
     /* For messages that are rewritten on their way, and their copies. */
     struct codec_out copy_subject;
@@ -234,6 +234,7 @@ enum verdict batch_check_first(struct draft *);
 bool atomic_publish(struct draft *);
 void atomic_batches_expire(struct stream *, int64_t now);
 void atomic_batches_drop(struct stream *);
+void atomic_batches_clock_stepped(struct stream *, int64_t step);
 int64_t batch_timeout(const struct stream *);
 
 /* ---- fast_place.c ---- */
@@ -267,6 +268,7 @@ void fast_lost(const struct draft *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
+void fast_batches_clock_stepped(struct stream *, int64_t step);
 
 /* ---- publish.c ---- */
 
@@ -276,6 +278,9 @@ bool propose_message(const struct draft *, const struct stream_entry *);
 void inflight_landed(struct draft *);
 
 /* ---- apply.c ---- */
+
+/* Does an interest stream have no use for the message, by the consumers that this server knows? */
+bool draft_is_unwanted(const struct draft *);
 
 /* The PubAck. */
 void answer_stored(const struct draft *, uint64_t seq, bool duplicate);
@@ -367,6 +372,10 @@ void purges_free(struct stream *);
 
 /* ---- scheduler.c ---- */
 
+/* Is the message a schedule? Then the stream itself needs it until it has fired, whatever consumers do. */
+bool schedule_is_needed(const struct stream *, slice hdr);
+/* The same by subject and sequence; true while that is not known yet. */
+bool schedule_may_be_needed(const struct stream *, slice subject, uint64_t seq);
 void schedules_stored(struct stream *, const struct store_msg *, int64_t now);
 /* Begin anew, from a picture of the table (may be empty) and the messages behind it. */
 /* Find them in the messages, a piece with each call: STORE_MORE or STORE_AGAIN until all are known. */
