@@ -170,8 +170,9 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .delivery = h->delivery,
         .accounts = &h->accounts,
         .dir = dir,
-        .max_memory = js->has_max_memory ? js->max_memory : memory_for_streams(),
-        .max_storage = js->has_max_storage ? js->max_storage : storage_for_streams(dir),
+        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : memory_for_streams(),
+        .max_storage =
+            js->has_max_storage && js->max_storage >= 0 ? js->max_storage : storage_for_streams(dir),
         .sync = js->sync == OPT_SYNC_INTERVAL ? STORE_SYNC_INTERVAL : STORE_SYNC_ALWAYS,
         .sync_interval_ns = js->sync == OPT_SYNC_INTERVAL ? js->sync_interval_ns : SYNC_INTERVAL,
         .keys = {.key = js->key,
@@ -221,8 +222,8 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
     const struct js_node_options *now = js_view_options(n);
     const struct js_node_limits limits = {
         .on = js->enabled,
-        .max_memory = js->has_max_memory ? js->max_memory : now->max_memory,
-        .max_storage = js->has_max_storage ? js->max_storage : now->max_storage,
+        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : now->max_memory,
+        .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage : now->max_storage,
         .server = limits_of(js),
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
