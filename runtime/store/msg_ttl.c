@@ -118,3 +118,10 @@ bool msg_has_schedule(slice hdr)
 {
     return msg_header(hdr, SLICE_LIT("Nats-Schedule")).len > 0;
 }
+
+bool msg_outlives_max_age(slice hdr, bool allow_ttl, bool markers)
+{
+    int64_t ttl = allow_ttl ? msg_ttl(hdr) : 0;
+    return ttl == STORE_TTL_NEVER ||
+           (ttl > 0 && markers && msg_header(hdr, SLICE_LIT("Nats-Marker-Reason")).len > 0);
+}

@@ -14,6 +14,10 @@ int64_t msg_ttl_parse(slice value);
 /* Of a header block: as above, but what is invalid or missing counts as 0, as the store treats it. */
 int64_t msg_ttl(slice hdr);
 
+/* Returns true if max_age does not apply to the message: its TTL is "never", or it is a subject delete
+ * marker, which lives for its own TTL. `markers`: the stream has such markers. */
+bool msg_outlives_max_age(slice hdr, bool allow_ttl, bool markers);
+
 /* That long after a time; INT64_MAX when it is beyond all time. */
 static inline int64_t time_after(int64_t ts, int64_t ns)
 {

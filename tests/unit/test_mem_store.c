@@ -216,7 +216,7 @@ static void test_expire_bounded(void)
     for (int i = 0; i < 10; i++)
         add(s, "a", "", "", NOW, 0);
     CU_ASSERT_EQUAL(store_expire(s, NOW + 2 * SECOND, 4, &due), STORE_OK);
-    CU_ASSERT(seen.msgs == 6 && due == NOW + 2 * SECOND + SECOND / 4);
+    CU_ASSERT(seen.msgs == 6 && due == NOW + 2 * SECOND);
     CU_ASSERT_EQUAL(store_expire(s, NOW + 2 * SECOND, 100, &due), STORE_OK);
     CU_ASSERT(seen.msgs == 0 && due == STORE_TIME_NONE);
     store_close(s, NOW);

@@ -34,6 +34,7 @@ struct mem_store {
     size_t ttl_sweep_at;
     struct store_work *works;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
+    uint64_t age_from;       /* every message below it is exempt from max_age */
     uint64_t written;        /* mark */
     uint64_t reported;       /* mark that `progress` was last called with */
 };

@@ -3,8 +3,10 @@
 #include "store/mem/mem.h"
 #include "store/msg_ttl.h"
 
-#define CHECK_MIN_NS INT64_C(250000000)  /* the next check is never due sooner */
+#define CHECK_MIN_NS INT64_C(250000000)  /* the next check is not due sooner, unless work remains */
 #define HAND_AGAIN   INT64_C(2000000000) /* an expired message that is still there is handed up again */
+#define WAITING_MAX  8192                /* handed up and not removed yet: with more, expiry pauses */
+#define WAITING_NS   INT64_C(5000000)
 #define SWEEP_MIN    1024
 
 static bool over(int64_t limit, uint64_t value)
@@ -113,6 +115,7 @@ struct check {
     int64_t now;
     size_t left; /* removals that this call may still do */
     int64_t due;
+    int64_t resume; /* when to continue work that is due already; or STORE_TIME_NONE */
 };
 
 static void due_at(struct check *c, int64_t at)
@@ -154,25 +157,34 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
     return STORE_OK;
 }
 
-/* From the front up to the first message that is young enough. A TTL of "never" is passed over. */
+/* Removes from the front up to the first message that is young enough. */
 static enum store_rc expire_age(struct check *c)
 {
     struct mem_store *ms = c->ms;
     int64_t age = ms->limits.max_age_ns, cutoff = c->now < INT64_MIN + age ? INT64_MIN : c->now - age;
     enum store_rc rc = STORE_OK;
-    uint64_t seq = ms->first;
-    for (; rc == STORE_OK && c->left > 0 && pages_next(&ms->pages, seq, &seq); seq++) {
+    bool markers = ms->limits.marker_ttl_ns > 0, passed = false;
+    size_t waiting = 0;
+    uint64_t seq = ms->first > ms->age_from ? ms->first : ms->age_from;
+    for (; rc == STORE_OK && c->left > 0 && waiting < WAITING_MAX && pages_next(&ms->pages, seq, &seq);
+         seq++) {
         const struct mem_msg *m = pages_get(&ms->pages, seq);
         if (m->ts > cutoff) {
             due_at(c, time_after(m->ts, age));
             return STORE_OK;
         }
-        bool stays = ms->limits.allow_ttl && msg_ttl(mem_hdr(m)) == STORE_TTL_NEVER;
-        if (!stays && !handed_lately(c, seq))
+        if (msg_outlives_max_age(mem_hdr(m), ms->limits.allow_ttl, markers)) {
+            ms->age_from = passed ? ms->age_from : seq + 1;
+            continue;
+        }
+        passed = markers; /* it stays until the owner removes it */
+        if (handed_lately(c, seq))
+            waiting++;
+        else
             rc = let_go(c, seq, STORE_EXPIRED_AGE);
     }
-    if (c->left == 0)
-        due_at(c, c->now);
+    if (c->left == 0 || waiting >= WAITING_MAX)
+        c->resume = c->left == 0 ? c->now : c->now + WAITING_NS;
     return rc;
 }
 
@@ -182,7 +194,7 @@ static enum store_rc expire_ttl(struct check *c)
     while (ms->ttl.count > 0 && ms->ttl.item[0].at <= c->now) {
         uint64_t seq = ms->ttl.item[0].seq;
         if (c->left == 0) {
-            due_at(c, c->now);
+            c->resume = c->now;
             return STORE_OK;
         }
         expiry_heap_pop(&ms->ttl);
@@ -202,7 +214,7 @@ static enum store_rc expire_ttl(struct check *c)
 enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
 {
     struct mem_store *ms = mem_of(s);
-    struct check c = {.ms = ms, .now = now, .left = max, .due = STORE_TIME_NONE};
+    struct check c = {.ms = ms, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
     enum store_rc rc = ms->limits.max_age_ns > 0 ? expire_age(&c) : STORE_OK;
     if (rc == STORE_OK && ms->limits.allow_ttl)
         rc = expire_ttl(&c);
@@ -211,6 +223,8 @@ enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next
     *next_due = c.due;
     if (c.due != STORE_TIME_NONE && c.due < now + CHECK_MIN_NS)
         *next_due = now + CHECK_MIN_NS;
+    if (c.resume != STORE_TIME_NONE)
+        *next_due = c.resume;
     return rc;
 }
 
@@ -225,6 +239,7 @@ enum store_rc mem_update(struct store *s, const struct store_limits *l, slice me
     struct mem_store *ms = mem_of(s);
     struct store_limits old = ms->limits;
     ms->limits = *l;
+    ms->age_from = 0;
     enum store_rc rc = STORE_OK;
     if (l->allow_ttl && !old.allow_ttl)
         rc = collect_ttls(ms);

@@ -219,6 +219,7 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
 enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t budget, struct store_cursor *c)
 {
     struct mem_store *ms = mem_of(s);
+    ms->age_from = 0;
     struct tally t = {.ms = ms};
     enum store_rc rc = STORE_OK;
     uint64_t seq;
