@@ -146,12 +146,11 @@ static void take(struct crash_book *b, const struct crash_fate *f)
 /* What the messages that are there tell of those that are not. */
 struct sight {
     uint64_t youngest; /* the last operation that is seen in them */
-    uint64_t risen;    /* so many had gone by a limit */
 };
 
 /* What is there may be there: each message goes into b->n anew. */
 static void judge_present(struct crash_book *b, struct store *s, const struct store_state *st, uint64_t acked,
-                          struct sight *seen)
+                          bool ordered, struct sight *seen)
 {
     b->n.count = 0;
     b->n.bytes = 0;
@@ -167,14 +166,13 @@ static void judge_present(struct crash_book *b, struct store *s, const struct st
         const struct crash_fate *f = recognize(b, &got);
         if (f == NULL)
             crash_fail(b, "message %llu was never stored like this", (unsigned long long)seq);
-        else if (f->died != 0 && f->died <= acked && !f->by_limit)
+        else if (f->died != 0 && f->died <= acked && (ordered || !f->by_limit))
             crash_fail(b, "message %llu (operation %llu) was removed by operation %llu and is back",
                        (unsigned long long)seq, (unsigned long long)f->born, (unsigned long long)f->died);
         else
             take(b, f);
         if (f == NULL)
             continue;
-        seen->risen += f->died != 0 && f->by_limit;
         seen->youngest = f->born > seen->youngest ? f->born : seen->youngest;
     }
 }
@@ -197,41 +195,15 @@ static bool stream_is_full(const struct crash_book *b, const struct store_state 
            (l->max_bytes > 0 || (l->max_msgs > 0 && st->msgs == (uint64_t)l->max_msgs));
 }
 
-/* A younger one that a limit had removed is not there, but may have been: by bytes, one that is too large for
- * the room that is left pushes out all before it, and then itself. */
-static bool rose_and_went(const struct crash_book *b, const struct store_state *st,
-                          const struct crash_fate *f)
-{
-    for (size_t i = 0; b->n.limits.max_bytes > 0 && i < b->fates; i++) {
-        const struct crash_fate *g = &b->fate[i];
-        if (g->died != 0 && g->by_limit && g->born > f->born && g->m.seq < st->first)
-            return true;
-    }
-    return false;
-}
-
-/* A limit has taken it for one that should not be there.
- *
- * Nothing records a removal by a subject's limit. When younger messages of the subject are removed, too, and
- * then all state but the blocks is lost, such a message is back, and in a full stream the oldest goes.
- * Without order the same may follow from a removal that the power has undone, though what came after it is
- * there. */
+/* Only without order can a limit have taken a message in place of another: the power cut has undone a
+ * removal, although later appends are there. */
 static bool crowded_out(const struct crash_book *b, const struct store_state *st, const struct crash_fate *f,
-                        bool ordered, struct sight *seen)
+                        bool ordered)
 {
-    const struct store_limits *l = &b->n.limits;
-    bool full = stream_is_full(b, st, f);
-    if (!ordered)
-        return full || subject_is_full(b, f);
-    if (!full || l->max_per_subject <= 0)
-        return false;
-    if (seen->risen == 0)
-        return rose_and_went(b, st, f);
-    seen->risen -= l->max_bytes <= 0; /* by bytes one may push out several */
-    return true;
+    return !ordered && (stream_is_full(b, st, f) || subject_is_full(b, f));
 }
 
-/* Whose removal was in flight may have risen and gone again by a limit, which nothing records. */
+/* A removal that was in flight may have been undone, and then have been repeated by a limit. */
 static void settle_absence(const struct crash_book *b, const struct store_state *st, struct crash_fate *f,
                            uint64_t acked)
 {
@@ -246,7 +218,7 @@ static void judge_absent(struct crash_book *b, const struct store_state *st, uin
 {
     for (size_t i = 0; i < b->fates; i++) {
         struct crash_fate *f = &b->fate[i];
-        if (lives(b, f) || f->died != 0 || crowded_out(b, st, f, ordered, seen))
+        if (lives(b, f) || f->died != 0 || crowded_out(b, st, f, ordered))
             continue;
         if (f->born <= acked)
             crash_fail(b, "message %llu (operation %llu) was acknowledged and is lost",
@@ -257,7 +229,7 @@ static void judge_absent(struct crash_book *b, const struct store_state *st, uin
     }
     for (size_t i = 0; i < b->fates; i++) {
         struct crash_fate *f = &b->fate[i];
-        bool back = lives(b, f) && f->died != 0 && !f->by_limit;
+        bool back = lives(b, f) && f->died != 0;
         if (ordered && back && f->died < seen->youngest)
             crash_fail(b,
                        "message %llu was removed by operation %llu and is back, though later ones are there",
@@ -323,7 +295,7 @@ bool crash_book_judge(struct crash_book *b, struct store *s, uint64_t acked, boo
     struct store_state st;
     struct sight seen = {0};
     store_state(s, &st);
-    judge_present(b, s, &st, acked, &seen);
+    judge_present(b, s, &st, acked, ordered, &seen);
     judge_absent(b, &st, acked, ordered, &seen);
     if (!weak)
         judge_last(b, &st, acked);

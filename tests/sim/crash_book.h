@@ -4,13 +4,14 @@
  * that brought it, the operation that removed it, and which operations have been acknowledged as durable.
  * From that it judges a recovered store, message by message:
  *
- *  - what an acknowledged operation brought and none removed is there, byte for byte (but where removals by a
- *    subject's limit have come back, the stream's own limits may have taken its oldest messages instead);
- *  - what an acknowledged operation removed is gone (but removals by limits may come back: nothing records
- *    them, as in the Go server);
+ *  - what an acknowledged operation stored and none removed is there, byte for byte;
+ *  - what an acknowledged operation removed is gone, also if a limit removed it;
  *  - what was in flight is there as a whole or not at all, and nothing without everything before it, removals
  *    included;
  *  - nothing else is there, and every total is what a recount says.
+ *
+ * A store that does not fsync can lose a record and keep later ones. Only then may a removal by a limit be
+ * undone, and a limit take another message in its place.
  *
  * Then it takes the recovered state as the new truth. Aborts when out of memory. */
 #ifndef SIM_CRASH_BOOK_H
@@ -22,7 +23,7 @@ struct crash_fate {
     struct naive_msg m;
     uint64_t born;
     uint64_t died; /* 0: it lives */
-    bool by_limit; /* died by a limit: may come back */
+    bool by_limit; /* died by a limit */
 };
 
 struct crash_note {

@@ -98,7 +98,7 @@ static void do_remove(struct crash_stream *t)
     uint64_t seq = make_seq(t);
     enum store_remove_how how = (enum store_remove_how)crash_below(t->m, 3);
     if (how == STORE_REMOVE_LIMIT && t->book.n.count > 0)
-        seq = t->book.n.msg[0].seq; /* nothing records it, and limits take the first */
+        seq = t->book.n.msg[0].seq; /* limits take the first */
     bool got = false, want;
     crash_book_begin(&t->book);
     enum store_rc rc = naive_remove(&t->book.n, seq, &want);

@@ -43,8 +43,7 @@ static void on_log(void *ctx, int level, const char *line)
     struct crash_stream *t = ctx;
     (void)level;
     t->hole |= strstr(line, "damaged bytes at offset") != NULL;
-    /* The one is made up for by store_maintain, with the other the store was loaded anew. */
-    if (strstr(line, "could not be enforced") != NULL || strstr(line, "was erased in spite of") != NULL)
+    if (strstr(line, "could not be enforced") != NULL) /* store_maintain makes up for it */
         t->failed = t->book.frozen = true;
     TRACE(t->m, "    log: %s\n", line);
 }
@@ -386,21 +385,14 @@ static void recover_again(struct crash_world *m)
     for (size_t i = 0; i < m->streams; i++)
         all_safe = all_safe && m->stream[i].o.sync == STORE_SYNC_ALWAYS;
     crash_go_off(m, all_safe && crash_one_in(m, 2));
-    bool power =
-        m->cut; /* then what a limit has removed may come back: nothing but index.db may have known it */
     m->cut = false;
     crash_down(m);
     sim_disk_start(m->disk);
     TRACE(m, "  up again\n");
     if (!crash_up(m))
         crash_fail(&m->stream[0].book, "the second recovery fails");
-    for (size_t i = 0; i < m->streams && m->report[0] == 0; i++) {
-        struct crash_stream *t = &m->stream[i];
-        if (power || t->book.n.limits.max_per_subject > 0)
-            crash_judge(t, false);
-        else
-            crash_look(t);
-    }
+    for (size_t i = 0; i < m->streams && m->report[0] == 0; i++)
+        crash_look(&m->stream[i]);
 }
 
 void crash_after_loss(struct crash_world *m)

@@ -67,6 +67,21 @@ static void test_failing_calls(void)
     run_seeds(true);
 }
 
+/* Histories that once lost or revived a message. */
+static void test_former_failures(void)
+{
+    static const uint64_t seeds[] = {248, 874, 1313, 1377, 2435};
+    for (size_t i = 0; i < 2 * sizeof seeds / sizeof seeds[0]; i++) {
+        char report[512];
+        struct crash_model_counts c = {0};
+        struct crash_model_options o = {.seed = seeds[i / 2], .ops = OPS_DEFAULT, .faults = i % 2 == 1};
+        if (!crash_model_run(&o, &c, report, sizeof report)) {
+            printf("seed %llu: %s\n", (unsigned long long)o.seed, report);
+            CU_FAIL("a former failure is back");
+        }
+    }
+}
+
 static void test_bit_rot(void)
 {
     unsigned long long first, last;
@@ -93,5 +108,5 @@ static void test_bit_rot(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts), UNIT_TEST(test_failing_calls),
-                                         UNIT_TEST(test_bit_rot)};
+                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_bit_rot)};
 UNIT_MAIN("store crash", tests)

@@ -365,26 +365,32 @@ static void test_failed_write(void)
     }
 }
 
-/* An erase that is refused has changed nothing: no tombstone is left of it. */
+/* An erase whose tombstone cannot be synced has changed nothing. One that cannot overwrite the record has
+ * removed the message, and reports the error. */
 static void test_refused_erase(void)
 {
-    struct rig r;
-    bool removed;
-    start(&r, 1);
-    up(&r);
-    put(&r, "aa");
-    fail(&r, SIM_OP(SIM_RENAME), "*.blk.tmp", 0, 0);
-    CU_ASSERT_EQUAL(store_remove(r.s, 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
-    CU_ASSERT_FALSE(removed);
-    CHECK(&r, 1, 2);
-    sim_disk_heal(r.sim);
-    die(&r, true);
-    CHECK(&r, 1, 2);
-    stop(&r);
+    for (unsigned syncs = 0; syncs < 2; syncs++) {
+        struct rig r;
+        bool removed;
+        start(&r, 1);
+        up(&r);
+        put(&r, "aa");
+        CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        sim_disk_fail(r.sim, (struct sim_disk_rule){
+                                 .ops = SIM_OP(SIM_SYNC), .after = syncs, .times = 1, .error = -EIO});
+        CU_ASSERT_EQUAL(store_remove(r.s, 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
+        CU_ASSERT_FALSE(removed);
+        for (int life = 0; life < 2; life++) {
+            CU_ASSERT(has(&r, 1) == (syncs == 0) && has(&r, 2));
+            die(&r, true);
+        }
+        CU_ASSERT_EQUAL(r.lost_first, 0);
+        stop(&r);
+    }
 }
 
 /* The last message is erased, and the tombstone that remembers its sequence can not be written: at once, or
- * when it goes to the disk. */
+ * when it goes to the disk. The erase fails, and can be repeated. */
 static void test_erased_last_without_tombstone(void)
 {
     static const enum sim_disk_op ops[] = {SIM_OPEN, SIM_RESERVE, SIM_WRITE, SIM_SYNC};
@@ -396,10 +402,11 @@ static void test_erased_last_without_tombstone(void)
             put(&r, others > 0 ? "aaaa" : "a");
             CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
             fail(&r, SIM_OP(ops[op]), others > 0 ? "*/3.blk" : "*/2.blk", 0, 0);
-            drop(&r, others > 0 ? 4 : 1, STORE_REMOVE_ERASE);
-            store_sync_now(r.s); /* fails or not */
+            bool removed;
+            CU_ASSERT_EQUAL(store_remove(r.s, others > 0 ? 4 : 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
             sim_disk_heal(r.sim);
             CU_ASSERT_EQUAL(store_maintain(r.s, NOW), STORE_OK);
+            drop(&r, others > 0 ? 4 : 1, STORE_REMOVE_ERASE);
             CU_ASSERT_FALSE(has(&r, others > 0 ? 4 : 1));
             if (others > 0 && op % 2 == 0) /* the ones before go, too */
                 for (uint64_t seq = 1; seq <= 3; seq++)

@@ -133,7 +133,9 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     struct policy_state *p = &s->policy;
     const struct stream_policy configured = stream_policy_of(next);
     bool at_once = !p->ordered && !p->suspended;
-    enum store_rc rc = at_once ? store_update(s->store, &configured.limits, meta, now)
+    struct store_limits limits = configured.limits;
+    limits.restored = next == &s->config; /* at the start */
+    enum store_rc rc = at_once ? store_update(s->store, &limits, meta, now)
                                : store_update(s->store, &p->in_store, meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && !p->ordered)
         p->current = configured;

@@ -81,6 +81,8 @@ enum store_rc fs_new_block(struct file_store *fs)
         rc = STORE_NO_MEMORY;
     if (rc != STORE_OK)
         block_free(b);
+    else if (fs->block_count > 1)
+        fs_may_need_care(fs->blocks[fs->block_count - 2]);
     return rc;
 }
 
@@ -221,7 +223,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     if (rc != STORE_OK)
         return rc;
     uint64_t seq = fs->last + 1;
-    unsigned generation = fs->generation;
+    unsigned generation = fs->generation, failures = fs->failures;
     struct block *b;
     rc = prepare(fs, a, seq, size, &b);
     if (rc != STORE_OK)
@@ -248,7 +250,9 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
         fs->over_limits = true;
     }
     fs_relieve(fs);
-    return fs->generation == generation ? STORE_OK : fs_rollback_cause(fs);
+    /* A reload after a failed write has rolled the message back. One after damage was found has kept it. */
+    bool kept = fs->failures == failures && fs->failed == STORE_OK && fs->last >= seq;
+    return fs->generation == generation || kept ? STORE_OK : fs_rollback_cause(fs);
 }
 
 /* A record without subject and body at the end of the last block. */
@@ -258,17 +262,19 @@ static enum store_rc append_mark(struct file_store *fs, enum record_kind kind, u
     enum store_rc rc = fs_room(fs, RECORD_MIN, out);
     if (rc != STORE_OK)
         return rc;
+    if (kind == RECORD_TOMBSTONE && is_floor_time(ts))
+        ts = FLOOR_TIME + (int64_t)(*out)->raw;
     record_encode_mark(tail_of(*out), &(*out)->hash, kind, seq, ts);
     grown_by(*out, RECORD_MIN, seq);
     fs_changed(fs);
     return STORE_OK;
 }
 
-enum store_rc fs_tombstone(struct file_store *fs, uint64_t seq, int64_t ts)
+enum store_rc fs_put_tombstone(struct file_store *fs, uint64_t seq, int64_t ts)
 {
     struct block *b;
     enum store_rc rc = append_mark(fs, RECORD_TOMBSTONE, seq, ts, &b);
-    if (rc == STORE_OK && seq < b->first && seq > b->tomb_max)
+    if (rc == STORE_OK && (seq < b->first || is_floor_time(ts)) && seq > b->tomb_max)
         b->tomb_max = seq;
     return rc;
 }

@@ -24,6 +24,7 @@ void block_free(struct block *b)
     if (b->file != NULL)
         storage_file_release(b->file);
     seqset_free(&b->deleted);
+    seqset_free(&b->kept);
     crypt_forget(&b->key);
     free(b);
 }

@@ -92,7 +92,7 @@ static enum store_rc remove_range(struct file_store *fs, uint64_t first, uint64_
             rc = fs_drop_block(fs, b);
         } else {
             first = run_first + 1;
-            rc = fs_remove_message(fs, b, run_first, STORE_REMOVE);
+            rc = fs_remove_message(fs, b, run_first, REMOVAL_TOMBSTONE);
         }
     }
     return rc;

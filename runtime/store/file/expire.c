@@ -1,12 +1,14 @@
 /* Messages whose time has passed: by the stream's max_age, or by a TTL of their own.
  *
  * With subject delete markers nothing is removed here: a message is handed up, and again if it is still there
- * after two seconds. The next check is never due sooner than 250 ms from now. */
+ * after two seconds. Unless a call runs out of budget, the next one is due in 250 ms at the soonest. */
 #include "store/file/fs.h"
 
 #include "store/msg_ttl.h"
 
 #define CHECK_MIN_NS 250000000LL
+#define WAITING_MAX  8192 /* handed up and not removed yet: with more, expiry pauses */
+#define WAITING_NS   5000000LL
 #define HAND_AGAIN   2000000000LL
 
 struct expire_run {
@@ -14,6 +16,7 @@ struct expire_run {
     int64_t now;
     size_t left; /* removals that this call may still do */
     int64_t due;
+    int64_t resume; /* when to continue work that is due already; or STORE_TIME_NONE */
     bool whole_blocks;
 };
 
@@ -31,7 +34,8 @@ static enum store_rc let_go(struct expire_run *x, struct block *b, const struct 
     uint64_t seq = m->seq;
     x->left--;
     if (fs->limits.marker_ttl_ns <= 0)
-        return fs_remove_message(fs, b, seq, why == STORE_EXPIRED_AGE ? STORE_REMOVE_LIMIT : STORE_REMOVE);
+        return fs_remove_message(
+            fs, b, seq, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
     struct seqmap_entry *handed = seqmap_put(&fs->handed_up, seq);
     if (handed == NULL)
         return STORE_NO_MEMORY;
@@ -74,37 +78,40 @@ static bool block_goes_whole(const struct expire_run *x, const struct block *b, 
            (!x->fs->limits.allow_ttl || (b->ttls == 0 && x->fs->ttl_counts_known));
 }
 
-/* From the front, in order, up to the first message that is young enough. A TTL of "never" is passed over. */
+/* Removes from the front, in order, up to the first message that is young enough. */
 static enum store_rc expire_age(struct expire_run *x)
 {
     struct file_store *fs = x->fs;
     int64_t age = fs->limits.max_age_ns;
     int64_t cutoff = x->now < INT64_MIN + age ? INT64_MIN : x->now - age;
-    uint64_t seq = fs->first;
-    while (x->left > 0 && fs->msg_count > 0 && (seq = next_live(fs, seq)) != 0) {
+    size_t waiting = 0;
+    bool passed = false; /* a message that is not exempt stays for now, so age_from must not advance */
+    uint64_t seq = fs->first > fs->age_from ? fs->first : fs->age_from;
+    for (; x->left > 0 && waiting < WAITING_MAX && (seq = next_live(fs, seq)) != 0; seq++) {
         struct block *b = block_of(fs, seq);
         struct store_msg m;
-        if (block_goes_whole(x, b, cutoff)) {
-            seq = b->last + 1;
-            enum store_rc dropped = fs_drop_block(fs, b);
-            if (dropped != STORE_OK)
-                return dropped;
-            continue;
-        }
-        enum store_rc rc = block_message(b, seq, &m);
-        if (rc == STORE_OK && m.ts > cutoff) {
+        enum store_rc rc = STORE_OK;
+        if (handed_lately(x, seq)) {
+            waiting++;
+        } else if (block_goes_whole(x, b, cutoff)) {
+            seq = b->last;
+            rc = fs_drop_block(fs, b);
+        } else if ((rc = block_message(b, seq, &m)) != STORE_OK) {
+            passed = true; /* it is damaged, and may be repaired */
+        } else if (m.ts > cutoff) {
             due_at(x, time_after(m.ts, age));
             break;
-        }
-        if (rc == STORE_OK && !handed_lately(x, seq) &&
-            !(fs->limits.allow_ttl && msg_ttl(m.hdr) == STORE_TTL_NEVER))
+        } else if (!msg_outlives_max_age(m.hdr, fs->limits.allow_ttl, fs->limits.marker_ttl_ns > 0)) {
             rc = let_go(x, b, &m, STORE_EXPIRED_AGE);
+            passed |= fs->limits.marker_ttl_ns > 0;
+        } else if (waiting == 0 && !passed) {
+            fs->age_from = seq + 1;
+        }
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;
-        seq++;
     }
-    if (x->left == 0)
-        due_at(x, x->now);
+    if (x->left == 0 || waiting >= WAITING_MAX)
+        x->resume = x->left == 0 ? x->now : x->now + WAITING_NS;
     return STORE_OK;
 }
 
@@ -116,7 +123,7 @@ static enum store_rc expire_ttl(struct expire_run *x)
         struct block *b = block_of(fs, e.seq);
         struct store_msg m;
         if (x->left == 0) {
-            due_at(x, x->now);
+            x->resume = x->now;
             return STORE_OK;
         }
         expiry_heap_pop(&fs->ttl);
@@ -154,16 +161,21 @@ enum store_rc fs_expire(struct store *s, int64_t now, size_t max, int64_t *next_
         return STORE_CLOSED;
     if (fs->failed != STORE_OK)
         return fs->failed;
-    struct expire_run x = {.fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE};
+    struct expire_run x = {
+        .fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
     enum store_rc rc = fs->limits.max_age_ns > 0 ? expire_age(&x) : STORE_OK;
     if (rc == STORE_OK && fs->limits.allow_ttl)
         rc = expire_ttl(&x);
+    if (rc == STORE_OK && x.resume == STORE_TIME_NONE)
+        rc = fs_record_removals(fs);
     if (rc != STORE_OK)
         due_at(&x, now); /* what could not go is to be tried again */
     if (fs->msg_count == 0)
         seqmap_free(&fs->handed_up);
     if (x.due != STORE_TIME_NONE)
         *next_due = x.due < now + CHECK_MIN_NS ? now + CHECK_MIN_NS : x.due;
+    if (rc == STORE_OK && x.resume != STORE_TIME_NONE)
+        *next_due = x.resume;
     fs_relieve(fs);
     return rc;
 }

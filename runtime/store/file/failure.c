@@ -8,6 +8,7 @@ void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 {
     fs->failure = fs->last_failure = rc;
     fs->refused = refused;
+    fs->failures += refused == 0;
 }
 
 enum store_rc fs_rollback_cause(const struct file_store *fs)
@@ -33,5 +34,5 @@ void fs_status(struct store *s, struct store_status *st)
 {
     const struct file_store *fs = fs_of(s);
     st->failure = fs->failed != STORE_OK ? fs->failed : fs->failure;
-    st->backlog = fs->backlog_of_blocks && st->failure == STORE_OK;
+    st->backlog = fs->maintain_left > 0 && st->failure == STORE_OK;
 }

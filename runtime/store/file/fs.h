@@ -44,6 +44,20 @@
 struct file_store;
 struct block;
 
+/* A floor is a tombstone that also removes every earlier sequence (tombstones.c). Its timestamp is FLOOR_TIME
+ * plus its offset in the block, a time in the year 1754. The offset makes two floors differ: index.db knows
+ * the end of the last block by the checksum of the last record. */
+#define FLOOR_TIME (RECORD_TIME_NONE + 1)
+
+static inline bool is_floor_time(int64_t ts)
+{
+    return ts >= FLOOR_TIME && ts <= FLOOR_TIME + (int64_t)UINT32_MAX;
+}
+static inline bool record_is_floor(const struct record *r)
+{
+    return r->kind == RECORD_TOMBSTONE && is_floor_time(r->ts);
+}
+
 /* ---- images (cache.c) ---- */
 
 /* Bytes that an image and a write under way share. */
@@ -167,14 +181,16 @@ struct block {
     struct seqset deleted; /* above first, up to last */
     uint64_t ttls;         /* messages with a TTL that were ever put here; an upper bound */
     uint64_t schedules;
-    uint64_t tomb_max; /* highest tombstone for a sequence below the block's own; 0: none */
-    uint64_t top;      /* highest sequence that any record in the file names, or more; 0: none */
-    bool tombs_known;  /* tomb_max and top are right (false: opened from index.db and never read) */
-    bool compressed;   /* on disk */
-    bool no_gain;      /* a compaction did not help; reset by a removal */
-    bool needs_sync;   /* bytes were written that are not synced */
-    bool new_name;     /* its folder entry is not synced */
-    bool read_self;    /* fetching it has failed: the next to ask reads it, and finds out why */
+    uint64_t tomb_max;   /* highest tombstone for a sequence below the block's own; 0: none */
+    uint64_t top;        /* highest sequence that any record in the file names, or more; 0: none */
+    uint64_t tomb_bytes; /* of the tombstones that were still needed when maintenance last looked */
+    struct seqset
+        kept; /* if not empty: the only messages that have a record in the file (after a compaction) */
+    bool tombs_known; /* tomb_max and top are right (false: opened from index.db and never read) */
+    bool compressed;  /* on disk */
+    bool needs_sync;  /* bytes were written that are not synced */
+    bool new_name;    /* its folder entry is not synced */
+    bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
     bool damaged;    /* some of its records are: what is lost was reported, and it is not rewritten unasked */
     bool key_waits;  /* it is N.key.new that `key` is from */
     bool key_loaded; /* `key` is valid, or the file is known to be plain */
@@ -272,6 +288,10 @@ struct file_store {
     bool may_ask;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
+    bool floor_due;           /* messages were removed from the front since the last floor */
+    struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
+    int64_t opened_at;        /* a reload repeats the expiry that the opening did */
+    uint64_t age_from;        /* every message below it is exempt from max_age */
 
     uint64_t backlog; /* bytes of records that are not durable yet */
     uint64_t written; /* mark */
@@ -290,7 +310,7 @@ struct file_store {
     enum store_rc failure;      /* store_status.failure */
     enum store_rc last_failure; /* the same, but never cleared */
     size_t refused;             /* size of a record for which there was no space; 0: none */
-    bool backlog_of_blocks;     /* store_status.backlog */
+    unsigned failures;          /* counts those that were followed by a rollback */
     bool closed;
     bool hidden;           /* its folder has another name, and is being removed */
     bool index_stale;      /* something changed since index.db was written */
@@ -303,6 +323,9 @@ struct file_store {
     int64_t index_due;
     int64_t sync_due;
     size_t maintain_at;    /* block to look at next */
+    size_t maintain_left;  /* blocks to look at without delay: store_status.backlog */
+    int64_t minor_at;      /* when a compaction of little use was last done */
+    bool reclaimed;        /* records were deleted from the disk since `tomb_bytes` were last reset */
     uint64_t idle_mark;    /* `written` when it was last seen to change ... */
     int64_t idle_since;    /* ... and when */
     uint32_t next_number;  /* of a new block, at least */
@@ -447,12 +470,46 @@ enum store_rc fs_skip(struct store *, uint64_t first, uint64_t count, bool came,
 /* A block at the end that has room for n bytes and an image to append to: the present one or a new one. */
 enum store_rc fs_room(struct file_store *, size_t n, struct block **);
 enum store_rc fs_new_block(struct file_store *);
+/* Appends a tombstone record as it is given: a floor if is_floor_time(ts). */
+enum store_rc fs_put_tombstone(struct file_store *, uint64_t seq, int64_t ts);
+
+/* tombstones.c */
+/* Records the removal of one sequence, after the removals that are not recorded yet. */
 enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
+static inline bool fs_has_unrecorded(const struct file_store *fs)
+{
+    return fs->floor_due || fs->unrecorded.count > 0;
+}
+/* Writes the floor and the tombstones that are due. After a failure the rest stays due. */
+enum store_rc fs_record_removals(struct file_store *);
+/* The tombstones of one block that must outlive it. */
+struct needed_tombstones {
+    struct seqset seqs;
+    uint64_t oldest; /* fs_oldest_record */
+};
+/* Finds them in the block's whole image. The caller frees out->seqs in any case. */
+enum store_rc fs_find_needed(const struct block *, const struct image *, struct needed_tombstones *out);
+bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
+/* Copies the block's needed tombstones to the end of the stream, so that its file can be deleted. If they
+ * take more than `most` bytes, only sets the block's tomb_bytes. */
+enum store_rc fs_carry_tombstones(struct block *, uint64_t most);
+
+/* erase.c */
+/* Overwrites the record of a message whose removal is recorded. */
+enum store_rc block_erase(struct block *, uint64_t seq);
 
 /* remove.c */
 enum store_rc fs_remove(struct store *, uint64_t seq, enum store_remove_how, bool *removed);
-/* Remove a live message of a block: counts, indexes, block bounds, tombstone, hook. */
-enum store_rc fs_remove_message(struct file_store *, struct block *, uint64_t seq, enum store_remove_how);
+/* How a removal is recorded. */
+enum removal {
+    REMOVAL_TOMBSTONE,  /* by a tombstone; the removal fails if that cannot be written */
+    REMOVAL_ERASE,      /* the same, and the record is overwritten */
+    REMOVAL_SUBJECT,    /* by a tombstone, later if need be: recovery repeats the removal meanwhile */
+    REMOVAL_FRONT,      /* of the stream's first message: by the next floor */
+    REMOVAL_UNRECORDED, /* it is recorded already, or the caller is about to drop the block */
+};
+/* Removes a live message of a block: counts, indexes, block bounds, tombstone, hook. */
+enum store_rc fs_remove_message(struct file_store *, struct block *, uint64_t seq, enum removal);
 /* Drop a block with all that is in it (counts included), its file behind the next commit. */
 enum store_rc fs_drop_block(struct file_store *, struct block *);
 /* The files go behind the next commit that succeeds. When none does (an open that fails, a reload, a close
@@ -492,6 +549,8 @@ enum store_rc fs_check_new(struct file_store *, const struct store_append *, uin
 enum store_rc fs_enforce(struct file_store *); /* messages and bytes */
 enum store_rc fs_enforce_subject(struct file_store *, slice subject);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
+/* After opening: index.db may know of evictions that no floor records. */
+void fs_suspect_front(struct file_store *);
 enum store_rc fs_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
 void fs_enforce_limits(struct store *, slice subject);
 enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
@@ -616,6 +675,8 @@ enum store_rc fs_settle(struct file_store *);
 void fs_free(struct file_store *); /* the files stay */
 enum store_rc fs_destroy(struct store *, size_t budget, struct store_cursor *);
 enum store_rc fs_write_meta(struct file_store *, slice meta);
+/* The block has lost a message or is no longer the last: it may be worth compacting or compressing. */
+void fs_may_need_care(struct block *);
 enum store_rc fs_maintain(struct store *, int64_t now);
 enum store_rc fs_expire_old(struct file_store *, int64_t now); /* at open, by max_age */
 enum store_rc fs_repair(struct store *, const struct store_msg *);

@@ -63,7 +63,7 @@ enum store_rc fs_enforce(struct file_store *fs)
         if (b == NULL)
             return STORE_CORRUPT;
         enum store_rc rc = whole_block_goes(fs, b) ? fs_drop_block(fs, b)
-                                                   : fs_remove_message(fs, b, fs->first, STORE_REMOVE_LIMIT);
+                                                   : fs_remove_message(fs, b, fs->first, REMOVAL_FRONT);
         if (rc != STORE_OK)
             return rc;
     }
@@ -81,7 +81,7 @@ enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
         if (rc != STORE_OK)
             return rc;
         struct block *b = block_of(fs, e->first);
-        rc = b == NULL ? STORE_CORRUPT : fs_remove_message(fs, b, e->first, STORE_REMOVE_LIMIT);
+        rc = b == NULL ? STORE_CORRUPT : fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
         if (rc != STORE_OK)
             return rc;
     }
@@ -138,12 +138,18 @@ enum store_rc fs_enforce_all_subjects(struct file_store *fs)
         const struct subject_entry *e = subject_index_find(fs->subjects, m.subject);
         if (e == NULL || e->msgs <= x.max)
             continue;
-        rc = fs_remove_message(fs, block_of(fs, seq), seq, STORE_REMOVE_LIMIT);
+        rc = fs_remove_message(fs, block_of(fs, seq), seq, REMOVAL_SUBJECT);
         if (rc != STORE_OK)
             return rc;
         x.count--;
     }
     return STORE_OK;
+}
+
+void fs_suspect_front(struct file_store *fs)
+{
+    const struct store_limits *l = &fs->limits;
+    fs->floor_due |= l->max_msgs > 0 || l->max_bytes > 0 || l->max_age_ns > 0;
 }
 
 enum store_rc fs_update(struct store *s, const struct store_limits *l, slice meta, int64_t now, size_t budget,
@@ -154,28 +160,35 @@ enum store_rc fs_update(struct store *s, const struct store_limits *l, slice met
     struct file_store *fs = fs_of(s);
     if (fs->closed)
         return STORE_CLOSED;
-    if (meta.len > 0) {
-        /* Limits that outlive a crash must find what they were set upon, or they take too much. */
-        enum store_rc rc = fs_sync_now(s);
-        if (rc == STORE_OK)
-            rc = fs_write_meta(fs, meta);
-        if (rc != STORE_OK)
-            return rc;
-    }
+    /* The new limits would not repeat the removals that the old ones made. Once they are on disk, they must
+     * find the messages that they were applied to, or they would remove too many. */
+    enum store_rc rc = fs_record_removals(fs);
+    if (meta.len == 0) /* a stream must get its limits at a start, also on a full disk */
+        rc = STORE_OK;
+    if (rc == STORE_OK && meta.len > 0)
+        rc = fs_sync_now(s);
+    if (rc == STORE_OK && meta.len > 0)
+        rc = fs_write_meta(fs, meta);
+    if (rc != STORE_OK)
+        return rc;
     struct store_limits old = fs->limits;
     fs->limits = *l;
     if (fs->limits.max_per_subject < -1)
         fs->limits.max_per_subject = -1;
-    enum store_rc rc = STORE_OK;
+    fs->age_from = 0;
+    if (old.max_msgs <= 0 && old.max_bytes <= 0) /* it may have been opened without its limits */
+        fs_suspect_front(fs);
     if (l->allow_ttl && !old.allow_ttl)
         rc = fs_recover_ttl(fs, true);
     else if (!l->allow_ttl)
         expiry_heap_free(&fs->ttl);
-    if (rc == STORE_OK)
+    if (rc == STORE_OK && !l->restored)
         rc = fs_enforce(fs);
     if (rc == STORE_OK && l->max_per_subject > 0 &&
         (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject))
         rc = fs_enforce_all_subjects(fs);
+    if (rc == STORE_OK && l->restored)
+        rc = fs_enforce(fs);
     int64_t due;
     if (rc == STORE_OK && l->max_age_ns > 0)
         rc = fs_expire(s, now, SIZE_MAX, &due);

@@ -2,58 +2,105 @@
 #include "store/file/fs.h"
 
 #define BLOCKS_A_CALL  16
+#define MAJOR_GAIN     (256u << 10) /* bytes: such a compaction does not wait */
+#define MINOR_APART    1000000000LL
 #define INDEX_INTERVAL (120LL * 1000000000)
 #define SYNC_INTERVAL  (120LL * 1000000000)
 #define IDLE_CLOSE     (30LL * 1000000000)
 
-/* Live bytes are less than half of what the file takes. */
+/* Less than half of the file is needed. */
 static bool worth_compacting(const struct block *b)
 {
-    return !b->no_gain && b->bytes * 2 < b->raw;
+    return (b->bytes + b->tomb_bytes) * 2 < b->raw && !b->damaged && (b->msgs == 0 || b->last != b->fs->last);
 }
 
-/* One block's turn: *worked when its file was rewritten or removed. */
-static enum store_rc care_for(struct file_store *fs, struct block *b, bool *worked)
+static bool worth_compressing(const struct block *b)
 {
-    uint64_t raw = b->raw;
-    bool was_compressed = b->compressed, foreign = b->plain_file || b->rekey;
+    return b->fs->compress && !b->compressed && !b->damaged && b->raw >= 8;
+}
+
+/* A compaction costs several fsyncs. It gains little in a small file, or in the oldest block of a stream that
+ * removes from the front anyway. */
+static bool is_minor(const struct block *b)
+{
+    return b->raw - b->bytes < MAJOR_GAIN || (b->first == b->fs->first && b->deleted.count == 0);
+}
+
+void fs_may_need_care(struct block *b)
+{
+    if (!is_last(b) && (worth_compressing(b) || (worth_compacting(b) && !is_minor(b))))
+        b->fs->maintain_left = b->fs->block_count;
+}
+
+/* Returns true if the block is to be compacted now. Minor compactions are done once a second. */
+static bool compaction_is_due(struct file_store *fs, const struct block *b, int64_t now)
+{
+    if (!worth_compacting(b))
+        return false;
+    if (b->msgs == 0 || !is_minor(b))
+        return true;
+    if (fs->minor_at != 0 && now > fs->minor_at && now - fs->minor_at < MINOR_APART)
+        return false;
+    fs->minor_at = now;
+    return true;
+}
+
+/* Deletes a block without messages. Its needed tombstones are copied if they are the smaller part of it. */
+static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool *worked)
+{
     size_t blocks = fs->block_count;
-    if (is_last(b))
-        return STORE_OK;
-    enum store_rc rc = STORE_OK;
-    if (b->msgs == 0)
+    *worked = worth_compacting(b);
+    enum store_rc rc = *worked ? fs_carry_tombstones(b, (b->raw - 1) / 2) : STORE_OK;
+    if (rc == STORE_OK)
         rc = fs_drop_if_useless(fs, b);
-    if (rc != STORE_OK || fs->block_count < blocks) {
-        *worked = true;
-        return rc;
-    }
-    bool wanted = foreign || worth_compacting(b) || (fs->compress && !b->compressed && !b->damaged);
-    if (wanted)
-        rc = fs_settle(fs);
-    if (rc != STORE_OK)
-        return rc;
-    if (foreign)
-        rc = block_convert(b);
-    else if (worth_compacting(b))
-        rc = block_compact(b);
-    else
-        rc = block_compress(b);
-    *worked = b->raw != raw || b->compressed != was_compressed || foreign;
+    *worked |= fs->block_count < blocks;
     return rc;
 }
 
-static enum store_rc care_for_some(struct file_store *fs)
+/* Does what one block needs. Sets *worked if that took reading or writing the block. */
+static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t now, bool *worked)
 {
-    for (size_t n = 0; n < BLOCKS_A_CALL && n < fs->block_count; n++) {
-        bool worked = false;
-        if (fs->maintain_at >= fs->block_count)
+    bool foreign = b->plain_file || b->rekey;
+    enum store_rc rc = b->msgs == 0 && !is_last(b) ? care_for_empty(fs, b, worked) : STORE_OK;
+    if (rc != STORE_OK || *worked || is_last(b))
+        return rc;
+    bool compact = !foreign && compaction_is_due(fs, b, now);
+    *worked = foreign || compact || worth_compressing(b);
+    if (!*worked)
+        return STORE_OK;
+    rc = fs_record_removals(fs);
+    if (rc == STORE_OK)
+        rc = fs_settle(fs);
+    if (rc != STORE_OK)
+        return rc;
+    return foreign ? block_convert(b) : compact ? block_compact(b) : block_compress(b);
+}
+
+/* Goes round the blocks from the oldest, whose compaction makes the tombstones in newer ones unneeded. */
+static enum store_rc care_for_some(struct file_store *fs, int64_t now)
+{
+    bool worked = false;
+    enum store_rc rc = STORE_OK;
+    for (size_t n = 0; rc == STORE_OK && !worked && n < BLOCKS_A_CALL && n < fs->block_count; n++) {
+        size_t blocks = fs->block_count, left = fs->maintain_left;
+        if (fs->maintain_at >= blocks)
             fs->maintain_at = 0;
-        enum store_rc rc = care_for(fs, fs->blocks[fs->maintain_at], &worked);
-        fs->maintain_at++;
-        if (rc != STORE_OK || worked)
-            return rc;
+        rc = care_for(fs, fs->blocks[fs->maintain_at], now, &worked);
+        fs->maintain_at += fs->block_count >= blocks;
+        /* After a failure the next second is soon enough. */
+        fs->maintain_left = rc != STORE_OK || left == 0 ? 0 : left - 1;
     }
-    return STORE_OK;
+    return rc;
+}
+
+/* Tombstones that were needed may have become garbage since. */
+static void reconsider_tombstones(struct file_store *fs)
+{
+    for (size_t i = 0; fs->reclaimed && i < fs->block_count; i++) {
+        fs->blocks[i]->tomb_bytes = 0;
+        fs_may_need_care(fs->blocks[i]);
+    }
+    fs->reclaimed = false;
 }
 
 /* The last block's file is closed when nothing was written for a while; an append opens it again. */
@@ -98,6 +145,7 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
     uint32_t chance;
     fs->host.random(fs->host.random_ctx, &chance, sizeof chance);
     fs->index_due = now + INDEX_INTERVAL + (int64_t)(30e9 * chance / UINT32_MAX);
+    reconsider_tombstones(fs);
     if (first || !fs->index_stale)
         return STORE_OK;
     if (fs_index_is_large(fs)) {
@@ -129,16 +177,23 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return STORE_CLOSED;
     if (fs->failed != STORE_OK)
         return fs_reload(fs);
+    uint64_t written = fs->written;
     fs_probe_disk(fs);
     enum store_rc rc = fs_renew_suspects(fs);
     if (rc == STORE_OK)
         rc = enforce_again(fs);
+    /* On a full disk this fails, and the rest must go on: it frees space. */
+    enum store_rc recorded = rc == STORE_OK ? fs_record_removals(fs) : STORE_OK;
     if (rc == STORE_OK)
         rc = sync_by_timer(fs, now);
     if (rc == STORE_OK)
-        rc = care_for_some(fs);
+        rc = care_for_some(fs, now);
     if (rc == STORE_OK)
         rc = index_by_timer(fs, now);
+    if (rc == STORE_OK && fs->written != written) /* files that were dropped are deleted by a commit */
+        rc = fs_commit(s);
+    if (rc != STORE_OK)
+        fs->maintain_left = 0;
     close_idle(fs, now);
-    return rc;
+    return rc != STORE_OK ? rc : recorded;
 }

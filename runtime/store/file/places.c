@@ -84,7 +84,7 @@ void tombstones_learn(struct block *b, slice plain)
          at += r.size)
         own_first = r.kind == RECORD_MESSAGE ? r.seq : own_first;
     for (size_t at = 0; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
-        if (r.kind == RECORD_TOMBSTONE && r.seq < own_first && r.seq > b->tomb_max)
+        if (r.kind == RECORD_TOMBSTONE && (r.seq < own_first || record_is_floor(&r)) && r.seq > b->tomb_max)
             b->tomb_max = r.seq;
         b->top = r.seq > b->top ? r.seq : b->top;
     }

@@ -49,8 +49,13 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
         spend(budget, b->msgs);
         return fs_drop_block(fs, b);
     }
+    /* Messages that come back after a crash must not evict older ones that were acknowledged. */
+    bool bounded = fs->limits.max_msgs > 0 || fs->limits.max_bytes > 0;
+    enum removal how = b->first == fs->first ? REMOVAL_FRONT
+                       : bounded             ? REMOVAL_TOMBSTONE
+                                             : REMOVAL_UNRECORDED;
     for (; rc == STORE_OK && fs->generation == generation && *budget > 0; spend(budget, 1))
-        rc = fs_remove_message(fs, b, b->first, STORE_REMOVE_LIMIT);
+        rc = fs_remove_message(fs, b, b->first, how);
     return rc;
 }
 
@@ -117,7 +122,7 @@ static enum store_rc remove_some(struct file_store *fs, struct block *b, struct 
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         b = block_of(fs, l.seq[i]);
         if (b != NULL && block_is_live(b, l.seq[i]))
-            rc = fs_remove_message(fs, b, l.seq[i], STORE_REMOVE);
+            rc = fs_remove_message(fs, b, l.seq[i], REMOVAL_TOMBSTONE);
     }
     return rc;
 }

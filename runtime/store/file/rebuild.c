@@ -15,8 +15,9 @@
 struct rebuild {
     struct file_store *fs;
     struct seqset tombs;
-    bool is_last;          /* the block at work has the highest number */
-    struct byte_buf plain; /* its content: one buffer for all, or each block would pay for fresh pages */
+    uint64_t removed_through; /* the highest floor record (tombstones.c) */
+    bool is_last;             /* the block at work has the highest number */
+    struct byte_buf plain;    /* its content: one buffer for all, or each block would pay for fresh pages */
     /* Of the block at work: */
     struct byte_buf sound; /* its content without damage, when there was any */
     bool damaged;
@@ -57,6 +58,16 @@ static void see(struct rebuild *rb, uint64_t seq, int64_t ts)
         return;
     rb->highest = seq;
     rb->highest_ts = ts;
+}
+
+static void note_tombstone(struct rebuild *rb, struct block *b, const struct record *r)
+{
+    bool is_floor = record_is_floor(r);
+    see(rb, r->seq, is_floor ? RECORD_TIME_NONE : r->ts);
+    if ((r->seq < b->first || is_floor) && r->seq > b->tomb_max)
+        b->tomb_max = r->seq;
+    if (is_floor && r->seq > rb->removed_through)
+        rb->removed_through = r->seq;
 }
 
 /* A message or a used-up sequence joins the block. */
@@ -112,11 +123,8 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
                 taken = take_sequence(rb, b, &r);
             else if (!seqset_insert(&rb->tombs, r.seq))
                 taken = STORE_NO_MEMORY;
-            if (r.kind == RECORD_TOMBSTONE) {
-                see(rb, r.seq, r.ts);
-                if (r.seq < b->first && r.seq > b->tomb_max)
-                    b->tomb_max = r.seq;
-            }
+            if (r.kind == RECORD_TOMBSTONE)
+                note_tombstone(rb, b, &r);
             if (taken != STORE_OK)
                 return taken;
             if (rb->damaged)
@@ -251,13 +259,17 @@ static enum store_rc apply_tombstones(struct rebuild *rb)
     struct file_store *fs = rb->fs;
     uint64_t first, last;
     enum store_rc rc = STORE_OK;
+    if (rb->removed_through > 0)
+        fs_not_lost(fs, 1, rb->removed_through);
+    while (rc == STORE_OK && fs->msg_count > 0 && fs->first <= rb->removed_through)
+        rc = fs_remove_message(fs, block_of(fs, fs->first), fs->first, REMOVAL_UNRECORDED);
     for (uint64_t from = 0; rc == STORE_OK && seqset_next_run(&rb->tombs, from, &first, &last);
          from = last + 1) {
         fs_not_lost(fs, first, last);
         for (uint64_t seq = first; rc == STORE_OK && seq <= last; seq++) {
             struct block *b = block_of(fs, seq);
             if (b != NULL && block_is_live(b, seq))
-                rc = fs_remove_message(fs, b, seq, STORE_REMOVE_LIMIT);
+                rc = fs_remove_message(fs, b, seq, REMOVAL_UNRECORDED);
         }
     }
     return rc;

@@ -161,8 +161,8 @@ static enum store_rc restore_last(struct file_store *fs, const struct store_stat
     return rc;
 }
 
-/* Removals by limits leave no trace in the blocks and are repeated here. First what is too old and what is
- * too many of a subject: such messages may lie anywhere, and must not push out older ones that live. */
+/* Repeats the removals by limits that are not recorded (tombstones.c). Age and the limit per subject come
+ * first: messages that exceed them may lie anywhere, and must not evict older ones. */
 static enum store_rc enforce_limits(struct file_store *fs, int64_t now)
 {
     enum store_rc rc = STORE_OK;
@@ -170,7 +170,10 @@ static enum store_rc enforce_limits(struct file_store *fs, int64_t now)
         rc = fs_expire_old(fs, now);
     if (rc == STORE_OK)
         rc = fs_enforce_all_subjects(fs);
-    return rc == STORE_OK ? fs_enforce(fs) : rc;
+    if (rc == STORE_OK)
+        rc = fs_enforce(fs);
+    fs_suspect_front(fs);
+    return rc;
 }
 
 /* The last block takes appends, so it may not be compressed (it was not the last when it was), and it must
@@ -264,7 +267,10 @@ void fs_forget_all(struct file_store *fs)
     fs->msg_count = fs->byte_count = fs->first = fs->last = 0;
     fs->first_ts = fs->last_ts = 0;
     fs->last_ts_set = fs->ttl_counts_known = false;
-    fs->maintain_at = 0;
+    fs->maintain_at = fs->maintain_left = 0;
+    fs->floor_due = false;
+    fs->age_from = 0;
+    seqset_free(&fs->unrecorded);
 }
 
 void fs_note_cut(struct file_store *fs, struct cut_file c)
@@ -348,7 +354,7 @@ static enum store_rc load_anew(struct file_store *fs)
     enum store_rc rc = fs_finish_purge(fs);
     enum store_rc cut = rc == STORE_OK ? cut_tails(fs) : rc;
     if (rc == STORE_OK)
-        rc = fs_recover(fs, INT64_MIN);
+        rc = fs_recover(fs, fs->opened_at);
     fs->loaded = rc == STORE_OK;
     if (rc != STORE_OK) {
         fs_log(fs, 3, "Could not be reloaded: %s", store_rc_text(rc));

@@ -88,6 +88,7 @@ static enum store_rc discard_block(struct file_store *fs, struct block *b)
         return rc;
     fs_drop_index(fs);
     fs_unlink_later(fs, b, !b->tombs_known || b->tomb_max > 0);
+    fs->reclaimed = true;
     block_unlist(fs, b);
     block_free(b);
     return STORE_OK;
@@ -147,6 +148,11 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
     if (b->msgs > 0 || is_last(b))
         return STORE_OK;
     enum store_rc rc = fs_tombstones_needed(b, &needed);
+    if (rc == STORE_OK && needed)
+        fs_may_need_care(b);
+    /* Without this file, recovery could not repeat the removals in older ones. Maintenance tries again. */
+    if (rc == STORE_OK && !needed && b != fs->blocks[0] && fs_has_unrecorded(fs))
+        needed = fs->quiet || fs_record_removals(fs) != STORE_OK;
     if (rc == STORE_OK && !needed && b->top == fs->last && !last_is_told_elsewhere(fs, b))
         rc = fs_tombstone(fs, fs->last, fs->last_ts_set ? fs->last_ts : RECORD_TIME_NONE);
     return rc == STORE_OK && !needed ? discard_block(fs, b) : rc;
@@ -167,18 +173,6 @@ static enum store_rc remember_last(struct file_store *fs, struct block *b, bool 
             return rc;
     }
     return fs_tombstone(fs, last, ts);
-}
-
-/* Before a block loses its last message `seq`: its file will go, but one that is kept for its tombstones must
- * not bring the message back. */
-static enum store_rc remember_only(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts,
-                                   bool explicit)
-{
-    bool wrote, needed = false;
-    enum store_rc rc = remember_last(fs, b, &wrote);
-    if (rc == STORE_OK && explicit && !(wrote && b->last == seq))
-        rc = fs_tombstones_needed(b, &needed);
-    return rc == STORE_OK && needed ? fs_tombstone(fs, seq, ts) : rc;
 }
 
 /* The time of the block's first message when `seq` is gone; a damaged one has that of the one before. */
@@ -211,7 +205,6 @@ static enum store_rc uncount(struct file_store *fs, struct block *b, uint64_t se
         return STORE_NO_MEMORY;
     b->msgs--;
     b->bytes -= size;
-    b->no_gain = false;
     fs->msg_count--;
     fs->byte_count -= size;
     if (b->msgs == 0) {
@@ -227,77 +220,67 @@ static enum store_rc uncount(struct file_store *fs, struct block *b, uint64_t se
     return STORE_OK;
 }
 
-/* The file of the block of `seq` says whether it was erased: *gone. */
-static enum store_rc see_whether_erased(struct file_store *fs, uint64_t seq, enum store_rc failure,
-                                        bool *gone)
+/* Writes the tombstone, or notes that it is due. */
+static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int64_t ts)
 {
-    enum store_rc rc = fs_reload(fs);
-    const struct block *b = rc == STORE_OK ? block_of(fs, seq) : NULL;
-    *gone = rc == STORE_OK && (b == NULL || !block_is_live(b, seq));
-    if (*gone)
-        fs_log(fs, 2, "Sequence %llu was erased in spite of: %s", (unsigned long long)seq,
-               store_rc_text(failure));
-    return *gone ? STORE_OK : failure;
+    if (!fs->quiet && fs_tombstone(fs, seq, ts) == STORE_OK)
+        return STORE_OK;
+    return seqset_insert(&fs->unrecorded, seq) ? STORE_OK : STORE_NO_MEMORY;
 }
 
-/* Overwrite the message, which is the removal: the block is written anew. Until the books know of it, reading
- * the block would tell of damage: what has to be read of it is read before. When something fails on the way
- * the store is loaded anew; *gone: it has happened all the same, and the books know. */
-static enum store_rc erase(struct block *b, uint64_t seq, bool *gone)
+/* The last message of a block needs no tombstone if the block's file is deleted at once. */
+static enum store_rc record_requested(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts)
 {
-    struct file_store *fs = b->fs;
-    enum store_rc rc = fs_settle(fs);
-    struct image *m;
-    if (rc == STORE_OK)
-        rc = know_tombstones(b);
-    if (rc == STORE_OK)
-        rc = fs_drop_index_now(fs); /* one that fits would bring the message back */
-    if (rc == STORE_OK)
-        rc = block_load(b, &m);
-    if (rc != STORE_OK)
-        return rc;
-    struct byte_buf content = {0};
-    size_t i = image_lower_bound(m, seq);
-    buf_bytes(&content, m->buf->bytes, m->len);
-    if (content.failed) {
-        buf_free(&content);
-        return STORE_NO_MEMORY;
-    }
-    uint8_t *rec = content.ptr + m->offsets[i];
-    size_t fill_len = (get_u32(rec) & 0x7fffffff) - RECORD_MIN;
-    uint8_t *fill = malloc(fill_len + 1);
-    if (fill != NULL) {
-        fs->host.random(fs->host.random_ctx, fill, fill_len);
-        record_erase(rec, &b->hash, fill);
-        rc = block_rewrite(b, buf_view(&content), !is_last(b) && b->compressed);
-        if (rc != STORE_OK)
-            rc = see_whether_erased(fs, seq, rc, gone);
-    } else {
-        rc = STORE_NO_MEMORY;
-    }
-    free(fill);
-    buf_free(&content);
-    return rc;
+    bool needed = true;
+    enum store_rc rc = b->msgs == 1 ? fs_tombstones_needed(b, &needed) : STORE_OK;
+    if (rc == STORE_OK && needed)
+        return fs_tombstone(fs, seq, ts);
+    return rc == STORE_OK && b != fs->blocks[0] ? fs_record_removals(fs) : rc;
 }
 
-/* Before the message leaves the books. When a part of that fails, what was written of it must go, too, or a
- * message that is still there would be gone after a restart. */
-static enum store_rc remember_removal(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts,
-                                      enum store_remove_how how, bool erased)
+/* Records the removal before the counts change. If only a part of the records could be written, the store is
+ * rolled back: otherwise a restart would remove a message that is still counted. */
+static enum store_rc record_removal(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts,
+                                    enum removal how)
 {
     uint64_t before = fs->written;
-    enum store_rc rc = STORE_OK;
-    if (b->msgs == 1)
-        rc = remember_only(fs, b, seq, ts, how != STORE_REMOVE_LIMIT);
-    else if (how != STORE_REMOVE_LIMIT)
-        rc = fs_tombstone(fs, seq, ts);
-    if (rc != STORE_OK && fs->written != before && !erased)
+    bool wrote = false;
+    enum store_rc rc = b->msgs == 1 ? remember_last(fs, b, &wrote) : STORE_OK;
+    if (rc == STORE_OK && !(wrote && b->last == seq)) {
+        if (how == REMOVAL_TOMBSTONE)
+            rc = record_requested(fs, b, seq, ts);
+        else if (how == REMOVAL_ERASE)
+            rc = fs_tombstone(fs, seq, ts);
+        else if (how == REMOVAL_SUBJECT)
+            rc = record_superseded(fs, seq, ts);
+    }
+    if (rc != STORE_OK && fs->written != before)
         fs_undo(fs, rc);
+    fs->floor_due |= rc == STORE_OK && how == REMOVAL_FRONT;
     return rc;
 }
 
-enum store_rc fs_remove_message(struct file_store *fs, struct block *b, uint64_t seq,
-                                enum store_remove_how how)
+/* Takes a message whose removal is recorded out of the counts and indexes, and reports it. */
+static enum store_rc forget_message(struct file_store *fs, struct block *b, uint64_t seq, slice subject,
+                                    uint64_t size, int64_t first_ts)
+{
+    bool interior = seq != fs->first;
+    enum store_rc rc = uncount(fs, b, seq, size, first_ts);
+    if (rc != STORE_OK) {
+        fs_undo(fs, rc);
+        return rc;
+    }
+    if (fs->subjects != NULL && subject.len > 0)
+        subject_index_remove(fs->subjects, subject, seq);
+    if (interior)
+        fs_may_need_care(b);
+    work_gone(fs->works, subject, seq);
+    fs_changed(fs);
+    fs_report(fs, -1, -(int64_t)size, seq, subject);
+    return STORE_OK;
+}
+
+enum store_rc fs_remove_message(struct file_store *fs, struct block *b, uint64_t seq, enum removal how)
 {
     struct store_msg m;
     enum store_rc rc = block_message(b, seq, &m);
@@ -306,74 +289,20 @@ enum store_rc fs_remove_message(struct file_store *fs, struct block *b, uint64_t
     if (rc != STORE_OK)
         return rc;
     uint64_t size = record_size(m.subject.len, m.hdr.len, m.data.len);
-    int64_t ts = m.ts;
-    char *subject = malloc(m.subject.len + 1); /* the image may go when a block is made */
+    uint8_t *subject = malloc(m.subject.len + 1); /* the image may be evicted when a block is created */
     if (subject == NULL)
         return STORE_NO_MEMORY;
-    size_t subject_len = m.subject.len;
-    memcpy(subject, m.subject.ptr, subject_len);
-    subject[subject_len] = 0;
-
-    bool erased = how == STORE_REMOVE_ERASE && !fs->encrypted, remembered = true, gone = false;
+    memcpy(subject, m.subject.ptr, m.subject.len);
     int64_t first_ts;
     rc = first_ts_without(b, seq, &first_ts);
-    if (rc == STORE_OK && erased)
-        rc = erase(b, seq, &gone);
-    if (rc == STORE_OK && !gone) {
-        rc = remember_removal(fs, b, seq, ts, how, erased);
-        remembered = rc == STORE_OK;
-        if (erased) /* what is erased needs no tombstone, but its block must stay without one */
-            rc = STORE_OK;
-    }
-    if (rc == STORE_OK && !gone) {
-        rc = uncount(fs, b, seq, size, first_ts);
-        if (rc != STORE_OK)
-            fs_undo(fs, rc);
-    }
-    if (rc == STORE_OK && !gone) {
-        slice name = slice_make(subject, subject_len);
-        if (fs->subjects != NULL && subject_len > 0)
-            subject_index_remove(fs->subjects, name, seq);
-        work_gone(fs->works, name, seq);
-        fs_changed(fs);
-        fs_report(fs, -1, -(int64_t)size, seq, name);
-        if (remembered)
-            rc = fs_drop_if_useless(fs, b);
-    }
-    free(subject);
-    return rc;
-}
-
-/* The block's file is to go: tombstones in it that older files need are written again at the end. */
-static enum store_rc carry_tombstones(struct file_store *fs, struct block *b)
-{
-    bool needed;
-    struct image *m;
-    struct byte_buf kept = {0};
-    struct record r;
-    uint64_t oldest = fs_oldest_record(b);
-    enum store_rc rc = fs_tombstones_needed(b, &needed);
-    if (rc != STORE_OK || !needed)
-        return rc;
-    rc = block_load(b, &m);
-    for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
-         at += r.size) {
-        if (r.kind == RECORD_TOMBSTONE && r.seq >= oldest && r.seq <= b->tomb_max) {
-            buf_u64(&kept, r.seq);
-            buf_u64(&kept, (uint64_t)r.ts);
-        }
-    }
-    if (kept.failed)
-        rc = STORE_NO_MEMORY;
-    struct byte_reader left = byte_reader_of(buf_view(&kept));
-    while (rc == STORE_OK && reader_left(&left) > 0) {
-        uint64_t seq = take_u64(&left);
-        rc = fs_tombstone(fs, seq, (int64_t)take_u64(&left));
-    }
-    buf_free(&kept);
     if (rc == STORE_OK)
-        b->tomb_max = 0;
-    return rc;
+        rc = record_removal(fs, b, seq, m.ts, how);
+    if (rc == STORE_OK)
+        rc = forget_message(fs, b, seq, slice_make(subject, m.subject.len), size, first_ts);
+    free(subject);
+    if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
+        rc = block_erase(b, seq);
+    return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
 }
 
 enum store_rc fs_drop_block(struct file_store *fs, struct block *b)
@@ -383,9 +312,12 @@ enum store_rc fs_drop_block(struct file_store *fs, struct block *b)
         return rc;
     uint64_t msgs = b->msgs, bytes = b->bytes, before = fs->written;
     bool wrote;
-    rc = remember_last(fs, b, &wrote);
+    if (b != fs->blocks[0])
+        rc = fs_record_removals(fs);
     if (rc == STORE_OK)
-        rc = carry_tombstones(fs, b);
+        rc = remember_last(fs, b, &wrote);
+    if (rc == STORE_OK)
+        rc = fs_carry_tombstones(b, UINT64_MAX);
     if (rc == STORE_OK && fs->subjects != NULL)
         rc = fs_forget_subjects(fs, b);
     if (rc != STORE_OK) {
@@ -447,7 +379,13 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
     struct block *b = block_of(fs, seq);
     if (b == NULL || !block_is_live(b, seq))
         return STORE_OK;
-    enum store_rc rc = fs_remove_message(fs, b, seq, how);
+    bool front = how == STORE_REMOVE_LIMIT && seq == fs->first;
+    enum store_rc rc = fs_remove_message(fs, b, seq,
+                                         how == STORE_REMOVE_ERASE ? REMOVAL_ERASE
+                                         : front                   ? REMOVAL_FRONT
+                                                                   : REMOVAL_TOMBSTONE);
+    if (rc == STORE_OK && front) /* no limit would repeat it */
+        rc = fs_record_removals(fs);
     *removed = rc == STORE_OK;
     return rc;
 }

@@ -74,6 +74,7 @@ static void adopt_file(struct block *b, slice plain, uint64_t disk_size, bool co
     b->needs_sync = false;
     b->new_name = true;
     b->reserved = 0;
+    seqset_clear(&b->kept);
     if (b->file != NULL)
         storage_file_release(b->file);
     b->file = NULL;
@@ -113,6 +114,7 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
 /* What is left of a block when only the records worth keeping are. */
 struct kept {
     struct byte_buf bytes; /* of the records, as they are */
+    struct seqset seqs;    /* of the messages */
     uint64_t last;         /* message */
     int64_t last_ts;
     uint64_t tomb_max;
@@ -122,12 +124,15 @@ struct kept {
 static enum store_rc keep_records(const struct block *b, const struct image *m, struct kept *k)
 {
     struct record r;
-    uint64_t oldest = fs_oldest_record(b);
-    for (size_t at = 0; record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD; at += r.size) {
+    struct needed_tombstones needed;
+    enum store_rc rc = fs_find_needed(b, m, &needed);
+    for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
+         at += r.size) {
         if (r.kind == RECORD_MESSAGE && block_is_live(b, r.seq) && r.seq > k->last) {
             k->last = r.seq;
             k->last_ts = r.ts;
-        } else if (r.kind == RECORD_TOMBSTONE && r.seq < b->first && oldest != 0 && r.seq >= oldest) {
+            rc = seqset_insert(&k->seqs, r.seq) ? STORE_OK : STORE_NO_MEMORY;
+        } else if (tombstone_is_needed(&needed, &r)) {
             k->tomb_max = r.seq > k->tomb_max ? r.seq : k->tomb_max;
         } else {
             continue;
@@ -135,7 +140,8 @@ static enum store_rc keep_records(const struct block *b, const struct image *m, 
         k->top = r.seq > k->top ? r.seq : k->top;
         buf_bytes(&k->bytes, m->buf->bytes + at, r.size);
     }
-    return k->bytes.failed ? STORE_NO_MEMORY : STORE_OK;
+    seqset_free(&needed.seqs);
+    return k->bytes.failed ? STORE_NO_MEMORY : rc;
 }
 
 static bool is_settled(const struct block *b)
@@ -143,7 +149,7 @@ static bool is_settled(const struct block *b)
     /* Nothing of the store waits: what this block no longer remembers must have happened for good. */
     const struct file_store *fs = b->fs;
     return fs->durable == fs->written && fs->unlink_count == 0 && !fs->commit.out && !b->needs_sync &&
-           !fs->journaled;
+           !fs->journaled && !fs_has_unrecorded(fs);
 }
 
 enum store_rc block_compact(struct block *b)
@@ -158,7 +164,9 @@ enum store_rc block_compact(struct block *b)
     if (rc != STORE_OK || b->damaged) /* found just now: it is left as it is, for repair */
         return rc;
     rc = keep_records(b, m, &kept);
-    bool smaller = rc == STORE_OK && kept.bytes.len < before;
+    bool smaller = rc == STORE_OK && kept.bytes.len * 2 < before;
+    if (rc == STORE_OK)
+        b->tomb_bytes = kept.bytes.len - b->bytes;
     if (smaller && fs->index_on_disk) /* one that fits may count what limits have removed since */
         rc = fs_drop_index_now(fs);
     if (rc == STORE_OK && smaller) {
@@ -171,10 +179,12 @@ enum store_rc block_compact(struct block *b)
             b->top = kept.top;
             b->tombs_known = true;
             seqset_remove_above(&b->deleted, kept.last);
-            fs->index_stale = true;
+            b->kept = kept.seqs;
+            kept.seqs = (struct seqset){0};
+            fs->index_stale = fs->reclaimed = true;
         }
     }
-    b->no_gain = b->raw == before;
+    seqset_free(&kept.seqs);
     buf_free(&kept.bytes);
     return rc;
 }

@@ -30,6 +30,10 @@ static enum store_rc keep_tombstones(struct block *b, size_t from, struct cut *c
             buf_u64(to, r.seq);
             buf_u64(to, (uint64_t)r.ts);
         }
+        if (record_is_floor(&r) && r.seq > c->last) {
+            buf_u64(&c->kept, c->last);
+            buf_u64(&c->kept, (uint64_t)FLOOR_TIME);
+        }
     }
     return c->kept.failed || c->beyond.failed ? STORE_NO_MEMORY : STORE_OK;
 }
@@ -98,7 +102,7 @@ static enum store_rc write_tombstones(struct file_store *fs, const struct byte_b
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && reader_left(&r) > 0) {
         uint64_t seq = take_u64(&r);
-        rc = fs_tombstone(fs, seq, (int64_t)take_u64(&r));
+        rc = fs_put_tombstone(fs, seq, (int64_t)take_u64(&r));
     }
     return rc;
 }
@@ -179,8 +183,8 @@ static enum store_rc reset(struct file_store *fs, int64_t now)
 
 /* ---- what was removed stays removed ---- */
 
-/* Removals by limits leave no trace in the blocks: what lives is noted before the store is opened anew from
- * them. */
+/* Earlier versions and the Go server do not record removals by limits: what lives is noted before the store
+ * is opened anew from them. */
 struct live_runs {
     struct live_run {
         uint64_t first;
@@ -228,7 +232,7 @@ static enum store_rc drop_risen(struct file_store *fs, const struct live_runs *l
             while (k < l->count && l->run[k].last < seq)
                 k++;
             if (k == l->count || seq < l->run[k].first)
-                rc = fs_remove_message(fs, block_of(fs, seq), seq, STORE_REMOVE);
+                rc = fs_remove_message(fs, block_of(fs, seq), seq, REMOVAL_TOMBSTONE);
         }
     }
     return rc;
@@ -259,7 +263,9 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
         return fs->failed;
     if (last > fs->last)
         return STORE_INVALID;
-    enum store_rc rc = fs_settle(fs);
+    enum store_rc rc = fs_record_removals(fs);
+    if (rc == STORE_OK)
+        rc = fs_settle(fs);
     if (rc != STORE_OK)
         return rc;
     rc = fs_drop_side_files(fs); /* they name sequences that will be used again */
