@@ -1,6 +1,7 @@
 #include "server/cull.h"
 
 #include "client/client.h"
+#include "fabric/leaf_nodes.h"
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -156,12 +157,13 @@ static int64_t excess_of(const struct ledger *l)
 
 bool cull_is_due(const struct account *a)
 {
-    return excess_of(&a->connections) > 0;
+    return excess_of(&a->connections) > 0 || excess_of(&a->leafnodes) > 0;
 }
 
 void cull_account(struct client_host *h, const struct account *a)
 {
     int64_t excess = excess_of(&a->connections);
+    excess -= leaf_nodes_shed(a);
     struct newest *n = excess > 0 ? calloc(1, sizeof *n) : NULL;
     if (n == NULL)
         return;

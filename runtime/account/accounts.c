@@ -596,6 +596,8 @@ bool accounts_moved(const struct accounts *t, slice user, slice nkey, const stru
 {
     if (user.len == 0 && nkey.len == 0)
         return false;
+    if (!accounts_auth_required(t) || (t->user_count == 0 && nkey.len == 0 && slice_eq(user, t->single.user)))
+        return bound != accounts_global(t); /* the name means nothing here, or is the single user's */
     const struct user *u = accounts_user(t, nkey.len > 0 ? nkey : user, nkey.len > 0);
     return u == NULL || u->account != bound;
 }

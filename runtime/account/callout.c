@@ -207,6 +207,11 @@ static bool check_user(struct callout_answer *a, const struct callout_asked *ask
         fail(a, "authorized user on account \"%.*s\" outside of valid connect times", SHOWN(account));
     else if (login_connection_types(&l->connection_types) == 0)
         fail(a, "authorized user on account \"%.*s\" using invalid connection type", SHOWN(account));
+    else if ((login_connection_types(&l->connection_types) & asked->connection_type) == 0)
+        fail(a, "authorized user on account \"%.*s\" may not use this connection type", SHOWN(account));
+    else if (!place_is_source(&l->sources, asked->address))
+        fail(a, "authorized user on account \"%.*s\" may not connect from %s", SHOWN(account),
+             asked->address);
     return a->reason[0] == '\0';
 }
 
@@ -240,6 +245,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
         fail(a, "user JWT generated invalid permissions");
         return LOGIN_REFUSED;
     }
+    login_take_callout_limits(out, &u->user.limits);
     out->expires = u->expires;
     if (left > 0 && (out->expires == 0 || asked->now + left < out->expires))
         out->expires = asked->now + left;
@@ -263,6 +269,8 @@ static enum login_verdict judge_claimed(struct callout_answer *a, const struct c
         return LOGIN_REFUSED;
     }
     const struct login_ask ask = {.user = a->user,
+                                  .connection_type = asked->connection_type,
+                                  .address = asked->address,
                                   .proxied = asked->proxied,
                                   .now = asked->now,
                                   .seed = asked->seed,
@@ -292,9 +300,6 @@ enum login_verdict callout_judge(struct callout_answer *a, const struct callout_
     }
     enum login_verdict v = asked->operator_mode ? judge_claimed(a, asked, t, out, account, perms, wanted)
                                                 : judge_configured(a, asked, t, left, out, account, perms);
-    if (v == LOGIN_OK) {
-        out->called_out = true;
-        out->subscriptions = out->payload = -1; /* the account's and the server's hold */
-    }
+    out->called_out = v == LOGIN_OK;
     return v;
 }

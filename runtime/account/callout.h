@@ -39,8 +39,10 @@ struct callout_answer {
 struct callout_asked {
     const struct callout_config *config;
     bool operator_mode;
-    slice user;   /* the fresh key that the request was about */
-    slice server; /* this server's key */
+    slice user;               /* the fresh key that the request was about */
+    slice server;             /* this server's key */
+    unsigned connection_type; /* one of ACCOUNT_CONN_* */
+    const char *address;      /* that the connection comes from */
     bool proxied;
     int64_t now;
     uint64_t seed; /* random */

@@ -87,7 +87,7 @@ static enum login_verdict check_against_account(const struct judge *j)
     unsigned types = login_connection_types(&j->limits->connection_types);
     if (!j->called_out && j->limits->bearer && j->account->account.limits.disallow_bearer)
         return refuse(j, "Account does not allow bearer tokens");
-    if (!j->called_out && j->limits->connection_types.count > 0 && (types & j->ask->connection_type) == 0)
+    if (j->limits->connection_types.count > 0 && (types & j->ask->connection_type) == 0)
         return refuse(j, "Connection type not allowed");
     if (!j->called_out && !j->limits->bearer && j->ask->unproven != NULL)
         return refuse(j, j->ask->unproven);
@@ -101,7 +101,7 @@ static enum login_verdict check_against_account(const struct judge *j)
 static enum login_verdict check_place(const struct judge *j, struct login *out)
 {
     int64_t left;
-    if (!j->called_out && !place_is_source(&j->limits->sources, j->ask->address)) {
+    if (!place_is_source(&j->limits->sources, j->ask->address)) {
         snprintf(j->note, LOGIN_NOTE_MAX, "Bad src Ip %s", j->ask->address);
         return LOGIN_REFUSED;
     }
@@ -196,8 +196,14 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
     out->payload = j.limits->payload;
     out->called_out = j.called_out;
     if (j.called_out)
-        out->subscriptions = out->payload = -1;
+        login_take_callout_limits(out, j.limits);
     return LOGIN_OK;
+}
+
+void login_take_callout_limits(struct login *l, const struct claim_user_limits *limits)
+{
+    l->subscriptions = limits->subscriptions > 0 ? limits->subscriptions : -1;
+    l->payload = limits->payload > 0 ? limits->payload : -1;
 }
 
 void login_drop(struct login *l)

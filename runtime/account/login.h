@@ -28,8 +28,7 @@ struct login_ask {
     int64_t now;                /* Unix seconds */
     uint64_t seed;              /* random */
     const struct login *before; /* it is in already; NULL: it is new */
-    bool
-        called_out; /* the token is an auth callout's: it need not prove itself, and may come from anywhere */
+    bool called_out;            /* an auth callout service issued the JWT: the user need not sign the nonce */
 };
 
 enum login_verdict {
@@ -50,6 +49,9 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
                                struct account **account, struct permissions **perms,
                                char note[LOGIN_NOTE_MAX]);
 
+/* Sets the limits from a JWT that an auth callout service issued. A limit that the JWT leaves out reads as 0;
+ * services that never set limits rely on that meaning "none". */
+void login_take_callout_limits(struct login *l, const struct claim_user_limits *limits);
 void login_drop(struct login *l);
 
 /* ACCOUNT_CONN_* of names in any letter case; unknown ones are passed over: 0 when there is no other. */

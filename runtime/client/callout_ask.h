@@ -14,6 +14,7 @@ struct callout_guest {
     struct net_loop *loop;
     slice kind, type, ip, user, nonce, mqtt_id;
     uint64_t id;
+    unsigned connection_type;  /* one of ACCOUNT_CONN_* */
     const struct net_tls *tls; /* NULL: none */
     bool tls_verify;
     const struct codec_connect *said;

@@ -94,7 +94,7 @@ const char *client_duration(int64_t ns, char buf[CODEC_DURATION_TEXT])
 static void count_slow(struct client *c)
 {
     counter_add(&client_loop(c)->counters.slow_consumers, 1);
-    if (c->account != NULL)
+    if (c->principal.account != NULL)
         counter_add(&client_account_cell(c)->slow_consumers, 1);
 }
 
@@ -206,12 +206,13 @@ void client_close(struct client *c, enum close_reason why)
     if (c->speech != NULL)
         c->speech->leaving(c, why);
     client_drop_all_subs(c);
-    struct account *account = c->account;
+    struct account *account = c->principal.account;
     client_unbind(c);
-    c->account = account != NULL ? account : c->turned_away; /* whose connections are one less now */
+    c->principal.account =
+        account != NULL ? account : c->turned_away; /* whose connections are one less now */
     client_report(c, CLIENT_LEFT, close_reason_text(why), false);
-    c->account = NULL;
-    client_login_end(c);
+    c->principal.account = NULL;
+    principal_end_login(&c->principal, c->conn.loop);
     client_events_free(c);
     if (c->conn.layer != NULL)
         client_say_close(c, why);
@@ -307,24 +308,7 @@ static void apply_settings(struct client *c, const struct client_settings *s)
 {
     c->parser.max_control_line = s->max_control_line;
     c->conn.write_deadline = s->write_deadline;
-    c->max_payload = s->max_payload < 0 ? UINT32_MAX : (uint32_t)s->max_payload;
-    c->max_subs = s->max_subs;
-    if (c->account == NULL)
-        return;
-    /* The smaller of what the server and the account allow. */
-    int64_t payload = atomic_load(&c->account->max_payload),
-            subs = atomic_load(&c->account->max_subscriptions);
-    if (payload >= 0 && payload < (int64_t)c->max_payload)
-        c->max_payload = (uint32_t)payload;
-    if (subs >= 0 && (c->max_subs == 0 || subs < (int64_t)c->max_subs))
-        c->max_subs = (uint32_t)subs;
-    const struct login *login = client_login_of(c);
-    if (login != NULL && login->payload >= 0 && login->payload < (int64_t)c->max_payload)
-        c->max_payload = (uint32_t)login->payload;
-    if (login != NULL && login->subscriptions >= 0 &&
-        (c->max_subs == 0 || login->subscriptions < (int64_t)c->max_subs))
-        c->max_subs = (uint32_t)login->subscriptions;
-    c->no_subs = login != NULL && (login->subscriptions == 0 || subs == 0);
+    principal_set_limits(&c->principal, s->max_payload, s->max_subs);
 }
 
 void client_settings_changed(struct client *c)
@@ -344,7 +328,7 @@ static void init(struct client *c, struct client_host *h)
     codec_client_init(&c->parser);
     const struct client_settings *s = client_settings(h);
     const struct accounts *t = accounts_now(&h->accounts);
-    c->judged_by = accounts_generation(t);
+    c->principal.judged_by = accounts_generation(t);
     c->auth_required = client_auth_required(c, t);
     client_bind(c, accounts_global(t), NULL); /* without a limit: it never refuses */
     apply_settings(c, s);
@@ -419,7 +403,7 @@ bool client_shed(struct client *c)
 
 uint64_t client_number_in(const struct client *c, uint64_t account)
 {
-    return c->authenticated && c->account->id == account && !c->conn.closing ? c->cid : 0;
+    return c->authenticated && c->principal.account->id == account && !c->conn.closing ? c->cid : 0;
 }
 
 bool client_shed_by(struct client *c, uint64_t account)

@@ -31,6 +31,8 @@ void client_fill_request(struct client *c, struct auth_request *req);
 void client_name_unnamed(const struct auth *a, struct codec_connect *o);
 /* The check has ended: let the client in, or close it. Who owns `t` frees it. */
 void client_conclude(struct client *c, struct auth_attempt *t);
+/* The accounts have changed and its login holds: applies what its account limits and imports now. */
+void client_stays(struct client *c);
 void client_refuse(struct client *c, const struct auth_request *req, enum close_reason why);
 
 #endif

@@ -14,36 +14,33 @@
 void client_unbind(struct client *c)
 {
     struct epoch_reader *r = &c->conn.loop->reader;
-    if (c->account != NULL)
-        account_unbind(c->account, r);
-    c->account = NULL;
-    struct permissions *old = c->perms;
-    outbox_lock(&c->conn.out);
-    c->perms = NULL;
-    permissions_replies_free(&c->replies);
-    outbox_unlock(&c->conn.out);
-    permissions_unref(old);
-    permissions_cache_free(c->publish_cache);
-    c->publish_cache = NULL;
+    if (c->principal.account != NULL)
+        account_unbind(c->principal.account, r);
+    c->principal.account = NULL;
+    principal_set_permissions(&c->principal, &c->conn.out, NULL);
 }
 
 /* To an account by the verdict of a check, whose references it takes. false: the account is full. */
 bool client_bind(struct client *c, struct account *account, struct permissions *perms)
 {
-    if (c->account != account)
+    struct principal *p = &c->principal;
+    if (p->account != account)
         client_drop_all_subs(c); /* they belong to the account that it leaves */
-    if (c->account == account && !c->authenticated && c->perms == NULL && perms == NULL)
+    if (p->account == account && !c->authenticated && p->perms == NULL && perms == NULL) {
+        client_settings_changed(c);
         return true;
-    /* Who is in the account of an operator keeps its place: when there are fewer now, the newest go. */
+    }
+    /* A client of an operator's account keeps its place: when the limit is lowered, the newest are closed. */
     bool stays =
-        c->account == account && c->authenticated && accounts_trust(accounts_now(&c->host->accounts)) != NULL;
-    client_unbind(c);
-    outbox_lock(&c->conn.out);
-    c->perms = perms;
-    outbox_unlock(&c->conn.out);
+        p->account == account && c->authenticated && accounts_trust(accounts_now(&c->host->accounts)) != NULL;
+    /* In one step: a delivery on another loop must never find the client without its deny list. */
+    principal_set_permissions(p, &c->conn.out, perms);
+    if (p->account != NULL)
+        account_unbind(p->account, &c->conn.loop->reader);
+    p->account = NULL;
     if (!(stays ? account_bind_again(account) : account_bind(account)))
         return false;
-    c->account = account;
+    p->account = account;
     client_settings_changed(c);
     return true;
 }
@@ -94,6 +91,7 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
     a->permissions = r->permissions;
     a->login = r->login;
     a->verdict = AUTH_OK;
+    a->generation = accounts_generation(accounts_now(&c->host->accounts));
     if (a->account == NULL) /* no memory, or it is gone in this very moment */
         auth_cancel(a, &c->conn.loop->reader);
 }
@@ -148,6 +146,7 @@ static bool ask_service(struct client *c, struct auth_attempt *t, const struct c
                                     .nonce = slice_str(c->nonce),
                                     .mqtt_id = info.client_id,
                                     .id = c->cid,
+                                    .connection_type = t->request.connection_type,
                                     .tls = c->conn.tls,
                                     .tls_verify =
                                         own != NULL ? own->tls_verify : client_settings(c->host)->tls_verify,
@@ -396,31 +395,24 @@ void client_reloaded(struct client *c)
     client_settings_changed(c);
     if (c->conn.closing || c->auth != NULL || c->stage != STAGE_OPEN)
         return; /* a check under way begins again by itself, and one to come will see the new table */
-    if (c->judged_by == accounts_generation(t))
-        return;
     if (accounts_trust(t) != NULL && !c->connected) {
-        c->judged_by = accounts_generation(t); /* accounts come and go; it has yet to say who it is */
-        return;
-    }
-    const struct login *login = client_login_of(c);
-    if (login != NULL && accounts_trust(t) != NULL &&
-        accounts_claims(t, login_account(login->user)) == login->account) {
-        c->judged_by =
-            accounts_generation(t); /* what it may is as it was; what its account imports may not be */
-        client_follow_streams(c);
+        c->principal.judged_by = accounts_generation(t); /* accounts come and go; it has yet to log in */
         return;
     }
     struct codec_connect o = client_options_so_far(c);
-    if (accounts_trust(t) == NULL && !accounts_distrusts(t, c->proxy) &&
-        accounts_moved(t, o.user, o.nkey, c->account)) {
+    const struct principal_claim claim = {.user = o.user, .nkey = o.nkey, .proxy = c->proxy};
+    enum principal_review review = principal_review(&c->principal, t, &claim);
+    if (review == PRINCIPAL_STAYS)
+        client_stays(c);
+    else if (review == PRINCIPAL_GONE)
         client_close(c, CLOSE_CLIENT);
+    if (review != PRINCIPAL_AUTHENTICATE)
         return;
-    }
     struct auth_attempt *again = new_attempt(c);
     if (again == NULL)
         return;
     again->reload = true;
-    again->request.login = accounts_trust(t) == NULL ? NULL : login;
+    again->request.login = accounts_trust(t) == NULL ? NULL : client_login_of(c);
     client_fill_request(c, &again->request);
     attempt(c, again);
 }

@@ -49,7 +49,7 @@ struct callout {
     bool late; /* the time is over while something is under way */
     bool ok;   /* the request could be made */
     uint8_t nonce[XKEY_NONCE];
-    char reply[REPLY_MAX];
+    char reply[REPLY_MAX], address[INET6_ADDRSTRLEN];
     char user[CODEC_NKEY_PUBLIC + 1], server[CODEC_NKEY_PUBLIC + 1];
 };
 
@@ -449,10 +449,13 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                       .operator_mode = accounts_trust(accounts_now(&h->accounts)) != NULL,
                                       .user = slice_str(q->user),
                                       .server = slice_str(q->server),
+                                      .connection_type = g->connection_type,
+                                      .address = q->address,
                                       .proxied = g->proxied,
                                       .now = now};
     snprintf(q->server, sizeof q->server, "%.*s", LOG_SLICE(client_settings(h)->info.server_id));
     q->asked.server = slice_str(q->server);
+    snprintf(q->address, sizeof q->address, "%.*s", LOG_SLICE(g->ip));
     env_random(h->env, &q->asked.seed, sizeof q->asked.seed);
     q->head = (struct token_head){.audience = SLICE_LIT("nats-authorization-request"),
                                   .subject = q->config->issuer,

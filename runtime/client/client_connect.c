@@ -96,7 +96,7 @@ void client_connect(struct client *c, slice json)
     }
     if (!first) {
         client_drop_all_subs(c);
-        client_login_end(c);
+        principal_end_login(&c->principal, c->conn.loop);
         c->authenticated = false;
         free(c->proxy);
         c->proxy = NULL;

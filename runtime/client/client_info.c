@@ -32,7 +32,7 @@ static void fill(struct client *c, struct codec_info *info, enum client_info_kin
     const struct accounts *accounts = accounts_now(&c->host->accounts);
     info->client_id = c->cid;
     info->client_ip = c->stage == STAGE_PROXY ? SLICE_EMPTY : slice_str(c->ip); /* not known yet */
-    info->max_payload = c->max_payload == UINT32_MAX ? -1 : (int32_t)c->max_payload;
+    info->max_payload = c->principal.max_payload == UINT32_MAX ? -1 : (int32_t)c->principal.max_payload;
     info->auth_required = c->auth_required;
     const struct client_listener *own = client_listener(c);
     if (own != NULL) {
@@ -59,8 +59,8 @@ static void fill(struct client *c, struct codec_info *info, enum client_info_kin
     }
     if (kind == INFO_CONNECTED) {
         info->connect_info = true;
-        info->remote_account = c->account != NULL ? c->account->name : SLICE_EMPTY;
-        info->acc_is_sys = c->account != NULL && c->account->system;
+        info->remote_account = c->principal.account != NULL ? c->principal.account->name : SLICE_EMPTY;
+        info->acc_is_sys = c->principal.account != NULL && c->principal.account->system;
     }
     if (kind == INFO_FIRST) {
         info->nonce = slice_str(c->nonce);

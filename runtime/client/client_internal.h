@@ -3,7 +3,7 @@
 #ifndef CLIENT_INTERNAL_H
 #define CLIENT_INTERNAL_H
 
-#include "account/permissions.h"
+#include "account/principal.h"
 #include "client/callout_ask.h"
 #include "client/client.h"
 #include "delivery/client_info.h"
@@ -59,10 +59,9 @@ struct client {
     struct net_conn conn; /* first: a client is its connection */
     struct client_host *host;
     uint64_t cid;
-    struct account *account;     /* NULL until it is bound */
+    struct principal principal;
     struct account *refused_by;  /* that of the auth callout service, while it is told so */
     struct account *turned_away; /* the one that had no room, while the connection is closed for that */
-    struct permissions *perms;   /* NULL: everything is allowed */
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
@@ -70,12 +69,9 @@ struct client {
     struct origin origin;           /* as a publisher */
     struct origin_client who;       /* ... asked who it is */
     struct shadows shadows;         /* of its subscriptions in other accounts */
-    struct permissions_cache *publish_cache;
-    struct permissions_replies replies; /* that allow_responses opened; under the outbox lock */
-    struct cert_identity *cert;         /* of the peer's certificate, when it names the user */
-    struct auth_attempt *auth;          /* a password hash is being computed elsewhere */
-    struct client_login *login;         /* it came in by a token; NULL: it did not */
-    struct sub **expired; /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
+    struct cert_identity *cert;     /* of the peer's certificate, when it names the user */
+    struct auth_attempt *auth;      /* a password hash is being computed elsewhere */
+    struct sub **expired;           /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
     uint32_t expired_count, expired_cap;
     bool expired_lost;     /* there was no memory for one: look through all */
     _Atomic(char *) label; /* "127.0.0.1:5000 - cid:7" and what the first CONNECT adds; read by any loop */
@@ -90,12 +86,9 @@ struct client {
     int64_t rtt_start;          /* when the last PING was sent; 0: none yet */
     int64_t stall_budget;       /* ns left of this read's 10 ms */
     int64_t stall_wait;         /* ns of the wait under way */
-    uint64_t judged_by; /* generation of the accounts that it began or was authenticated with, the latest */
-    uint64_t consumed;  /* bytes of the stream that the parser is done with */
+    uint64_t consumed;          /* bytes of the stream that the parser is done with */
     uint64_t in_msgs, in_bytes;
-    uint64_t stalls;      /* how often it was held back as a fast producer */
-    uint32_t max_payload; /* of this connection; UINT32_MAX: no limit */
-    uint32_t max_subs;
+    uint64_t stalls; /* how often it was held back as a fast producer */
     uint32_t pings_out;
     enum close_reason reason;
     uint8_t stage;
@@ -108,7 +101,6 @@ struct client {
     bool auth_required, connected, first_pong_sent, info_sent_after_connect;
     bool authenticated; /* bound by a check, not by default */
     bool no_callout;    /* it is in the account of the auth callout service: it may not ask that one */
-    bool no_subs;       /* its token or account allows none: it may not stay */
     bool counted;       /* counted against max_connections */
     bool slow;          /* a write deadline passed and what was late is not written yet */
     bool info_sent;
@@ -172,7 +164,7 @@ static inline void counter_add(_Atomic uint64_t *n, uint64_t by)
 /* What its account counts on this loop. */
 static inline struct account_cell *client_account_cell(const struct client *c)
 {
-    return &c->account->cells[c->conn.loop->index];
+    return &c->principal.account->cells[c->conn.loop->index];
 }
 
 /* client.c */
@@ -292,13 +284,11 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
 void client_callout_ignore(void *ctx, struct client_callout_result *r);
 void client_callouts_stop(struct client_loop *cl);
 
-/* client_login.c */
-const struct login *client_login_of(const struct client *c); /* NULL: it came in by no token */
-/* From now on it is in by this one (of no token: by none); takes its references. false: no memory. */
-bool client_login_begin(struct client *c, struct login *login);
-void client_login_end(struct client *c);
-/* Its time is over, or its account's: tell it and close it. */
-void client_expired(struct client *c, bool account);
+/* NULL: it logged in without a JWT. */
+static inline const struct login *client_login_of(const struct client *c)
+{
+    return principal_login(&c->principal);
+}
 
 /* A subscription without a maximum does not count each message itself: two loops that deliver to it would
  * pass one line of memory more to and fro. Its outbox knows who gets them all at present (outbox.counted);
@@ -345,7 +335,7 @@ bool client_admit(struct client *c, struct message *m);
 /* The checks that need only the line: false when the connection was closed. */
 static inline bool client_pub_line_is_plain(const struct client *c, const struct codec_client_pub *pub)
 {
-    return pub->size <= c->max_payload && !c->pedantic; /* there is nothing to check */
+    return pub->size <= c->principal.max_payload && !c->pedantic; /* there is nothing to check */
 }
 /* `have`: what has come of the payload. */
 bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice have);

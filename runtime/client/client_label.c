@@ -36,17 +36,17 @@ static slice describe_identity(const struct client *c, uint8_t *buf, size_t size
 {
     const struct codec_connect *o = client_said(c);
     struct codec_out out = codec_out_on(buf, size);
-    const char *kind = o->nkey.len > 0         ? "nkey:"
-                       : o->user.len > 0       ? "user:"
-                       : c->login != NULL      ? "jwt:"
-                       : o->auth_token.len > 0 ? "token"
-                                               : NULL;
-    if (kind == NULL || c->account == NULL)
+    const char *kind = o->nkey.len > 0              ? "nkey:"
+                       : o->user.len > 0            ? "user:"
+                       : client_login_of(c) != NULL ? "jwt:"
+                       : o->auth_token.len > 0      ? "token"
+                                                    : NULL;
+    if (kind == NULL || c->principal.account == NULL)
         return SLICE_EMPTY;
-    slice tag = accounts_tag(accounts_now(&c->host->accounts), c->account);
-    codec_out_put(&out, c->account->name);
+    slice tag = accounts_tag(accounts_now(&c->host->accounts), c->principal.account);
+    codec_out_put(&out, c->principal.account->name);
     put_text(&out, "/");
-    if (!slice_eq(tag, c->account->name)) {
+    if (!slice_eq(tag, c->principal.account->name)) {
         codec_out_put(&out, tag);
         put_text(&out, "/");
     }
@@ -55,7 +55,7 @@ static slice describe_identity(const struct client *c, uint8_t *buf, size_t size
         codec_out_put(&out, o->nkey);
     else if (o->user.len > 0)
         codec_out_put(&out, o->user);
-    else if (c->login != NULL)
+    else if (client_login_of(c) != NULL)
         codec_out_put(&out, client_login_of(c)->user->subject);
     return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
 }

@@ -90,7 +90,7 @@ static bool begin_leaving(struct client *c)
         return false;
     }
     *set = (struct leaving){
-        .client = c, .account = account_ref(c->account), .subs = c->subs, .shadows = c->shadows};
+        .client = c, .account = account_ref(c->principal.account), .subs = c->subs, .shadows = c->shadows};
     c->shadows = (struct shadows){.count = 0};
     c->subs = (struct sid_map){.seed = set->subs.seed};
     net_conn_hold(&c->conn);
@@ -138,7 +138,7 @@ void client_drop_all_subs(struct client *c)
         return;
     size_t at = 0;
     shadows_clear(&c->shadows, SIZE_MAX, &c->conn.loop->reader);
-    while (take_batch(c->account->sublist, &c->conn.loop->reader, &c->subs, &at) > 0)
+    while (take_batch(c->principal.account->sublist, &c->conn.loop->reader, &c->subs, &at) > 0)
         ;
     sid_map_free(&c->subs);
 }

@@ -10,13 +10,13 @@
 /* The account that the client is bound to; NULL after it has closed. */
 static inline struct account *client_account(const struct client *c)
 {
-    return c->account;
+    return c->principal.account;
 }
 
 /* The largest message in bytes that the server, the account and the user allow; UINT32_MAX: no limit. */
 static inline uint32_t client_max_payload(const struct client *c)
 {
-    return c->max_payload;
+    return c->principal.max_payload;
 }
 
 /* Returns whether the client may publish to the (mapped) subject, by the same rules as client_admit: reserved
@@ -31,22 +31,21 @@ bool client_could_publish(struct client *c, slice subject);
  * subscription. `queue` is empty for a plain one. */
 static inline bool client_may_subscribe(const struct client *c, slice subject, slice queue)
 {
-    return permissions_subscribe(c->perms, subject, queue);
+    return permissions_subscribe(c->principal.perms, subject, queue);
 }
 
 /* [its loop, or any loop under the outbox lock] Returns whether the deny list lets a message on `subject`
  * reach a subscription in that queue group (empty: none). */
 static inline bool client_may_receive(const struct client *c, slice subject, slice queue)
 {
-    return c->perms == NULL || permissions_deliver(c->perms, subject, queue);
+    return c->principal.perms == NULL || permissions_deliver(c->principal.perms, subject, queue);
 }
 
 /* [any loop, under the outbox lock] Records that a message with this reply subject was delivered, so that
  * allow_responses lets the client respond. `now` is monotonic. */
 static inline void client_note_reply(struct client *c, slice reply, int64_t now)
 {
-    if (reply.len > 0 && c->perms != NULL && permissions_tracks_replies(c->perms))
-        permissions_note_reply(c->perms, &c->replies, reply, now);
+    principal_note_reply(&c->principal, reply, now);
 }
 
 #endif

@@ -10,7 +10,7 @@
 /* A plain subscription of the client that covers the reply subject. */
 static struct sub *own_sub_for(struct client *c, slice subject)
 {
-    const struct sublist_result *r = delivery_match(client_delivery(c), c->account, subject);
+    const struct sublist_result *r = delivery_match(client_delivery(c), c->principal.account, subject);
     for (uint32_t i = 0; i < r->plain_count; i++) {
         if (r->plain[i]->target == (struct sub_target *)c && !sub_closed(r->plain[i]))
             return r->plain[i];
@@ -73,29 +73,22 @@ static void refuse_reply(struct client *c, slice reply)
 /* The permissions, or an answer to a request that was delivered here. */
 static bool permitted(struct client *c, slice subject, bool count_response)
 {
-    if (permissions_publish(c->perms, &c->publish_cache, subject))
-        return true;
-    if (!permissions_tracks_replies(c->perms))
-        return false;
-    outbox_lock(&c->conn.out);
-    bool ok = count_response ? permissions_respond(c->perms, &c->replies, subject, c->conn.loop->now)
-                             : permissions_could_respond(c->perms, &c->replies, subject, c->conn.loop->now);
-    outbox_unlock(&c->conn.out);
-    return ok;
+    return permissions_publish(c->principal.perms, &c->principal.publish_cache, subject) ||
+           principal_may_respond(&c->principal, &c->conn.out, subject, c->conn.loop->now, count_response);
 }
 
 static __attribute__((noinline)) void refuse_size(struct client *c, const struct codec_client_pub *pub,
                                                   slice have)
 {
     client_trace_oversized(c, pub, slice_first(have, have.len < pub->hdr_size ? have.len : pub->hdr_size));
-    client_log(c, LOG_ERR, "maximum payload exceeded: %u vs %u", pub->size, c->max_payload);
+    client_log(c, LOG_ERR, "maximum payload exceeded: %u vs %u", pub->size, c->principal.max_payload);
     client_err(c, "Maximum Payload Violation");
     client_close(c, CLOSE_MAX_PAYLOAD);
 }
 
 bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice have)
 {
-    if (pub->size > c->max_payload) {
+    if (pub->size > c->principal.max_payload) {
         refuse_size(c, pub, have);
         return false;
     }
@@ -129,12 +122,12 @@ static inline void count(struct client *c, size_t size)
 /* Nobody forbids it: what is reserved, and what the last of `may_publish` is about, begins with $ or _. */
 static inline bool is_free(const struct client *c, slice subject)
 {
-    return c->perms == NULL && subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
+    return c->principal.perms == NULL && subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
 }
 
 static bool is_reserved(const struct client *c, slice subject)
 {
-    return permissions_reserved_publish(subject, c->account->system) ||
+    return permissions_reserved_publish(subject, c->principal.account->system) ||
            (c->no_callout && slice_eq_str(subject, CALLOUT_SUBJECT));
 }
 
@@ -168,7 +161,7 @@ static inline bool admit(struct client *c, const struct share *share, slice *sub
 
 slice client_map_subject(struct client *c, slice subject)
 {
-    slice mapped = delivery_map_subject(client_delivery(c), account_share(c->account), subject);
+    slice mapped = delivery_map_subject(client_delivery(c), account_share(c->principal.account), subject);
     if (mapped.ptr != subject.ptr)
         tell_mapped(c, subject, mapped);
     return mapped;
@@ -180,7 +173,7 @@ slice client_map_subject(struct client *c, slice subject)
 bool client_admit(struct client *c, struct message *m)
 {
     count(c, message_size(m) - CRLF_SIZE);
-    m->share = account_share(c->account);
+    m->share = account_share(c->principal.account);
     return is_free(c, m->subject) || may_publish(c, m->subject);
 }
 
@@ -195,14 +188,14 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
-    return delivery_give(client_delivery(c), &c->origin, c->account, &m);
+    return delivery_give(client_delivery(c), &c->origin, c->principal.account, &m);
 }
 
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body)
 {
     count(c, payload.len);
-    const struct share *share = account_share(c->account);
+    const struct share *share = account_share(c->principal.account);
     slice subject = pub->subject;
     if (!admit(c, share, &subject))
         return;
@@ -212,7 +205,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     }
     if (c->verbose)
         client_ok(c);
-    uint32_t copies = delivery_wanted(client_delivery(c), &c->origin, c->account, share, subject)
+    uint32_t copies = delivery_wanted(client_delivery(c), &c->origin, c->principal.account, share, subject)
                           ? give(c, pub, subject, payload, body)
                           : 0;
     if (copies == 0 && pub->has_reply && c->no_responders)

@@ -39,7 +39,8 @@ static bool refuse_tokens(struct client *c, const struct codec_client_sub *ev)
 void client_subs_exceeded(struct client *c)
 {
     client_err(c, "maximum subscriptions exceeded");
-    log_limited_key(c->host->log, LOG_ERR, c->account->name, "%s - maximum subscriptions exceeded", c->label);
+    log_limited_key(c->host->log, LOG_ERR, c->principal.account->name, "%s - maximum subscriptions exceeded",
+                    c->label);
 }
 
 /* The checks of section 8.1 in their order; each says its own error. */
@@ -48,11 +49,11 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
     const struct client_settings *s = client_settings(c->host);
     if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue))
         return refuse(c, ev);
-    if (!permissions_subscribe(c->perms, ev->subject, ev->queue))
+    if (!permissions_subscribe(c->principal.perms, ev->subject, ev->queue))
         return refuse(c, ev);
     if (s->max_sub_tokens > 0 && codec_subject_scan(ev->subject).tokens > s->max_sub_tokens)
         return refuse_tokens(c, ev);
-    if (c->max_subs > 0 && c->subs.count >= c->max_subs) {
+    if (principal_is_full(&c->principal, c->subs.count)) {
         client_subs_exceeded(c);
         return false;
     }
@@ -70,20 +71,20 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     sub->max = max;
     sub->born = sub_time(c->conn.loop->now);
     delivery_set_kind(sub, kind);
-    if (c->perms != NULL && permissions_needs_filter(c->perms, ev->subject, ev->queue))
+    if (c->principal.perms != NULL && permissions_needs_filter(c->principal.perms, ev->subject, ev->queue))
         sub->flags |= CLIENT_SUB_CHECK_DENY;
     if (!sid_map_insert(&c->subs, sub)) {
         sub_free(sub);
         return -ENOMEM;
     }
-    int rc = sublist_insert(c->account->sublist, &c->conn.loop->reader, sub);
+    int rc = sublist_insert(c->principal.account->sublist, &c->conn.loop->reader, sub);
     if (rc < 0) {
         sid_map_remove(&c->subs, sub);
         sub_free(sub);
         return rc;
     }
     *out = sub;
-    return shadows_follow(&c->shadows, c->account, sub, &c->conn.loop->reader) ? 0 : -ENOMEM;
+    return shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader) ? 0 : -ENOMEM;
 }
 
 struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice sid, enum delivery_kind kind,
@@ -101,12 +102,12 @@ struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice s
 
 void client_follow_streams(struct client *c)
 {
-    const struct share *share = account_share(c->account);
+    const struct share *share = account_share(c->principal.account);
     size_t at = 0;
     if (c->shadows.count == 0 && (share == NULL || share->stream_count == 0))
         return;
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
-        if (!shadows_follow(&c->shadows, c->account, sub, &c->conn.loop->reader))
+        if (!shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader))
             client_log(c, LOG_ERR, "out of memory for a subscription");
     }
 }
@@ -149,7 +150,7 @@ static void take_out(struct client *c, struct sub *sub)
     }
     shadows_leave(&c->shadows, sub, &c->conn.loop->reader);
     sid_map_remove(&c->subs, sub);
-    sublist_remove(c->account->sublist, &c->conn.loop->reader, sub);
+    sublist_remove(c->principal.account->sublist, &c->conn.loop->reader, sub);
 }
 
 void client_drop_sub(struct client *c, struct sub *sub)
@@ -253,10 +254,10 @@ void client_check_subs(struct client *c)
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
         slice subject = sub_subject(sub), queue = sub_queue(sub);
         outbox_lock(&c->conn.out);
-        if (c->perms != NULL && permissions_needs_filter(c->perms, subject, queue))
+        if (c->principal.perms != NULL && permissions_needs_filter(c->principal.perms, subject, queue))
             sub->flags |= CLIENT_SUB_CHECK_DENY;
         outbox_unlock(&c->conn.out);
-        if (permissions_subscribe(c->perms, subject, queue))
+        if (permissions_subscribe(c->principal.perms, subject, queue))
             continue;
         client_trace_delsub(c, sub);
         tell_removed(c, sub);

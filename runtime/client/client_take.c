@@ -56,7 +56,7 @@ static void note_stall(struct origin *from, const struct outbox *o)
 
 static bool denies(const struct client *to, const struct sub *sub, slice subject)
 {
-    return to->perms != NULL && !permissions_deliver(to->perms, subject, sub_queue(sub));
+    return to->principal.perms != NULL && !permissions_deliver(to->principal.perms, subject, sub_queue(sub));
 }
 
 /* What the outbox's state says of this delivery; its lock is held. */
@@ -108,8 +108,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     message_frame(m, sub_sid(sub), hmsg, o, &d->loop->touched);
     o->last = d->loop->now;
     end_count(to, sub);
-    if (m->reply.len > 0 && to->perms != NULL && permissions_tracks_replies(to->perms))
-        permissions_note_reply(to->perms, &to->replies, m->reply, d->loop->now);
+    principal_note_reply(&to->principal, m->reply, d->loop->now);
     outbox_unlock(o);
     count_out(to, d, m);
     if (client_tracing(to))

@@ -15,13 +15,13 @@ static void tell(const struct origin_client *who, struct client_info *out)
     *out = (struct client_info){
         .host = slice_str(c->ip),
         .id = c->cid,
-        .account = c->account == NULL ? SLICE_LIT(ACCOUNT_GLOBAL) : c->account->name,
+        .account = c->principal.account == NULL ? SLICE_LIT(ACCOUNT_GLOBAL) : c->principal.account->name,
         .user = key.user,
         .rtt = c->rtt,
         .cluster = server.cluster,
         .kind = SLICE_LIT("Client"),
         .client_type = client_kind_text((enum client_kind)c->kind),
-        .permissions = c->perms == NULL ? SLICE_EMPTY : permissions_json(c->perms),
+        .permissions = c->principal.perms == NULL ? SLICE_EMPTY : permissions_json(c->principal.perms),
     };
     out->start = time_text_local(c->start_wall, out->start_text);
     const struct login *login = client_login_of(c);
@@ -55,9 +55,9 @@ void client_report(struct client *c, enum client_news news, const char *reason, 
     outbox_lock(&c->conn.out);
     struct client_report r = {
         .news = news,
-        .account = c->refused_by != NULL ? c->refused_by
-                   : c->account != NULL  ? c->account
-                                         : accounts_global(accounts_now(&c->host->accounts)),
+        .account = c->refused_by != NULL          ? c->refused_by
+                   : c->principal.account != NULL ? c->principal.account
+                                                  : accounts_global(accounts_now(&c->host->accounts)),
         .info = &info,
         .in_msgs = c->in_msgs,
         .in_bytes = c->in_bytes,

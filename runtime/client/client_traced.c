@@ -16,8 +16,9 @@ enum plan {
 /* Permissions, but not those that a request to this client gives. */
 static bool may_send_to(struct client *c, slice dest)
 {
-    return !permissions_reserved_publish(dest, c->account->system) &&
-           (c->perms == NULL || permissions_publish(c->perms, &c->publish_cache, dest));
+    return !permissions_reserved_publish(dest, c->principal.account->system) &&
+           (c->principal.perms == NULL ||
+            permissions_publish(c->principal.perms, &c->principal.publish_cache, dest));
 }
 
 static bool is_sampled(struct client *c, const struct share *share)
@@ -30,7 +31,7 @@ static bool is_sampled(struct client *c, const struct share *share)
 static enum plan make_plan(struct client *c, struct msg_trace_ask *ask)
 {
     char q[CLIENT_QUOTE_MAX];
-    const struct share *share = account_share(c->account);
+    const struct share *share = account_share(c->principal.account);
     if (ask->obsolete.len > 0) {
         client_log(c, LOG_ERR,
                    "Message tracing disabled because of header \"Nats-Trace-Origin-Account\" with value=%s",
@@ -59,7 +60,7 @@ static void begin(struct client *c, const struct codec_client_pub *pub, slice hd
                   const struct msg_trace_ask *ask, struct msg_trace *t)
 {
     const struct codec_connect *said = client_said(c);
-    const struct msg_trace_start start = {.account = c->account,
+    const struct msg_trace_start start = {.account = c->principal.account,
                                           .kind = DELIVERY_CLIENT,
                                           .cid = c->cid,
                                           .name = said == NULL ? SLICE_EMPTY : said->name,
@@ -98,7 +99,7 @@ static void publish_silenced(struct client *c, const struct codec_client_pub *pu
 /* The quick look comes first. */
 static bool asks(const struct client *c, slice hdr, struct msg_trace_ask *ask)
 {
-    const struct share *share = account_share(c->account);
+    const struct share *share = account_share(c->principal.account);
     return msg_trace_may_ask(hdr, share != NULL && share->trace_dest.len > 0) && msg_trace_asks(hdr, ask);
 }
 

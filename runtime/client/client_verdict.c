@@ -106,11 +106,19 @@ static void settle_subs(struct client *c)
         c->speech->reauthorized(c);
     if (c->conn.closing)
         return;
-    if (c->max_subs == 0 || c->subs.count <= c->max_subs ||
+    if (c->principal.max_subs == 0 || c->subs.count <= c->principal.max_subs ||
         !accounts_auth_required(accounts_now(&c->host->accounts)))
         return;
     client_subs_exceeded(c);
     client_close(c, CLOSE_MAX_SUBS);
+}
+
+static void on_expired(void *ctx, bool account)
+{
+    struct client *c = ctx;
+    client_log(c, LOG_DBG, "%s Authentication Expired", account ? "Account" : "User");
+    client_err(c, "%s Authentication Expired", account ? "Account" : "User");
+    client_close(c, CLOSE_AUTH_EXPIRED);
 }
 
 /* Who was in by a token that the account takes back; new ones are refused like all others. */
@@ -119,7 +127,7 @@ static bool is_dismissed(struct client *c, const struct auth_attempt *t)
     if (t->request.login == NULL)
         return false;
     if (t->auth.verdict == AUTH_FETCH) { /* the account has gone */
-        client_expired(c, true);
+        on_expired(c, true);
     } else if (t->auth.reason == AUTH_SIGNER) {
         client_close(c, CLOSE_AUTH);
     } else if (t->auth.reason == AUTH_REVOKED) {
@@ -134,19 +142,29 @@ static bool is_with_service(const struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
     const struct callout_config *configured = accounts_callout(t);
-    const struct token *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, c->account->name);
+    const struct token *claims =
+        accounts_trust(t) == NULL ? NULL : accounts_claims(t, c->principal.account->name);
     if (claims != NULL)
         return claims->account.callout.users.count > 0;
     return configured != NULL &&
-           (configured->account.len == 0 ? c->account == accounts_global(t)
-                                         : slice_eq(c->account->name, configured->account));
+           (configured->account.len == 0 ? c->principal.account == accounts_global(t)
+                                         : slice_eq(c->principal.account->name, configured->account));
+}
+
+void client_stays(struct client *c)
+{
+    c->no_callout = is_with_service(c);
+    if (accounts_trust(accounts_now(&c->host->accounts)) != NULL)
+        client_follow_streams(c); /* with the same account JWT its limits are the same */
+    else
+        settle_subs(c);
 }
 
 void client_conclude(struct client *c, struct auth_attempt *t)
 {
     note(c, &t->auth);
-    c->judged_by = t->auth.generation;
-    if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->account)) {
+    c->principal.judged_by = t->auth.generation;
+    if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
         if (t->auth.certificate)
             t->request.user = t->auth.unnamed->name;
         if (!is_dismissed(c, t))
@@ -155,7 +173,8 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         return;
     }
     bool known =
-        adopt_identity(c, &t->auth) && keep_proxy(c, &t->auth) && client_login_begin(c, &t->auth.login);
+        adopt_identity(c, &t->auth) && keep_proxy(c, &t->auth) &&
+        principal_begin_login(&c->principal, c->conn.loop, c->host->env, &t->auth.login, on_expired, c);
     bool bound = client_bind(c, t->auth.account, t->auth.permissions);
     account_unref(t->auth.account, &c->conn.loop->reader);
     login_drop(&t->auth.login); /* nothing, when it was taken */
@@ -178,7 +197,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
     c->no_callout = is_with_service(c);
     if (!t->from_verb && !t->again && t->request.login == NULL)
         client_report(c, CLIENT_CAME, NULL, false);
-    if (c->no_subs) {
+    if (c->principal.no_subs) {
         client_subs_exceeded(c);
         client_close(c, CLOSE_MAX_SUBS);
         return;

@@ -26,7 +26,7 @@ static slice user_of(const struct client *c)
         return said->nkey;
     if (said->user.len > 0)
         return said->user;
-    if (c->login != NULL && !client_login_of(c)->called_out)
+    if (client_login_of(c) != NULL && !client_login_of(c)->called_out)
         return client_login_of(c)->user->subject;
     return said->auth_token.len > 0 ? SLICE_LIT("[REDACTED]") : SLICE_EMPTY;
 }
@@ -35,14 +35,14 @@ static slice user_of(const struct client *c)
 static void copy_strings(struct client_view *v, const struct client *c, struct codec_arena *arena)
 {
     const struct codec_connect *said = client_said(c);
-    const struct account *account = c->account != NULL ? c->account : c->turned_away;
+    const struct account *account = c->principal.account != NULL ? c->principal.account : c->turned_away;
     v->ip = keep(arena, slice_str(c->ip));
     v->user = keep(arena, user_of(c));
     v->proxy = keep(arena, c->proxy != NULL ? slice_str(c->proxy) : SLICE_EMPTY);
     v->account = keep(arena, account != NULL ? account->name : SLICE_EMPTY);
     v->account_tag =
         keep(arena, account != NULL ? accounts_tag(accounts_now(&c->host->accounts), account) : SLICE_EMPTY);
-    if (c->login != NULL && !client_login_of(c)->called_out) {
+    if (client_login_of(c) != NULL && !client_login_of(c)->called_out) {
         bool secret = client_login_of(c)->user->user.limits.bearer; /* it lets in whoever has it */
         v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
         v->issuer_key = keep(arena, client_login_of(c)->user->issuer);
@@ -217,7 +217,7 @@ void client_view_drop(struct client_view *v)
 void client_key(const struct client *c, struct client_key *key)
 {
     const struct codec_connect *said = client_said(c);
-    *key = (struct client_key){.cid = c->cid, .account = c->account, .user = user_of(c)};
+    *key = (struct client_key){.cid = c->cid, .account = c->principal.account, .user = user_of(c)};
     if (c->speech != NULL && said != NULL)
         key->mqtt_client = said->name;
 }

@@ -200,18 +200,34 @@ static void tell_linked(const struct fabric *f, const struct route_set *set, con
         f->options.linked(f->options.linked_ctx, slice_str(r->name), there);
 }
 
-/* A server has come or gone: leaf nodes and other clusters hear where all of this one are, and it of these.
- */
-static void tell_others(struct route *r, bool came)
+/* Under the lock: returns how many connections to the route's server the set has. */
+static size_t connections_to(const struct route_set *set, const struct route *r)
 {
-    struct fabric *f = fabric_of(r);
-    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     size_t connections = 0;
     for (size_t i = 0; i < set->count; i++)
         connections += strcmp(set->routes[i]->id, r->id) == 0;
-    if (f->leafs != NULL && connections == came && (r->leaf_url[0] != '\0' || r->urls.websocket.count > 0))
+    return connections;
+}
+
+/* Returns whether no other server, this one included, advertises the same address to leaf nodes. */
+static bool has_own_leaf_url(const struct route *r)
+{
+    const struct fabric *f = fabric_of(r);
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    bool own = r->leaf_url[0] != '\0' && strcmp(r->leaf_url, f->leafs->url) != 0;
+    for (size_t i = 0; own && i < set->count; i++)
+        own = strcmp(set->routes[i]->id, r->id) == 0 || strcmp(set->routes[i]->leaf_url, r->leaf_url) != 0;
+    return own;
+}
+
+/* The first connection to a server has come, or the last has gone: leaf nodes and other clusters get the new
+ * list of addresses, and a new server hears of the other clusters. */
+static void tell_others(struct route *r, bool came)
+{
+    struct fabric *f = fabric_of(r);
+    if (f->leafs != NULL && (has_own_leaf_url(r) || r->urls.websocket.count > 0))
         leaf_nodes_tell_urls(f->leafs, &r->link.conn.loop->touched);
-    if (f->gateways == NULL || connections != came)
+    if (f->gateways == NULL)
         return;
     if (r->gateway_url[0] != '\0')
         gateways_tell_urls(f->gateways, &r->link.conn.loop->touched);
@@ -238,8 +254,9 @@ bool fabric_register(struct route *r)
         tell_clients(f, reader);
         tell_linked(f, set, r, true);
     }
+    bool first = set != NULL && connections_to(set, r) == 1;
     pthread_mutex_unlock(&f->lock);
-    if (set != NULL)
+    if (first)
         tell_others(r, true);
     return set != NULL;
 }
@@ -255,8 +272,9 @@ void fabric_unregister(struct route *r)
         tell_linked(f, set, r, false);
     tell_clients(f, &r->link.conn.loop->reader);
     r->registered = false;
+    bool last = set != NULL && connections_to(set, r) == 0;
     pthread_mutex_unlock(&f->lock);
-    if (!r->link.conn.loop->stopping)
+    if (last && !r->link.conn.loop->stopping)
         tell_others(r, false);
 }
 

@@ -78,13 +78,15 @@ static void end(struct link *l)
         ((struct leaf_dial *)l->dial)->leaf = NULL;
     leaf_remember(f);
     leaf_drop_interest(f);
-    if (f->account != NULL) {
+    if (f->principal.account != NULL) {
         if (was_in)
             leaf_report(f, CLIENT_LEFT);
-        ledger_release(&f->account->leafnodes, 1);
-        account_unbind(f->account, r);
+        ledger_release(&f->principal.account->leafnodes, 1);
+        account_unbind(f->principal.account, r);
     }
-    f->account = NULL;
+    f->principal.account = NULL;
+    principal_end_login(&f->principal, l->conn.loop);
+    principal_set_permissions(&f->principal, &l->conn.out, NULL);
 }
 
 static void destroy(struct link *l)
@@ -93,7 +95,6 @@ static void destroy(struct link *l)
     if (l->dial == NULL)
         leaf_entry_drop(leaf_entry_of(f));
     leaf_rules_free(atomic_load(&f->rules));
-    permissions_replies_free(&f->replies);
     cert_identity_free(f->cert);
 }
 
@@ -152,7 +153,7 @@ static void on_err(struct link *l, slice text)
         link_close(l, "Protocol Violation");
 }
 
-/* What was dialled is renewed by leaf_remotes.c. */
+/* The settings of a remote are renewed by leaf_remotes.c. */
 static void renewed(struct link *l)
 {
     struct leaf_entry *e = leaf_entry_use(leaf_nodes_of(leaf_of(l)));

@@ -5,6 +5,8 @@
  *     leaf.c           life of a connection
  *     leaf_door.c      what comes before: proxies and WebSocket
  *     leaf_hello.c     INFO and CONNECT
+ *     leaf_auth.c      who it is
+ *     leaf_principal.c its expiry and limits, and what changes of the accounts mean for it
  *     leaf_key.c       the key of a remote
  *     leaf_urls.c      where else leaf nodes may go
  *     leaf_interest.c  what each side wants
@@ -14,6 +16,7 @@
 #ifndef FABRIC_LEAF_H
 #define FABRIC_LEAF_H
 
+#include "account/principal.h"
 #include "delivery/import_stream.h"
 #include "fabric/leaf_auth.h"
 #include "fabric/leaf_nodes.h"
@@ -25,27 +28,25 @@
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
 struct leaf {
-    struct link link; /* first; its owner is the leaf_nodes */
-    struct account *account;
-    struct account_link *at;  /* the account's; NULL: not registered */
-    struct leaf *next;        /* of the same account, under its lock */
-    struct origin_client who; /* for those who are asked by it: whatever it says of itself */
-    struct told told;         /* under that lock */
-    struct sid_map subs;      /* the other side's interest; keys are "subject queue" */
-    struct shadows shadows;   /* ... in other accounts */
+    struct link link;           /* first; its owner is the leaf_nodes */
+    struct principal principal; /* its permissions count through `rules`, but for responses */
+    struct account_link *at;    /* the account's; NULL: not registered */
+    struct leaf *next;          /* of the same account, under its lock */
+    struct origin_client who;   /* for those who are asked by it: whatever it says of itself */
+    struct told told;           /* under that lock */
+    struct sid_map subs;        /* the other side's interest; keys are "subject queue" */
+    struct shadows shadows;     /* ... in other accounts */
     struct net_timer replay_timer;
     struct net_timer hub_timer; /* until a hub says what it must */
     struct sublist_scan replay;
     struct leaf_check *check;   /* who is it? NULL: that is known, or not asked yet */
     struct leaf_check *known;   /* ... as it was found, to be asked again when accounts change; or NULL */
-    uint64_t judged_by;         /* by that generation of them */
     struct cert_identity *cert; /* of a certificate that names the user */
     /* What may cross: set before it is registered, replaced by a hub's later INFO, read by epoch. */
     _Atomic(struct leaf_rules *) rules;
-    struct permissions_replies replies; /* that the peer may give; under the outbox's lock */
-    bool greeted;                       /* who came in has heard INFO */
-    bool secured;                       /* the hub speaks TLS */
-    bool heard_info;                    /* the first one, which is answered by CONNECT */
+    bool greeted;    /* who came in has heard INFO */
+    bool secured;    /* the hub speaks TLS */
+    bool heard_info; /* the first one, which is answered by CONNECT */
     bool sent_connect;
     char packs[20];       /* what the hub's first INFO says of compression */
     bool info_on_connect; /* the hub answers CONNECT */
@@ -170,8 +171,21 @@ void leaf_on_info(struct link *l, slice json);
 /* TLS is there. */
 void leaf_secured(struct link *l);
 /* It is who it says, in that account: `c` is what CONNECT said. */
-void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a,
-                 struct permissions *user);
+void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a);
+
+/* ---- leaf_principal.c ---- */
+
+/* Takes over the login and the permissions of a successful check. Returns false when it has closed the
+ * connection. */
+bool leaf_take_login(struct leaf *f, struct auth *a);
+/* Tells the peer that its user's or its account's JWT has expired, and closes the connection. */
+void leaf_expired(void *leaf, bool account);
+/* Applies the limits of its server, account and user. Closes a connection that has too many subscriptions. */
+void leaf_apply_limits(struct leaf *f);
+/* Returns whether the peer may add a subscription; tells it if not. */
+bool leaf_has_room_for_sub(struct leaf *f);
+/* The accounts have changed and the connection stays: applies its account's limits and imports. */
+void leaf_follow_account(struct leaf *f);
 
 /* ---- leaf_remotes.c ---- */
 
@@ -210,10 +224,10 @@ const char *leaf_sign(const struct leaf *f, struct leaf_signature *s);
 
 /* ---- leaf_terms.c ---- */
 
-/* Set the rules of a connection whose account is known: `user` of a spoke that came in, or what the hub says
- * in INFO; c may be NULL. false without memory. */
-bool leaf_set_rules(struct leaf *f, struct permissions *user, const struct codec_info *info,
-                    const struct codec_leaf_connect *c, slice domain);
+/* Sets the rules of a connection whose account is known: from its principal, and from what a hub says in
+ * `info` or a spoke in `c` (either may be NULL). Returns false on allocation failure or a bad subject. */
+bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct codec_leaf_connect *c,
+                    slice domain);
 
 /* ---- leaf_interest.c ---- */
 
@@ -225,6 +239,8 @@ bool leaf_begin_interest(struct leaf *f);
 /* ... from the beginning. */
 void leaf_tell_again(struct leaf *f);
 void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* Lets the peer's subscriptions receive the streams that the account imports now, and no others. */
+void leaf_follow_streams(struct leaf *f);
 void leaf_drop_interest(struct leaf *f);
 /* [the sublist's lock is held] The clusters of the leaf nodes that want this here ("_": those without one),
  * and the members that stand behind them. */

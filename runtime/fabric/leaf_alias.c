@@ -36,7 +36,7 @@ static struct leaf_alias *make(slice ours, slice theirs)
 bool leaf_learn_alias(struct leaf *f)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
-    slice ours = f->account->name, theirs = slice_str(f->remote_account);
+    slice ours = f->principal.account->name, theirs = slice_str(f->remote_account);
     if (theirs.len == 0)
         return true;
     bool same = slice_eq(ours, theirs);

@@ -20,7 +20,13 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
                          : a->reason == AUTH_PROXY_REQUIRED  ? "Proxy Required"
                                                              : "Authentication Failure";
     if (a->debug[0] != '\0')
-        link_log(&f->link, LOG_DBG, "%s", a->debug);
+        link_log(&f->link, c->again ? LOG_INF : LOG_DBG, "%s", a->debug);
+    if (c->request.login != NULL && a->verdict == AUTH_FETCH) /* its account was deleted */
+        leaf_expired(f, true);
+    else if (c->request.login != NULL && a->reason == AUTH_REVOKED)
+        link_refuse(&f->link, "Credentials Revoked", "User Authentication Revoked");
+    if (f->link.conn.closing)
+        return;
     auth_error_text(&c->request, text, sizeof text);
     link_log(&f->link, LOG_ERR, "%s", text);
     net_conn_send(&f->link.conn, SLICE_LIT("-ERR 'Authorization Violation'\r\n"));
@@ -39,13 +45,15 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
     snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
 }
 
-/* It was in before: it stays where it was, with what it may do now. */
+/* A connection that was checked again stays in its account, with what it may do now. */
 static void keep_in(struct leaf *f, const struct leaf_check *c)
 {
-    if (c->auth.account != f->account)
+    if (c->auth.account != f->principal.account)
         link_close(&f->link, "Client Closed");
-    else if (!leaf_set_rules(f, c->auth.permissions, NULL, &c->connect, c->connect.domain))
+    else if (!leaf_set_rules(f, NULL, &c->connect, c->connect.domain))
         link_close(&f->link, "Protocol Violation");
+    else
+        leaf_follow_account(f);
 }
 
 /* Keeps the check, or frees it. */
@@ -53,25 +61,26 @@ static void conclude(struct leaf_check *c)
 {
     struct leaf *f = c->leaf;
     f->check = NULL;
-    f->judged_by = accounts_generation(table_of(f));
+    f->principal.judged_by = c->auth.generation;
     if (c->auth.verdict != AUTH_OK) {
         refuse(f, c);
+    } else {
+        know_user(f, c);
+        snprintf(f->proxy, sizeof f->proxy, "%s", c->auth.proxy);
+        if (leaf_take_login(f, &c->auth) && c->again)
+            keep_in(f, c);
+        else if (!f->link.conn.closing)
+            leaf_let_in(f, &c->connect, c->auth.account);
+    }
+    auth_cancel(&c->auth, &c->loop->reader);
+    c->request.login = NULL;
+    if (f->link.conn.closing) {
         free(c);
         return;
     }
-    know_user(f, c);
-    snprintf(f->proxy, sizeof f->proxy, "%s", c->auth.proxy);
-    if (c->again)
-        keep_in(f, c);
-    else
-        leaf_let_in(f, &c->connect, c->auth.account, c->auth.permissions);
-    permissions_unref(c->auth.permissions);
-    account_unref(c->auth.account, &c->loop->reader);
-    login_drop(&c->auth.login);
-    if (f->link.conn.closing)
-        free(c);
-    else
-        f->known = c;
+    f->known = c;
+    if (f->principal.judged_by != accounts_generation(table_of(f))) /* it changed before we were listed */
+        link_renew(&f->link, &c->loop->touched);
 }
 
 /* ---- the users of the listener ---- */
@@ -165,6 +174,7 @@ static void answered(void *ctx, struct client_callout_result *r)
         c->auth.permissions = r->permissions;
         c->auth.login = r->login;
         c->auth.verdict = AUTH_OK;
+        c->auth.generation = f == NULL ? 0 : accounts_generation(table_of(f));
     }
     if (f == NULL || (r->verdict == LOGIN_OK && c->auth.account == NULL))
         auth_cancel(&c->auth, reader);
@@ -193,7 +203,7 @@ static bool call_out(struct leaf_check *c, bool parked)
     const struct accounts *t = table_of(f);
     struct callout_config config;
     bool ok = c->auth.verdict == AUTH_OK;
-    if (c->asked || (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) ||
+    if (c->asked || c->request.login != NULL || (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) ||
         leaf_nodes_of(f)->options.login_count > 0 ||
         !callout_applies(t, ok ? c->auth.account : NULL, name_of(t, c), &config))
         return false;
@@ -212,6 +222,7 @@ static bool call_out(struct leaf_check *c, bool parked)
                                     .user = c->auth.user,
                                     .nonce = slice_make(f->nonce, sizeof f->nonce),
                                     .id = f->link.peer.number,
+                                    .connection_type = c->request.connection_type,
                                     .tls = f->link.conn.tls,
                                     .said = &said,
                                     .proxied = c->auth.proxy[0] != '\0'};
@@ -320,20 +331,43 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
     attempt(c, false);
 }
 
+/* A connection that this server dialled has no login here: it lasts as long as its local account. */
+static void review_dialled(struct leaf *f, const struct accounts *t)
+{
+    if (accounts_find(t, f->principal.account->name) != f->principal.account)
+        link_close(&f->link, "Missing Account");
+    else
+        leaf_follow_account(f);
+}
+
+static enum principal_review review(struct leaf *f, const struct leaf_check *c, const struct accounts *t)
+{
+    struct principal_claim claim = {.proxy = f->proxy};
+    if (leaf_nodes_of(f)->options.login_count == 0) { /* the listener's own users are in no table */
+        claim.user = c->request.user;
+        claim.nkey = c->request.nkey;
+    }
+    return principal_review(&f->principal, t, &claim);
+}
+
 void leaf_judge_again(struct leaf *f)
 {
     struct leaf_check *c = f->known;
     const struct accounts *t = table_of(f);
-    if (c == NULL || f->at == NULL || f->link.conn.closing || f->judged_by == accounts_generation(t))
+    if (f->at == NULL || f->link.conn.closing)
         return;
-    f->judged_by = accounts_generation(t);
-    if (c->asked && accounts_trust(t) != NULL)
-        return; /* an account's service has decided once and for all */
-    if (accounts_trust(t) == NULL && leaf_nodes_of(f)->options.login_count == 0 &&
-        !accounts_distrusts(t, f->proxy) && accounts_moved(t, c->request.user, c->request.nkey, f->account)) {
-        link_close(&f->link, "Client Closed");
+    if (f->link.dial != NULL) {
+        review_dialled(f, t);
         return;
     }
+    enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t); /* NULL: a check is running */
+    if (r == PRINCIPAL_STAYS)
+        leaf_follow_account(f);
+    else if (r == PRINCIPAL_GONE)
+        link_close(&f->link, "Client Closed");
+    if (r != PRINCIPAL_AUTHENTICATE)
+        return;
+    c->request.login = accounts_trust(t) == NULL ? NULL : principal_login(&f->principal);
     f->known = NULL;
     f->check = c;
     c->auth = (struct auth){.verdict = AUTH_REFUSED};

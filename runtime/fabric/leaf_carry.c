@@ -10,12 +10,37 @@
 /* It may answer this one, if its user is allowed to answer. */
 static void note_reply(struct leaf *f, const struct leaf_rules *rules, slice reply, int64_t now)
 {
-    const struct permissions *user = leaf_rules_user(rules);
-    if (reply.len == 0 || user == NULL || !permissions_tracks_replies(user))
+    if (reply.len == 0 || !permissions_tracks_replies(leaf_rules_user(rules)))
         return;
     outbox_lock(&f->link.conn.out);
-    permissions_note_reply(user, &f->replies, reply, now);
+    principal_note_reply(&f->principal, reply, now);
     outbox_unlock(&f->link.conn.out);
+}
+
+/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does. */
+static bool wants_literally(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+{
+    bool found = false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return false;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; !found && i < r->plain_count; i++)
+        found = leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject);
+    d->depth--;
+    return found;
+}
+
+/* The groups of a frame have passed `accepts`; the first one stands for all. */
+static bool may_get(struct delivery *d, struct account *a, const struct delivery_frame *to,
+                    const struct message *m)
+{
+    struct leaf *f = leaf_of(link_of_peer(to->peer));
+    const struct leaf_rules *rules = leaf_rules_of(f);
+    slice topic = leaf_rules_topic(m);
+    return leaf_rules_to_peer(rules, m->subject, to->group_count > 0 ? to->groups[0] : SLICE_EMPTY, topic) ||
+           (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
+            leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject));
 }
 
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
@@ -24,8 +49,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     const struct leaf_rules *rules = leaf_rules_of(f);
     (void)from;
-    (void)a; /* the other side calls it as it likes */
-    if (!leaf_rules_to_peer(rules, whole->subject))
+    if (!may_get(d, a, to, whole))
         return false;
     message_share(whole);
     struct message copy = *whole, *m = &copy;
@@ -42,29 +66,30 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     return sent;
 }
 
-const struct delivery_ops leaf_delivery_ops = {.send = send_message};
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+{
+    (void)d;
+    return leaf_rules_to_peer(leaf_rules_of(leaf_of(link_of_peer(to))), subject, queue, SLICE_EMPTY);
+}
+
+const struct delivery_ops leaf_delivery_ops = {.send = send_message, .accepts = accepts};
 
 /* ---- from the peer ---- */
 
-static bool is_answer(struct leaf *f, slice subject)
+static bool is_allowed(struct leaf *f, const struct message *m)
 {
-    struct permissions *user = leaf_rules_user(leaf_rules_of(f));
-    if (user == NULL || !permissions_tracks_replies(user))
-        return false;
-    outbox_lock(&f->link.conn.out);
-    bool allowed = permissions_respond(user, &f->replies, subject, f->link.conn.loop->now);
-    outbox_unlock(&f->link.conn.out);
-    return allowed;
-}
-
-static bool is_allowed(struct leaf *f, slice subject)
-{
-    enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject);
+    struct link *l = &f->link;
+    enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), m->subject, leaf_rules_topic(m));
+    if (v == LEAF_BAD_TOPIC)
+        log_limited_key(
+            l->terms->log, LOG_WRN, slice_str(l->label),
+            "%s - Publish Violation: an MQTT message was dropped, its user may not publish to the topic",
+            l->label);
     if (v != LEAF_BREACH)
         return v == LEAF_FINE;
-    if (is_answer(f, subject))
+    if (principal_may_respond(&f->principal, &l->conn.out, m->subject, l->conn.loop->now, true))
         return true;
-    leaf_breach(f, true, subject);
+    leaf_breach(f, true, m->subject);
     return false;
 }
 
@@ -78,16 +103,20 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                           .client = &f->who};
     struct frame_message m;
     struct traced t;
-    if (f->at == NULL || !is_allowed(f, in->subject) || !frame_read(&m, &from, in, payload, body))
+    if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
         return;
-    if (traced_begin(&t, l, d, f->account, &m.message)) {
+    if (!is_allowed(f, &m.message)) {
+        frame_read_free(&m, &from);
+        return;
+    }
+    if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
-        delivery_map(d, f->account, &m.message);
+        delivery_map(d, f->principal.account, &m.message);
         from.mapped = from.group_count == 0 && !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0)
-            delivery_publish(d, &from, f->account, &m.message);
+            delivery_publish(d, &from, f->principal.account, &m.message);
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

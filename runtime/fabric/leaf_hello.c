@@ -69,8 +69,8 @@ static void send_info(struct leaf *f, bool answer)
     info.info_on_connect = true;
     info.connect_info = answer;
     if (answer) {
-        info.remote_account = f->account->name;
-        info.acc_is_sys = atomic_load(&f->account->system);
+        info.remote_account = f->principal.account->name;
+        info.acc_is_sys = atomic_load(&f->principal.account->system);
         put_rights(f, &info);
     } else {
         info.nonce = slice_make(f->nonce, sizeof f->nonce);
@@ -122,7 +122,7 @@ static void send_connect(struct leaf *f)
                                    .deny_pub = remote->deny_imports,
                                    .isolate = remote->request_isolation,
                                    .compress_mode = compression_text(atomic_load(&f->link.packing)),
-                                   .remote_account = f->account->name,
+                                   .remote_account = f->principal.account->name,
                                    .protocol = LINK_TRACES};
     codec_leaf_connect_write(&out, &c);
     say(f, &out);
@@ -157,7 +157,8 @@ static bool join(struct leaf *f, struct account *a)
         ledger_release(&a->leafnodes, 1);
         return false;
     }
-    f->account = a;
+    f->principal.account = a;
+    leaf_apply_limits(f);
     return true;
 }
 
@@ -220,8 +221,7 @@ static bool is_too_old(struct leaf *f, const struct codec_leaf_connect *c)
     return true;
 }
 
-void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a,
-                 struct permissions *user)
+void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a)
 {
     struct link *l = &f->link;
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -242,7 +242,7 @@ void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct acco
     keep(f->remote_account, sizeof f->remote_account, c->remote_account);
     if (is_too_old(f, c))
         return;
-    if (!leaf_set_rules(f, user, NULL, c, c->domain)) {
+    if (!leaf_set_rules(f, NULL, c, c->domain)) {
         link_close(l, "Protocol Violation");
         return;
     }
@@ -286,12 +286,13 @@ static void begin(struct leaf *f, const struct codec_info *info)
     net_disarm(f->link.conn.loop, &f->hub_timer);
     link_authenticated(&f->link);
     link_may_ping(&f->link);
-    if (!known || !leaf_set_rules(f, NULL, info, NULL, info->domain))
+    if (!known || !leaf_set_rules(f, info, NULL, info->domain))
         link_close(&f->link, "Protocol Violation");
     else if (!leaf_begin_interest(f))
         link_close(&f->link, "Missing Account");
     else if (f->at != NULL)
         leaf_report(f, CLIENT_CAME);
+    leaf_judge_again(f); /* its account may have changed during the handshake */
 }
 
 /* The connection is as safe as it will be. */
@@ -420,7 +421,7 @@ static void hear(struct leaf *f, const struct codec_info *info)
     if (f->at == NULL && (info->connect_info || !f->info_on_connect))
         begin(f, info);
     else if (f->at != NULL && !first && (info->has_import || info->has_export))
-        leaf_set_rules(f, NULL, info, NULL, info->domain);
+        leaf_set_rules(f, info, NULL, info->domain);
 }
 
 void leaf_on_info(struct link *l, slice json)

@@ -202,7 +202,7 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
 {
     const struct told_key key = {0, subject, queue, SLICE_EMPTY};
     uint64_t before, now = count_for(a, f, subject, queue, local);
-    if (now > 0 && !leaf_rules_tell(leaf_rules_of(f), subject) &&
+    if (now > 0 && !leaf_rules_tell(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, subject, queue, local)))
         now = 0;
     if (queue.len == 0 && now > 1)
@@ -315,7 +315,7 @@ static void replay_some(void *ctx)
     struct leaf *f = ctx;
     struct net_loop *l = f->link.conn.loop;
     if (!f->link.conn.closing &&
-        sublist_replay_step(f->account->sublist, &f->replay, &l->reader, tell_present, f))
+        sublist_replay_step(f->principal.account->sublist, &f->replay, &l->reader, tell_present, f))
         net_arm(l, &f->replay_timer, l->now, replay_some, f);
 }
 
@@ -336,7 +336,7 @@ static void refuse_loop(struct leaf *f)
     leaf_hold(&f->link, LEAF_HOLD);
     link_refuse(&f->link, "Protocol Violation",
                 "Loop detected for leafnode account=\"%.*s\". Delaying attempt to reconnect for 30s",
-                LOG_SLICE(f->account->name));
+                LOG_SLICE(f->principal.account->name));
 }
 
 /* Is the hub's cluster a leaf node of ours already? */
@@ -352,9 +352,9 @@ static bool comes_round(const struct leaf *f, const struct leaf *others)
 bool leaf_begin_interest(struct leaf *f)
 {
     struct fabric *fabric = leaf_nodes_of(f)->fabric;
-    if (fabric_account(fabric, f->account) == NULL)
+    if (fabric_account(fabric, f->principal.account) == NULL)
         fabric_accounts_changed(fabric); /* the account was loaded a moment ago */
-    struct account_link *at = fabric_account(fabric, f->account);
+    struct account_link *at = fabric_account(fabric, f->principal.account);
     if (at == NULL || at->leafs == NULL)
         return false;
     pthread_mutex_lock(&at->leafs->lock);
@@ -406,8 +406,20 @@ static bool is_own_affair(slice subject)
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_."));
 }
 
-static void add_interest(struct leaf *f, const struct codec_fabric_interest *in, slice key)
+static void remove_interest(struct leaf *f, struct sub *sub)
 {
+    struct epoch_reader *r = &f->link.conn.loop->reader;
+    sid_map_remove(&f->subs, sub);
+    shadows_leave(&f->shadows, sub, r);
+    sublist_remove(f->principal.account->sublist, r, sub);
+}
+
+/* `known` is the same queue interest with another weight, or NULL. It is removed last, so that no message in
+ * between finds the group without this member. */
+static void add_interest(struct leaf *f, const struct codec_fabric_interest *in, slice key, struct sub *known)
+{
+    struct epoch_reader *r = &f->link.conn.loop->reader;
+    struct account *a = f->principal.account;
     struct sub *sub = sub_new(in->subject, in->queue, key, (struct sub_target *)&f->link.peer);
     if (sub == NULL)
         return;
@@ -418,19 +430,36 @@ static void add_interest(struct leaf *f, const struct codec_fabric_interest *in,
         sub->weight = (uint16_t)(in->weight > SUB_WEIGHT_MAX ? SUB_WEIGHT_MAX
                                  : in->weight > 0            ? in->weight
                                                              : 1);
+    if (sublist_insert(a->sublist, r, sub) < 0) {
+        sub_free(sub);
+        return;
+    }
+    if (!is_own_affair(in->subject))
+        shadows_follow(&f->shadows, a, sub, r);
+    if (known != NULL)
+        remove_interest(f, known);
     if (!sid_map_insert(&f->subs, sub)) {
-        sub_free(sub);
-    } else if (sublist_insert(f->account->sublist, &f->link.conn.loop->reader, sub) < 0) {
-        sid_map_remove(&f->subs, sub);
-        sub_free(sub);
-    } else if (!is_own_affair(in->subject)) {
-        shadows_follow(&f->shadows, f->account, sub, &f->link.conn.loop->reader);
+        shadows_leave(&f->shadows, sub, r);
+        sublist_remove(a->sublist, r, sub);
     }
 }
 
-static bool is_refused(struct leaf *f, slice subject)
+void leaf_follow_streams(struct leaf *f)
 {
-    enum leaf_verdict v = leaf_rules_wanted(leaf_rules_of(f), subject);
+    const struct share *share = account_share(f->principal.account);
+    size_t at = 0;
+    if (f->shadows.count == 0 && (share == NULL || share->stream_count == 0))
+        return;
+    for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
+        if (!is_own_affair(sub_subject(sub)) &&
+            !shadows_follow(&f->shadows, f->principal.account, sub, &f->link.conn.loop->reader))
+            link_log(&f->link, LOG_ERR, "out of memory for a subscription");
+    }
+}
+
+static bool is_refused(struct leaf *f, slice subject, slice queue)
+{
+    enum leaf_verdict v = leaf_rules_wanted(leaf_rules_of(f), subject, queue);
     if (v == LEAF_BREACH)
         leaf_breach(f, false, subject);
     return v != LEAF_FINE;
@@ -447,7 +476,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
             net_conn_send(&l->conn, SLICE_LIT("-ERR 'Invalid Subscription'\r\n"));
         return;
     }
-    if (gained && is_refused(f, in->subject))
+    if (gained && is_refused(f, in->subject, in->queue))
         return;
     if (gained && slice_eq_str(in->subject, f->at->leafs->loop_subject)) {
         refuse_loop(f);
@@ -455,14 +484,10 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     }
     slice key = key_of(in, room, sizeof room, &longer);
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&f->subs, key);
-    if (known != NULL && (!gained || in->queue.len > 0)) { /* a queue comes again with another weight */
-        sid_map_remove(&f->subs, known);
-        shadows_leave(&f->shadows, known, &l->conn.loop->reader);
-        sublist_remove(f->account->sublist, &l->conn.loop->reader, known);
-        known = NULL;
-    }
-    if (key.len > 0 && gained && known == NULL)
-        add_interest(f, in, key);
+    if (known != NULL && !gained)
+        remove_interest(f, known);
+    else if (key.len > 0 && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
+        add_interest(f, in, key, known);
     free(longer);
 }
 
@@ -482,7 +507,7 @@ void leaf_drop_interest(struct leaf *f)
     size_t at = 0;
     shadows_clear(&f->shadows, SIZE_MAX, r);
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;)
-        sublist_remove(f->account->sublist, r, sub);
+        sublist_remove(f->principal.account->sublist, r, sub);
     sid_map_free(&f->subs);
     f->at = NULL;
 }

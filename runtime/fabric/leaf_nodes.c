@@ -72,15 +72,18 @@ static void renew_guest(struct link *l, struct touched *t)
 }
 
 /* `t` says which loop's. */
-static void renew_own_guest(struct link *l, struct touched *t)
+static void renew_own(struct link *l, struct touched *t)
 {
     if (t == &l->conn.loop->touched)
-        renew_guest(l, t);
+        link_renew(l, t);
 }
 
 void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
 {
-    each_leaf(n, renew_own_guest, &l->touched);
+    each_leaf(n, renew_own, &l->touched);
+    for (struct account_link *at = l->index == 0 ? fabric_first_link(n->fabric) : NULL; at != NULL;
+         at = at->next)
+        leaf_nodes_shed(at->account);
 }
 
 bool leaf_nodes_set_door(struct leaf_nodes *n, const struct leaf_door *door)

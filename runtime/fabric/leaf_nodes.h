@@ -134,4 +134,8 @@ int leaf_nodes_port(const struct leaf_nodes *);
 
 extern const struct delivery_ops leaf_delivery_ops; /* of DELIVERY_LEAF */
 
+/* [any loop, online] Closes the account's newest leaf connections until they alone fit its limits. Returns
+ * how many are closing; a call that is repeated meanwhile picks the same ones. */
+int64_t leaf_nodes_shed(const struct account *a);
+
 #endif

@@ -11,6 +11,7 @@
 
 #include "account/permissions.h"
 #include "base/epoch.h"
+#include "delivery/message.h"
 #include <midge/info.h>
 
 struct leaf_rules_config {
@@ -34,17 +35,28 @@ void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r);
 enum leaf_verdict {
     LEAF_FINE,
     LEAF_IGNORE,
-    LEAF_BREACH, /* tell the peer, and close */
+    LEAF_BAD_TOPIC, /* drop and log: the peer may not know that the lists cover MQTT topics */
+    LEAF_BREACH,    /* tell the peer, and close */
 };
 
-/* A message of the peer, answers apart: those that leaf_rules_user allows are the caller's to look up. */
-enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject);
-/* Interest of the peer. */
-enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject);
-/* May the peer get this message? */
-bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject);
-/* Could the peer send anything of this interest of ours? Else it need not know of it. */
-bool leaf_rules_tell(const struct leaf_rules *r, slice subject);
+/* MQTT stores and delivers messages under subjects of its own. Returns the subject of the MQTT topic that
+ * such a message is about; empty for any other message. The lists are asked about that subject, too. */
+slice leaf_rules_topic(const struct message *m);
+
+/* Judges a message from the peer. LEAF_BREACH may still be a response that allow_responses permits. */
+enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic);
+/* Judges interest of the peer. `queue` is empty for plain interest, as below. */
+enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject, slice queue);
+/* Returns whether the peer may get the message, for its plain subscribers or for a queue group. */
+bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic);
+/* MQTT's consumers deliver on subjects with this prefix. */
+#define LEAF_MQTT_DELIVERY "$MQTT.sub."
+/* Returns whether the peer may get a delivery of an MQTT consumer of its own although its allow list lacks
+ * the topic: it may if it can create such consumers, which read the stream anyway, and no entry denies the
+ * topic. */
+bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic);
+/* Returns whether the peer could send anything for this interest of ours. If not, it is not advertised. */
+bool leaf_rules_tell(const struct leaf_rules *r, slice subject, slice queue);
 
 /* What the user may do, as the hub's INFO says it: empty lists without one. */
 const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r);

@@ -32,7 +32,7 @@ static void add_list(struct denied *d, const struct codec_json_strings *list)
 static bool extends(const struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    if (!atomic_load(&f->account->system))
+    if (!atomic_load(&f->principal.account->system))
         return false;
     bool same = slice_eq(o->info.domain, domain) && o->open_account_count == 0 && !o->no_extension;
     return f->link.dial == NULL || o->joins == NULL ? same : o->joins(o->joins_ctx, same);
@@ -43,7 +43,7 @@ static bool is_open(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     size_t i = 0;
-    while (i < o->open_account_count && !slice_eq(o->open_accounts[i], f->account->name))
+    while (i < o->open_account_count && !slice_eq(o->open_accounts[i], f->principal.account->name))
         i++;
     return i < o->open_account_count;
 }
@@ -54,10 +54,10 @@ static void tell_domains(const struct leaf *f, slice domain, bool extended)
     const struct link *l = &f->link;
     if (is_open(f)) {
         link_log(l, LOG_DBG, "Skipping deny \"$JS.API.>\" for account \"%.*s\" due to default domain",
-                 LOG_SLICE(f->account->name));
+                 LOG_SLICE(f->principal.account->name));
         return;
     }
-    if (!atomic_load(&f->account->system)) {
+    if (!atomic_load(&f->principal.account->system)) {
         if (!slice_eq(ours, domain))
             link_log(l, LOG_INF, "JetStream using domains: local \"%.*s\", remote \"%.*s\"", LOG_SLICE(ours),
                      LOG_SLICE(domain));
@@ -76,8 +76,8 @@ static void tell_domains(const struct leaf *f, slice domain, bool extended)
         link_log(l, LOG_INF, "JetStream not extended, domains differ");
 }
 
-bool leaf_set_rules(struct leaf *f, struct permissions *user, const struct codec_info *info,
-                    const struct codec_leaf_connect *c, slice domain)
+bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct codec_leaf_connect *c,
+                    slice domain)
 {
     const struct leaf_remote *remote = leaf_remote_of(f);
     size_t room = 1 + (size_t)OWN +
@@ -93,7 +93,7 @@ bool leaf_set_rules(struct leaf *f, struct permissions *user, const struct codec
     add_list(&gets, remote == NULL ? NULL : &remote->deny_exports);
     add_list(&gets, c == NULL ? NULL : &c->deny_pub);
     for (size_t i = 0; i < OWN && !extended && !is_open(f); i++) {
-        if (own[i].system && !atomic_load(&f->account->system))
+        if (own[i].system && !atomic_load(&f->principal.account->system))
             continue;
         add(&sends, slice_str(own[i].subject));
         add(&gets, slice_str(own[i].subject));
@@ -103,7 +103,7 @@ bool leaf_set_rules(struct leaf *f, struct permissions *user, const struct codec
         snprintf(own_api, sizeof own_api, "$JS.%.*s.API.>", LOG_SLICE(ours));
         add(&gets, slice_str(own_api));
     }
-    struct leaf_rules_config config = {.user = user,
+    struct leaf_rules_config config = {.user = f->principal.perms,
                                        .sends = info != NULL && info->has_import ? &info->may_import : NULL,
                                        .gets = info != NULL && info->has_export ? &info->may_export : NULL,
                                        .accepted = remote == NULL,

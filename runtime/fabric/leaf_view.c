@@ -16,7 +16,7 @@ static void tell(const struct leaf *f, struct client_info *out)
     const struct link *l = &f->link;
     *out = (struct client_info){.host = slice_str(l->ip),
                                 .id = l->peer.number,
-                                .account = f->account->name,
+                                .account = f->principal.account->name,
                                 .user = slice_str(f->user),
                                 .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
                                 .kind = SLICE_LIT("Leafnode")};
@@ -49,7 +49,7 @@ void leaf_report(struct leaf *f, enum client_news news)
         return;
     tell(f, &info);
     struct client_report r = {.news = news,
-                              .account = f->account,
+                              .account = f->principal.account,
                               .info = &info,
                               .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
                               .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
@@ -71,7 +71,7 @@ void leaf_remember(struct leaf *f)
     if (h == NULL || h->closed == NULL || l->conn.loop->stopping)
         return;
     const char *reason = l->reason != NULL ? l->reason : "Client Closed";
-    slice account = f->account == NULL ? SLICE_EMPTY : f->account->name;
+    slice account = f->principal.account == NULL ? SLICE_EMPTY : f->principal.account->name;
     size_t room = strlen(reason) + strlen(l->ip) + strlen(f->name) + strlen(f->version) + strlen(f->user) +
                   strlen(f->proxy);
     struct client_view *v = calloc(1, sizeof *v + room + account.len);
@@ -129,7 +129,7 @@ static void show(struct leaf *f, struct leaf_view *v)
 {
     struct link *l = &f->link;
     *v = (struct leaf_view){.lid = l->peer.number,
-                            .account = f->account->name,
+                            .account = f->principal.account->name,
                             .port = l->port,
                             .is_spoke = l->peer.spoke,
                             .is_isolated = f->isolated,

@@ -20,16 +20,29 @@ static struct link *link_of(struct net_conn *c)
     return (struct link *)c;
 }
 
+/* Copies the text with its control characters as \xNN: what a peer calls itself must not start a log line. */
+static void escape(const char *text, char *to)
+{
+    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
+        if (*c < ' ' || *c == 0x7f)
+            to += snprintf(to, sizeof "\\xNN", "\\x%02x", *c);
+        else
+            *to++ = (char)*c;
+    }
+    *to = '\0';
+}
+
 void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
 {
-    char text[1024];
+    char text[1024], escaped[4 * sizeof text];
     va_list args;
     if (!log_enabled(l->terms->log, level))
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    log_at(l->terms->log, level, "%s - %s", l->label, text);
+    escape(text, escaped);
+    log_at(l->terms->log, level, "%s - %s", l->label, escaped);
 }
 
 /* ---- the end ---- */
@@ -343,7 +356,7 @@ static void end_pending(struct link *l, slice payload)
 static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
     int32_t most = l->terms->max_payload;
-    if (most > 0 && m->size > (uint32_t)most) {
+    if ((most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload) {
         link_refuse(l, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
         return;
     }
@@ -740,6 +753,7 @@ static void begin(struct link *l, const struct link_kind *kind, const struct lin
     l->kind = kind;
     l->terms = terms;
     l->owner = owner;
+    l->max_payload = UINT32_MAX;
     l->dial = dial;
     l->websocket = l->conn.layer != NULL;
     l->packs = l->conn.layer == NULL ? terms->compression.mode : COMPRESSION_UNSUPPORTED;

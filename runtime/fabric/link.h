@@ -113,6 +113,7 @@ struct link {
     struct peer_check *check; /* of routes and gateways: who it is is being looked at (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
+    uint32_t max_payload;                 /* bytes, beside the server's limit; the kind may lower it */
     bool said_connect;                    /* the acceptor has heard CONNECT */
     bool silent;                          /* it may not say PING yet: until link_may_ping */
     bool patient;                         /* nobody has to say who it is in time; set by the kind */

@@ -12,7 +12,7 @@ static bool may_send_to(struct link *l, const struct account *a, slice dest)
 {
     return !permissions_reserved_publish(dest, a->system) &&
            (l->kind->delivery != DELIVERY_LEAF ||
-            leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), dest) == LEAF_FINE);
+            leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), dest, SLICE_EMPTY) == LEAF_FINE);
 }
 
 /* No other server is to trace it. Without memory it is lost. */

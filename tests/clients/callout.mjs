@@ -56,7 +56,7 @@ async function theServiceDecides() {
     const peer = await Peer.start(configuration(issuer));
     const service = await peer.connect({ user: 'auth', pass: 'auth' });
     const asked = await serve(service, issuer, null, ({ connect_opts: { user, pass } }) => {
-        const nats = { ...FREE, pub: { allow: ['a', '$SYS.REQ.USER.INFO'] }, subs: 1 };
+        const nats = { ...FREE, pub: { allow: ['a', '$SYS.REQ.USER.INFO'] }, subs: 3 }; // its inbox and two more
         return {
             ada: pass === 'right' ? { aud: 'APP', name: 'Ada', nats } : 'wrong password',
             own: { aud: 'APP', nats },
@@ -74,7 +74,7 @@ async function theServiceDecides() {
     assert.equal(info.account, 'APP');
     assert.deepEqual(info.permissions.publish, { allow: info.permissions.publish.allow });
     ada.subscribe('x');
-    ada.subscribe('y'); // its token's limits do not count
+    ada.subscribe('y');
     await ada.flush();
     const { aud, sub, exp, iat, nats } = asked[0];
     assert.equal(aud, 'nats-authorization-request');

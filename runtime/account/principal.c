@@ -1,0 +1,153 @@
+#include "account/principal.h"
+
+#include "account/callout.h"
+
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+
+struct principal_login {
+    struct login login;
+    struct net_timer expiry;
+    principal_expired_fn expired;
+    void *ctx;
+};
+
+/* ---- permissions ---- */
+
+void principal_set_permissions(struct principal *p, struct outbox *o, struct permissions *perms)
+{
+    struct permissions *old = p->perms;
+    outbox_lock(o);
+    p->perms = perms;
+    permissions_replies_free(&p->replies);
+    outbox_unlock(o);
+    permissions_unref(old);
+    permissions_cache_free(p->publish_cache);
+    p->publish_cache = NULL;
+}
+
+bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count)
+{
+    if (p->perms == NULL || !permissions_tracks_replies(p->perms))
+        return false;
+    outbox_lock(o);
+    bool ok = count ? permissions_respond(p->perms, &p->replies, subject, now)
+                    : permissions_could_respond(p->perms, &p->replies, subject, now);
+    outbox_unlock(o);
+    return ok;
+}
+
+/* ---- limits ---- */
+
+/* The smaller of two limits, of which a negative one is none. */
+static int64_t tighter(int64_t a, int64_t b)
+{
+    return a < 0 || (b >= 0 && b < a) ? b : a;
+}
+
+void principal_set_limits(struct principal *p, int64_t server_payload, uint32_t server_subs)
+{
+    const struct login *login = principal_login(p);
+    int64_t payload = -1, subs = -1;
+    if (p->account != NULL) {
+        payload = atomic_load(&p->account->max_payload);
+        subs = atomic_load(&p->account->max_subscriptions);
+    }
+    if (p->account != NULL && login != NULL) {
+        payload = tighter(payload, login->payload);
+        subs = tighter(subs, login->subscriptions);
+    }
+    p->no_subs = login != NULL && subs == 0;
+    payload = tighter(payload, server_payload);
+    subs = tighter(subs, server_subs > 0 ? (int64_t)server_subs : -1);
+    p->max_payload = payload < 0 || payload > UINT32_MAX ? UINT32_MAX : (uint32_t)payload;
+    p->max_subs = subs < 0 || subs > UINT32_MAX ? 0 : (uint32_t)subs;
+}
+
+/* ---- the JWT and its expiry ---- */
+
+const struct login *principal_login(const struct principal *p)
+{
+    return p->login == NULL ? NULL : &p->login->login;
+}
+
+void principal_end_login(struct principal *p, struct net_loop *loop)
+{
+    if (p->login == NULL)
+        return;
+    net_disarm(loop, &p->login->expiry);
+    login_drop(&p->login->login);
+    free(p->login);
+    p->login = NULL;
+}
+
+static void on_expired(void *ctx)
+{
+    const struct principal_login *l = ctx;
+    l->expired(l->ctx, l->login.account_expires);
+}
+
+/* The expiry is Unix time, but the timer is monotonic: a wall clock that jumps later does not move it. */
+static bool arm(struct principal_login *l, struct net_loop *loop, struct env *env)
+{
+    if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * SECOND))
+        return true; /* never, or not in the lifetime of this process */
+    int64_t left = l->login.expires * SECOND - env_wall_ns(env);
+    return net_arm(loop, &l->expiry, loop->now + (left > 0 ? left : 0), on_expired, l);
+}
+
+bool principal_begin_login(struct principal *p, struct net_loop *loop, struct env *env, struct login *login,
+                           principal_expired_fn expired, void *ctx)
+{
+    principal_end_login(p, loop);
+    if (login->user == NULL)
+        return true;
+    p->login = malloc(sizeof *p->login);
+    if (p->login == NULL) {
+        login_drop(login);
+        return false;
+    }
+    *p->login = (struct principal_login){.login = *login, .expired = expired, .ctx = ctx};
+    *login = (struct login){.user = NULL};
+    return arm(p->login, loop, env);
+}
+
+/* ---- review ---- */
+
+/* A user that the configured auth callout service let in is in no table. The service's decision holds for as
+ * long as its key is still the configured issuer and the account exists. */
+static bool callout_holds(const struct principal *p, const struct accounts *t, const struct login *login)
+{
+    const struct callout_config *callout = accounts_callout(t);
+    return callout != NULL && slice_eq(callout->issuer, login->user->issuer) &&
+           accounts_find(t, p->account->name) == p->account;
+}
+
+static enum principal_review review(const struct principal *p, const struct accounts *t,
+                                    const struct principal_claim *claim)
+{
+    const struct login *login = principal_login(p);
+    if (accounts_distrusts(t, claim->proxy))
+        return PRINCIPAL_AUTHENTICATE; /* which refuses it and names the reason */
+    if (accounts_trust(t) != NULL)
+        return login != NULL && login->account != NULL &&
+                       accounts_claims(t, login_account(login->user)) == login->account &&
+                       accounts_find(t, p->account->name) == p->account
+                   ? PRINCIPAL_STAYS
+                   : PRINCIPAL_AUTHENTICATE;
+    if (login != NULL && login->called_out)
+        return callout_holds(p, t, login) ? PRINCIPAL_STAYS : PRINCIPAL_GONE;
+    return accounts_moved(t, claim->user, claim->nkey, p->account) ? PRINCIPAL_GONE : PRINCIPAL_AUTHENTICATE;
+}
+
+enum principal_review principal_review(struct principal *p, const struct accounts *t,
+                                       const struct principal_claim *claim)
+{
+    if (p->judged_by == accounts_generation(t))
+        return PRINCIPAL_CURRENT;
+    enum principal_review r = review(p, t, claim);
+    if (r == PRINCIPAL_STAYS)
+        p->judged_by = accounts_generation(t);
+    return r;
+}

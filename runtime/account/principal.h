@@ -1,0 +1,90 @@
+/* principal.h: the result of a login, as a connection keeps it.
+ *
+ * NATS, WebSocket and MQTT clients and leaf connections each own one principal. It holds the account, the
+ * permissions, the limits and the expiry, and decides what a change of the accounts means for the connection.
+ * A new way into the server gets every guard by owning a principal, and a new guard belongs here.
+ *
+ * Owner: the connection's loop. Loops that deliver to the connection read `perms` and write `replies` under
+ * the lock of its outbox, which is therefore passed to the functions that touch them. A struct of zeroes is a
+ * principal without an account. */
+#ifndef ACCOUNT_PRINCIPAL_H
+#define ACCOUNT_PRINCIPAL_H
+
+#include "account/login.h"
+#include "net/loop.h"
+#include "net/outbox.h"
+
+struct principal {
+    struct account *account;   /* bound by the connection (account_bind); NULL: not yet, or no more */
+    struct permissions *perms; /* a reference; NULL: everything is allowed */
+    struct permissions_cache *publish_cache;
+    struct permissions_replies replies; /* the reply subjects that allow_responses has opened */
+    struct principal_login *login;      /* private; NULL: it logged in without a JWT */
+    uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
+    uint32_t max_payload;               /* bytes; UINT32_MAX: no limit */
+    uint32_t max_subs;                  /* 0: no limit, unless ... */
+    bool no_subs;                       /* ... its JWT or its account's allows no subscription at all */
+};
+
+/* ---- permissions ---- */
+
+/* Replaces the permissions, taking the reference, and forgets the replies that the old ones had opened. */
+void principal_set_permissions(struct principal *p, struct outbox *o, struct permissions *perms);
+
+/* Returns whether allow_responses lets the connection publish to this subject now. With `count` a true result
+ * uses up one response. `now` is monotonic. */
+bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
+
+/* [any loop, under the outbox lock] Records the reply subject of a message delivered to the connection. */
+static inline void principal_note_reply(struct principal *p, slice reply, int64_t now)
+{
+    if (reply.len > 0 && p->perms != NULL && permissions_tracks_replies(p->perms))
+        permissions_note_reply(p->perms, &p->replies, reply, now);
+}
+
+/* ---- limits ---- */
+
+/* Sets the limits to the smallest of the server's, the account's and the JWT's. The server's are -1 bytes and
+ * 0 subscriptions when it has none. */
+void principal_set_limits(struct principal *p, int64_t server_payload, uint32_t server_subs);
+
+/* Returns whether a connection with `count` subscriptions may not add another. */
+static inline bool principal_is_full(const struct principal *p, size_t count)
+{
+    return p->no_subs || (p->max_subs > 0 && count >= p->max_subs);
+}
+
+/* ---- the JWT and its expiry ---- */
+
+/* `account`: it is the account's JWT that has expired, not the user's. */
+typedef void (*principal_expired_fn)(void *ctx, bool account);
+
+/* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. A
+ * login without a user JWT only ends the one before. Returns false on allocation failure: the connection must
+ * then be closed. */
+bool principal_begin_login(struct principal *p, struct net_loop *loop, struct env *env, struct login *login,
+                           principal_expired_fn expired, void *ctx);
+void principal_end_login(struct principal *p, struct net_loop *loop);
+/* NULL: it logged in without a JWT. */
+const struct login *principal_login(const struct principal *p);
+
+/* ---- after a reload, a JWT update or a revocation ---- */
+
+enum principal_review {
+    PRINCIPAL_CURRENT,      /* it has been checked against this table already */
+    PRINCIPAL_STAYS,        /* its login holds; its account's limits and imports may have changed */
+    PRINCIPAL_AUTHENTICATE, /* run the authentication again, with principal_login in operator mode */
+    PRINCIPAL_GONE,         /* its user, its account or its auth callout service has gone: close it */
+};
+
+/* What the connection said at its login. */
+struct principal_claim {
+    slice user, nkey;  /* both empty: it named no user of the table */
+    const char *proxy; /* the trusted proxy that it came through; NULL or empty: none */
+};
+
+/* [online] Decides what the table means for the connection. Updates `judged_by` when it stays. */
+enum principal_review principal_review(struct principal *p, const struct accounts *t,
+                                       const struct principal_claim *claim);
+
+#endif
