@@ -413,3 +413,19 @@ void subject_index_totals(struct subject_index *x, const slice *filters, size_t 
     *msgs = t.msgs;
     *subjects = t.subjects;
 }
+
+uint64_t subject_index_cost(struct subject_index *x, const slice *filters, size_t count, bool totals)
+{
+    uint64_t cost = count;
+    for (size_t i = 0; i < count; i++) {
+        struct subject_filter f = subject_filter_make(filters[i]);
+        uint64_t msgs, subjects;
+        if (f.literal || (totals && f.simple && count <= DISJOINT_MAX))
+            continue;
+        f.simple = f.tail = true;
+        f.dots = subject_dots(f.prefix);
+        subject_tree_sum(&x->tree, &f, &msgs, &subjects);
+        cost += subjects;
+    }
+    return cost;
+}

@@ -62,6 +62,10 @@ bool subject_index_match(struct subject_index *, const slice *filters, size_t co
 void subject_index_totals(struct subject_index *, const slice *filters, size_t count, uint64_t *msgs,
                           uint64_t *subjects);
 
+/* Returns how many subjects subject_index_match visits at most, or with `totals` subject_index_totals: those
+ * that begin with the literal tokens of a filter. Costs O(log subjects) for each filter. */
+uint64_t subject_index_cost(struct subject_index *, const slice *filters, size_t count, bool totals);
+
 /* true when the literal subject is matched by the filter ("*" one token, ">" one or more at the end). The
  * empty subject, which no index holds, is matched by none. */
 bool store_subject_matches(slice subject, slice filter);

@@ -203,8 +203,6 @@ static void test_batches_jump(void)
     struct store_append a = {.ts = FIXTURE_NOW, .subject = SLICE_LIT("t.1")};
     CU_ASSERT_EQUAL(store_append(r.s, &a, FIXTURE_NOW, &seq), STORE_OK);
     CU_ASSERT_EQUAL(store_batch(r.s, f, 1, m, 4, &n, &next), STORE_OK);
-    CU_ASSERT(n == 0 && next == seq);
-    CU_ASSERT_EQUAL(store_batch(r.s, f, next, m, 4, &n, &next), STORE_OK);
     CU_ASSERT(n == 1 && m[0].seq == seq && next == seq + 1);
     CU_ASSERT_TRUE(sim_disk_counts(r.disk)->bytes_read - before <= 4 * 600); /* a few blocks */
     stop(&r);

@@ -229,7 +229,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     if (rc != STORE_OK)
         return rc;
     record_encode_message(tail_of(b), &b->hash, seq, a->ts, a->subject, a->hdr, a->data);
-    places_note(b, seq, b->raw);
+    places_note(b, seq, b->raw, a->subject);
     grown_by(b, (size_t)size, seq);
     count_message(fs, b, seq, a->ts, size);
     if (a->ttl_s != 0)

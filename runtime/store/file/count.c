@@ -80,17 +80,23 @@ static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64
                           struct walk *w)
 {
     uint64_t total, subjects;
+    uint64_t tail = from <= fs->first ? fs->msg_count : live_between(fs, from, fs->last);
+    uint64_t head = fs->msg_count - tail;
+    *w = (struct walk){from, fs->last, false};
+    if (f->kind == MATCH_SET && head > 0 &&
+        tail * READ_COST < subject_index_cost(fs->subjects, f->set.subjects, f->set.count, true))
+        return STORE_MORE;
     match_totals(fs, f, &total, &subjects);
     if (from <= fs->first || total == 0) {
         *count = total;
         return STORE_OK;
     }
-    uint64_t tail = live_between(fs, from, fs->last), head = fs->msg_count - tail;
     if (total == fs->msg_count) { /* everything matches */
         *count = tail;
         return STORE_OK;
     }
-    bool short_walk = (tail < head ? tail : head) < 1024;
+    uint64_t shorter = tail < head ? tail : head;
+    bool short_walk = (shorter < 1024 && f->kind != MATCH_LITERAL) || shorter * READ_COST < subjects;
     if (!short_walk) {
         struct tally t = {.fs = fs, .from = from};
         tally_matches(fs, f, tally_subject, &t);
@@ -150,8 +156,9 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
         struct matcher f = matcher_of(fs, filter);
         if (fs->msg_count == 0 || from > fs->last || f.kind == MATCH_NOTHING)
             return STORE_OK;
-        uint64_t msgs, subjects;
-        match_totals(fs, &f, &msgs, &subjects);
+        uint64_t msgs = 0, subjects = 0;
+        if (last_per_subject)
+            match_totals(fs, &f, &msgs, &subjects);
         if (last_per_subject && msgs != subjects) /* where each has one message, that is its last */
             return count_lasts(fs, &f, filter, from, budget, &c->count);
         struct walk walk;

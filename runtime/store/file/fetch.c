@@ -35,7 +35,7 @@ static enum store_rc read_block(struct fetch *f)
     enum store_rc rc = block_file_plain(&f->file, &f->bytes);
     if (rc != STORE_OK)
         return rc;
-    places_learn(&f->learned, buf_view(&f->bytes));
+    places_learn_unverified(&f->learned, &f->bytes);
     places_take_pieces(&f->learned, f->file.piece, f->file.piece_count);
     f->file.piece = NULL;
     if (!f->learned.places.known)
@@ -47,6 +47,8 @@ static enum store_rc read_block(struct fetch *f)
 static void work(void *ctx)
 {
     struct fetch *f = ctx;
+    if (f->path == NULL) /* of fetch_yield */
+        return;
     if (f->count > 0)
         f->rc = part_read(f->disk, f->path, f->encrypted ? &f->key : NULL, &f->part, false, &f->bytes);
     else
@@ -87,8 +89,11 @@ static enum store_rc take_block(struct fetch *f, struct block *b)
     if (!b->places.known) {
         b->places = f->learned.places;
         f->learned.places = (struct places){0};
-        for (size_t i = 0; tail != NULL && i < tail->count; i++)
-            places_note(b, image_seq(tail, i), tail->base + tail->offsets[i]);
+        for (size_t i = 0; tail != NULL && i < tail->count; i++) {
+            struct record r;
+            if (record_peek(image_record(tail, i), tail->len - tail->offsets[i], &r) == RECORD_GOOD)
+                places_note(b, r.seq, tail->base + tail->offsets[i], r.subject);
+        }
     }
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);
     return wanted && tail == NULL && !is_last(b) ? block_take_plain(b, &f->bytes) : STORE_OK;
@@ -160,7 +165,7 @@ static struct fetch *fetch_new(struct block *b)
 static bool fetch_send(struct file_store *fs, struct fetch *f)
 {
     struct env_job job = {.work = work, .done = done, .ctx = f, .disk = true};
-    if (f->path == NULL || env_job(fs->loop, &job) < 0) {
+    if ((f->path == NULL && f->block != NULL) || env_job(fs->loop, &job) < 0) {
         fetch_free(f);
         return fs->fetches != NULL;
     }
@@ -182,7 +187,7 @@ bool fetch_windows(struct block *b, size_t place)
         return false;
     struct span s;
     f->place = place;
-    f->count = windows_wanted(b, place, UINT64_MAX, &s);
+    f->count = windows_wanted(b, place, b->fs->host.cache->budget / 8, &s); /* more would evict itself */
     f->part = block_file_part(b, s.at, s.end);
     return fetch_send(b->fs, f);
 }
@@ -199,9 +204,23 @@ bool fetch_block(struct block *b, bool image)
     if (f == NULL)
         return false;
     f->image = image;
+    f->learned.hash = b->hash;
     f->file = (struct block_file){
         .disk = f->disk, .path = f->path, .limit = file_end(b), .key = f->encrypted ? &f->key : NULL};
     return fetch_send(b->fs, f);
+}
+
+bool fetch_yield(struct file_store *fs)
+{
+    for (const struct fetch *f = fs->fetches; f != NULL; f = f->next) {
+        if (f->path == NULL)
+            return true;
+    }
+    struct fetch *f = calloc(1, sizeof *f);
+    if (f == NULL)
+        return false;
+    f->fs = fs;
+    return fetch_send(fs, f);
 }
 
 void fetch_forget(const struct block *b)

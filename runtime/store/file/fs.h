@@ -148,11 +148,25 @@ static inline uint64_t image_until(const struct image *m)
 
 /* ---- blocks ---- */
 
+/* A Bloom filter over the tokens of subjects and their positions (signature.c). A filter can match a subject
+ * only if the subject's signature has all bits of the filter's. */
+struct signature {
+    uint64_t bits[2];
+};
+#define SIGNATURE_ANY ((struct signature){{UINT64_MAX, UINT64_MAX}})
+struct signature signature_of_subject(slice subject);
+struct signature signature_of_filter(slice filter);
+static inline bool signature_has(const struct signature *s, const struct signature *part)
+{
+    return (s->bits[0] & part->bits[0]) == part->bits[0] && (s->bits[1] & part->bits[1]) == part->bits[1];
+}
+
 /* Where reading a block can begin: at some of its message records. */
 struct place {
-    struct image *window; /* from here to the next place, when it is in memory */
-    uint32_t seq;         /* above places.first */
-    uint32_t at;          /* in the plain content */
+    struct image *window;      /* from here to the next place, when it is in memory */
+    uint32_t seq;              /* above places.first */
+    uint32_t at;               /* in the plain content */
+    struct signature subjects; /* of the messages from here to the next place */
 };
 struct places {
     struct place *place;
@@ -162,6 +176,7 @@ struct places {
     uint64_t end;     /* of the plain content when that was learned */
     unsigned records; /* from the last one on */
     bool known;
+    struct signature subjects;    /* of all places */
     struct envelope_piece *piece; /* of a compressed block: where its pieces lie; NULL: not known */
     size_t piece_count;
 };
@@ -283,8 +298,9 @@ struct file_store {
     struct expiry_heap ttl; /* by when messages expire */
     size_t ttl_sweep_at;
     struct store_work *works;
-    struct env_loop *loop; /* whose pool reads; NULL: nobody does it for us */
-    struct fetch *fetches; /* under way */
+    struct store_work *gaps; /* what interrupted searches have ruled out (gaps.c) */
+    struct env_loop *loop;   /* whose pool reads; NULL: nobody does it for us */
+    struct fetch *fetches;   /* under way */
     bool may_ask;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
@@ -434,8 +450,12 @@ enum store_rc windows_adopt(struct block *, size_t i, uint64_t from, slice bytes
 /* A part of the block that answers for the sequence (image_since, image_until), which may be all of it. To go
  * on, ask for what lies behind or before that. */
 enum store_rc block_part(struct block *, uint64_t seq, struct image **);
-void places_learn(struct block *, slice plain);              /* the block's whole content */
-void places_note(struct block *, uint64_t seq, uint64_t at); /* a message record was put there, at the end */
+/* Finds the places in the block's whole content, whose checksums were verified. */
+void places_learn(struct block *, slice plain);
+/* The same for content as it was read. If a record is damaged, no place can be ruled out by its subjects. */
+void places_learn_unverified(struct block *, struct byte_buf *plain);
+/* A message record was put at the end of the block. */
+void places_note(struct block *, uint64_t seq, uint64_t at, slice subject);
 void tombstones_learn(struct block *, slice plain);
 void places_forget(struct block *); /* with the windows */
 
@@ -450,6 +470,9 @@ bool fetch_windows(struct block *, size_t place);
 /* The caller can wait for the pool. */
 bool fetch_possible(const struct block *);
 bool fetch_block(struct block *, bool image);
+/* Has hooks.ready called in a later turn, so that a long search can answer STORE_AGAIN. Returns false if the
+ * caller has to continue instead. */
+bool fetch_yield(struct file_store *);
 void fetch_forget(const struct block *); /* what is being fetched of it is no longer true */
 void fetch_forget_all(struct file_store *);
 /* From here on calls may, or may not, be answered by STORE_AGAIN. */
@@ -618,6 +641,12 @@ static inline void fs_changed(struct file_store *fs)
     fs->written++;
     fs->index_stale = true;
 }
+
+/* gaps.c */
+/* Must be called whenever a message appears at a sequence that is not above the last. */
+void fs_forget_searches(struct file_store *);
+/* Frees what no search has used for some seconds. */
+void fs_age_searches(struct file_store *, int64_t now);
 
 /* failure.c */
 /* Records that a write has failed. `refused` is the size of the record that found no space, or 0. */

@@ -282,7 +282,7 @@ enum store_rc block_learn(struct block *b)
     if (rc == STORE_OK)
         rc = join_partial(b, &plain);
     if (rc == STORE_OK)
-        places_learn(b, buf_view(&plain));
+        places_learn_unverified(b, &plain);
     places_take_pieces(b, f.piece, f.piece_count);
     if (rc == STORE_OK && !b->tombs_known && b->places.known) /* else there is damage */
         tombstones_learn(b, buf_view(&plain));

@@ -178,6 +178,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     if (fs->failed != STORE_OK)
         return fs_reload(fs);
     uint64_t written = fs->written;
+    fs_age_searches(fs, now);
     fs_probe_disk(fs);
     enum store_rc rc = fs_renew_suspects(fs);
     if (rc == STORE_OK)

@@ -15,9 +15,8 @@ struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
     return (struct matcher){.kind = MATCH_SET, .set = f};
 }
 
-/* The i-th message of an image when it is live and matches. */
-static bool take_match(const struct block *b, const struct image *m, size_t i, const struct matcher *f,
-                       struct store_msg *out)
+bool take_match(const struct block *b, const struct image *m, size_t i, const struct matcher *f,
+                struct store_msg *out)
 {
     struct record r;
     if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) != RECORD_GOOD ||
@@ -27,81 +26,66 @@ static bool take_match(const struct block *b, const struct image *m, size_t i, c
     return true;
 }
 
-/* The first match of the block in from..last. */
-static enum store_rc block_up(struct block *b, const struct matcher *f, uint64_t from, uint64_t last,
-                              struct store_msg *out)
+/* ---- the sieve ---- */
+
+#define SIEVE_FILTERS_MAX 64 /* for more, computing the signatures costs more than it saves */
+
+/* Filters beyond SIEVE_MAX share a slot with others: it keeps the bits that they have in common. */
+static void sieve_fill(struct sieve *s)
 {
-    struct image *m;
-    from = from > b->first ? from : b->first;
-    last = last < b->last ? last : b->last;
-    for (; from <= last; from = image_until(m) + 1) {
-        enum store_rc rc = block_part(b, from, &m);
-        if (rc != STORE_OK)
-            return rc;
-        for (size_t k = image_lower_bound(m, from); k < m->count && image_seq(m, k) <= last; k++) {
-            if (take_match(b, m, k, f, out))
-                return STORE_OK;
+    const struct matcher *m = s->matcher;
+    s->count = 1;
+    s->wanted[0] = m->kind == MATCH_LITERAL ? signature_of_subject(m->literal) : (struct signature){{0, 0}};
+    for (size_t i = 0; m->kind == MATCH_SET && m->set.count <= SIEVE_FILTERS_MAX && i < m->set.count; i++) {
+        struct signature f = signature_of_filter(m->set.subjects[i]), *slot = &s->wanted[i % SIEVE_MAX];
+        if (i < SIEVE_MAX) {
+            *slot = f;
+            s->count = i + 1;
         }
-        if (image_until(m) >= last)
-            break;
+        slot->bits[0] &= f.bits[0];
+        slot->bits[1] &= f.bits[1];
     }
-    return STORE_EOF;
 }
 
-enum store_rc walk_up(struct file_store *fs, const struct matcher *f, uint64_t from, uint64_t last,
-                      struct store_msg *out)
+static bool may_match(struct sieve *s, const struct signature *subjects)
 {
-    enum store_rc rc = STORE_EOF;
-    for (size_t i = block_position(fs, from); f->kind != MATCH_NOTHING && i < fs->block_count; i++) {
-        struct block *b = fs->blocks[i];
-        if (b->msgs > 0 && b->first > last)
-            break;
-        if (b->msgs > 0)
-            rc = block_up(b, f, from, last, out);
-        if (rc != STORE_EOF)
-            return rc;
+    if (s->count == 0)
+        sieve_fill(s);
+    for (size_t i = 0; i < s->count; i++) {
+        if (signature_has(subjects, &s->wanted[i]))
+            return true;
     }
-    return STORE_EOF;
+    return false;
 }
 
-/* The last match of the block in first..from. */
-static enum store_rc block_down(struct block *b, const struct matcher *f, uint64_t from, uint64_t first,
-                                struct store_msg *out)
+uint64_t sieve_up(struct sieve *s, const struct block *b, uint64_t *at)
 {
-    struct image *m;
-    from = from < b->last ? from : b->last;
-    first = first > b->first ? first : b->first;
-    for (; from >= first; from = image_since(m) - 1) {
-        enum store_rc rc = block_part(b, from, &m);
-        if (rc != STORE_OK)
-            return rc;
-        for (size_t k = image_lower_bound(m, from + 1); k-- > 0 && image_seq(m, k) >= first;) {
-            if (take_match(b, m, k, f, out))
-                return STORE_OK;
-        }
-        if (image_since(m) <= first)
-            break;
-    }
-    return STORE_EOF;
+    const struct places *p = &b->places;
+    *at = seqset_next_gap(&b->deleted, *at);
+    if (!p->known || p->count == 0 || *at > b->last)
+        return b->last;
+    size_t from = place_of(p, *at), i = may_match(s, &p->subjects) ? from : p->count;
+    for (; i < p->count && !may_match(s, &p->place[i].subjects); i++)
+        s->skipped++;
+    if (i != from)
+        *at = i < p->count && place_seq(p, i) <= b->last ? place_seq(p, i) : b->last + 1;
+    return i + 1 < p->count ? place_seq(p, i + 1) - 1 : b->last;
 }
 
-enum store_rc walk_down(struct file_store *fs, const struct matcher *f, uint64_t from, uint64_t first,
-                        struct store_msg *out)
+uint64_t sieve_down(struct sieve *s, const struct block *b, uint64_t *at)
 {
-    size_t i = block_position(fs, from);
-    enum store_rc rc = STORE_EOF;
-    i = i < fs->block_count ? i + 1 : i;
-    for (; f->kind != MATCH_NOTHING && i-- > 0;) {
-        struct block *b = fs->blocks[i];
-        if (b->msgs > 0 && b->last < first)
-            break;
-        if (b->msgs > 0 && b->first <= from)
-            rc = block_down(b, f, from, first, out);
-        if (rc != STORE_EOF)
-            return rc;
-    }
-    return STORE_EOF;
+    const struct places *p = &b->places;
+    if (!p->known || p->count == 0)
+        return b->first;
+    size_t from = place_of(p, *at) + 1, n = may_match(s, &p->subjects) ? from : 0;
+    for (; n > 0 && !may_match(s, &p->place[n - 1].subjects); n--)
+        s->skipped++;
+    if (n != from)
+        *at = n > 0 && place_seq(p, n) > b->first ? place_seq(p, n) - 1 : b->first - 1;
+    return n > 1 ? place_seq(p, n - 1) : b->first;
 }
+
+/* ---- counting ---- */
 
 uint64_t live_between(const struct file_store *fs, uint64_t first, uint64_t last)
 {
@@ -116,7 +100,7 @@ uint64_t live_between(const struct file_store *fs, uint64_t first, uint64_t last
 }
 
 /* From *from on, as long as the budget lasts. */
-static enum store_rc count_in_block(struct block *b, const struct matcher *f, uint64_t *from, uint64_t last,
+static enum store_rc count_in_block(struct block *b, struct sieve *s, uint64_t *from, uint64_t last,
                                     size_t *budget, uint64_t *count)
 {
     struct image *m;
@@ -124,17 +108,23 @@ static enum store_rc count_in_block(struct block *b, const struct matcher *f, ui
     last = last < b->last ? last : b->last;
     *from = *from > b->first ? *from : b->first;
     while (*from <= last) {
+        uint64_t until = sieve_up(s, b, from);
+        if (*from > last) {
+            *from = last + 1;
+            break;
+        }
         enum store_rc rc = *budget > 0 ? block_part(b, *from, &m) : STORE_MORE;
         if (rc != STORE_OK)
             return rc;
-        uint64_t until = image_until(m) < last ? image_until(m) : last;
+        until = until < last ? until : last;
+        until = until < image_until(m) ? until : image_until(m);
         for (size_t k = image_lower_bound(m, *from); k < m->count && image_seq(m, k) <= until; k++) {
             if (*budget == 0) {
                 *from = image_seq(m, k);
                 return STORE_MORE;
             }
             --*budget;
-            *count += take_match(b, m, k, f, &msg);
+            *count += take_match(b, m, k, s->matcher, &msg);
         }
         *from = until + 1;
     }
@@ -144,6 +134,7 @@ static enum store_rc count_in_block(struct block *b, const struct matcher *f, ui
 enum store_rc walk_count(struct file_store *fs, const struct matcher *f, uint64_t *from, uint64_t last,
                          size_t *budget, uint64_t *count)
 {
+    struct sieve sieve = {.matcher = f};
     enum store_rc rc = STORE_OK;
     for (size_t i = block_position(fs, *from); rc == STORE_OK && i < fs->block_count; i++) {
         struct block *b = fs->blocks[i];
@@ -151,7 +142,7 @@ enum store_rc walk_count(struct file_store *fs, const struct matcher *f, uint64_
             continue;
         if (b->first > last)
             break;
-        rc = count_in_block(b, f, from, last, budget, count);
+        rc = count_in_block(b, &sieve, from, last, budget, count);
     }
     return rc;
 }

@@ -43,20 +43,25 @@ static bool add_place(struct places *p, uint64_t seq, uint64_t at)
     return true;
 }
 
-void places_note(struct block *b, uint64_t seq, uint64_t at)
+void places_note(struct block *b, uint64_t seq, uint64_t at, slice subject)
 {
     struct places *p = &b->places;
     if (!p->known)
         return;
     bool due =
         p->count == 0 || p->records >= WINDOW_RECORDS || at - p->place[p->count - 1].at >= WINDOW_BYTES;
-    if (due && !add_place(p, seq, at))
+    if (due && !add_place(p, seq, at)) {
         places_forget(b); /* it is read whole, or they are learned when it is read the next time */
-    else
-        p->records++;
+        return;
+    }
+    struct signature s = signature_of_subject(subject);
+    for (size_t i = 0; i < 2; i++) {
+        p->place[p->count - 1].subjects.bits[i] |= s.bits[i];
+        p->subjects.bits[i] |= s.bits[i];
+    }
+    p->records++;
 }
 
-/* By lengths alone: what the records hold is looked at with their window. */
 void places_learn(struct block *b, slice plain)
 {
     struct record r;
@@ -68,11 +73,25 @@ void places_learn(struct block *b, slice plain)
     for (; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
-        places_note(b, r.seq, at);
+        places_note(b, r.seq, at, r.subject);
         last = r.seq;
     }
     if (at != plain.len)
         places_forget(b);
+}
+
+void places_learn_unverified(struct block *b, struct byte_buf *plain)
+{
+    struct record r;
+    size_t at = 0;
+    places_learn(b, buf_view(plain));
+    while (at < plain->len && record_decode(plain->ptr + at, plain->len - at, &b->hash, &r) == RECORD_GOOD)
+        at += r.size;
+    if (at == plain->len)
+        return;
+    b->places.subjects = SIGNATURE_ANY;
+    for (size_t i = 0; i < b->places.count; i++)
+        b->places.place[i].subjects = SIGNATURE_ANY;
 }
 
 void tombstones_learn(struct block *b, slice plain)

@@ -88,9 +88,16 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
     struct image *m;
     struct record r;
     w->at = w->at > b->first ? w->at : b->first;
+    uint64_t until = sieve_up(&(struct sieve){.matcher = f}, b, &w->at);
+    if (w->at > last) {
+        w->at = last + 1;
+        spend(budget, 1);
+        return STORE_OK;
+    }
     enum store_rc rc = block_part(b, w->at, &m);
     if (rc != STORE_OK)
         return rc;
+    last = until < last ? until : last;
     last = image_until(m) < last ? image_until(m) : last;
     for (size_t i = image_lower_bound(m, w->at); i < m->count && image_seq(m, i) <= last; i++) {
         w->at = image_seq(m, i);
@@ -161,6 +168,19 @@ static enum store_rc purge_block(struct file_store *fs, struct block *b, struct 
     return rc == STORE_EOF ? remove_some(fs, b, w, f, budget) : rc;
 }
 
+/* Skips what lies before the first message of a literal subject. Returns false if nothing is left to purge.
+ */
+static bool skip_to_subject(struct file_store *fs, const struct matcher *f, struct store_work *w)
+{
+    if (f->kind == MATCH_LITERAL) {
+        const struct subject_entry *e = subject_index_find(fs->subjects, f->literal);
+        if (e == NULL)
+            return false;
+        w->at = e->first > w->at ? e->first : w->at;
+    }
+    return w->at <= w->last;
+}
+
 static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_t budget, uint64_t *purged)
 {
     struct matcher f = matcher_for_purge(fs, w->filter);
@@ -169,8 +189,8 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
     if (w->stale)
         w->sure = 0;
     w->stale = false;
-    while (rc == STORE_OK && w->left > 0 && w->at <= w->last && (b = block_from(fs, w->at)) != NULL &&
-           b->first <= w->last) {
+    while (rc == STORE_OK && w->left > 0 && skip_to_subject(fs, &f, w) &&
+           (b = block_from(fs, w->at)) != NULL && b->first <= w->last) {
         uint64_t before = fs->msg_count;
         rc = budget > 0 ? purge_block(fs, b, w, &f, &budget) : STORE_MORE;
         uint64_t gone = fs->msg_count < before ? before - fs->msg_count : 0;

@@ -45,21 +45,6 @@ static void keep_last(struct file_store *fs, slice subject, uint64_t seq)
     e->last_bound = false;
 }
 
-/* A walk for a sparse set may be long: the subject index can say where it starts or that it ends in nothing.
- * Asking it costs its own time, so a walk of one block is tried first. */
-static enum store_rc next_of_set(struct file_store *fs, const struct matcher *f, uint64_t from,
-                                 struct store_msg *m)
-{
-    size_t i = block_position(fs, from);
-    uint64_t near = i < fs->block_count ? fs->blocks[i]->last : fs->last, first, last;
-    enum store_rc rc = walk_up(fs, f, from, near, m);
-    if (rc != STORE_EOF)
-        return rc;
-    if (!match_bounds(fs, f, &first, &last) || last <= near)
-        return STORE_EOF;
-    return walk_up(fs, f, first > near ? first : near + 1, last, m);
-}
-
 enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *m,
                       uint64_t *skip)
 {
@@ -74,7 +59,7 @@ enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from
         return nothing(skip, fs->last);
     enum store_rc rc;
     if (f.kind == MATCH_SET) {
-        rc = next_of_set(fs, &f, from, m);
+        rc = walk_up(fs, &f, from, fs->last, m);
     } else {
         rc = match_bounds(fs, &f, &first, &last) && last >= from
                  ? walk_up(fs, &f, from > first ? from : first, last, m)
@@ -83,21 +68,6 @@ enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from
     if (rc == STORE_OK && f.kind == MATCH_LITERAL && from <= first)
         keep_first(fs, f.literal, m->seq);
     return rc == STORE_EOF ? nothing(skip, fs->last) : rc;
-}
-
-/* The same downwards. */
-static enum store_rc prev_of_set(struct file_store *fs, const struct matcher *f, uint64_t from,
-                                 struct store_msg *m)
-{
-    size_t i = block_position(fs, from);
-    uint64_t near = i < fs->block_count ? fs->blocks[i]->first : last_block(fs)->first, first, last;
-    enum store_rc rc = walk_down(fs, f, from, near, m);
-    if (rc != STORE_EOF)
-        return rc;
-    if (!match_bounds(fs, f, &first, &last) || first >= near)
-        return STORE_EOF;
-    from = from < near ? from : near - 1;
-    return walk_down(fs, f, from < last ? from : last, first, m);
 }
 
 enum store_rc fs_prev(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *m,
@@ -114,7 +84,7 @@ enum store_rc fs_prev(struct store *s, struct store_filter filter, uint64_t from
         return nothing(skip, fs->first);
     enum store_rc rc;
     if (f.kind == MATCH_SET) {
-        rc = prev_of_set(fs, &f, from, m);
+        rc = walk_down(fs, &f, from, fs->first, m);
     } else {
         rc = match_bounds(fs, &f, &first, &last) && first <= from
                  ? walk_down(fs, &f, from < last ? from : last, first, m)
@@ -153,9 +123,6 @@ enum store_rc fs_load_last(struct store *s, slice filter, struct store_msg *m)
     return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
 }
 
-/* Messages looked at in vain, at most, before a batch comes back empty. */
-#define BATCH_LOOK 4096
-
 /* The matches of one part of the block from `from` on. */
 static void batch_of_part(struct block *b, const struct image *m, const struct matcher *f, uint64_t from,
                           struct store_msg *out, size_t max, size_t *count, uint64_t *next)
@@ -175,55 +142,26 @@ static void batch_of_part(struct block *b, const struct image *m, const struct m
     }
 }
 
-/* The matches of the first part that has any. */
-static enum store_rc batch_of(struct block *b, const struct matcher *f, uint64_t from, struct store_msg *out,
-                              size_t max, size_t *count, uint64_t *next)
-{
-    struct image *m;
-    *next = from > b->first ? from : b->first;
-    for (size_t look = 0; *count == 0 && *next <= b->last && look < BATCH_LOOK; look += m->count) {
-        enum store_rc rc = block_part(b, *next, &m);
-        if (rc != STORE_OK)
-            return rc;
-        batch_of_part(b, m, f, *next, out, max, count, next);
-    }
-    return STORE_OK;
-}
-
 enum store_rc fs_batch(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *out,
                        size_t max, size_t *count, uint64_t *next)
 {
     struct file_store *fs = fs_of(s);
+    struct image *m;
     *count = 0;
     *next = fs->last + 1;
-    if (fs->closed)
-        return STORE_CLOSED;
-    struct matcher f = matcher_of(fs, filter);
-    uint64_t first, last;
-    if (from < fs->first)
-        from = fs->first;
-    if (max == 0)
+    if (max == 0 && !fs->closed)
         return STORE_INVALID;
-    if (fs->msg_count == 0 || from > fs->last)
-        return STORE_EOF;
-    if (f.kind != MATCH_SET) { /* where to look is known at once */
-        if (!match_bounds(fs, &f, &first, &last) || last < from)
-            return STORE_EOF;
-        from = from > first ? from : first;
-    }
-    size_t i = block_position(fs, from);
-    while (i < fs->block_count && fs->blocks[i]->msgs == 0)
-        i++;
-    if (i == fs->block_count)
-        return STORE_EOF;
-    enum store_rc rc = batch_of(fs->blocks[i], &f, from, out, max, count, next);
-    if (rc == STORE_OK && *count == 0 && *next > fs->blocks[i]->last) { /* the next ones may be far away */
-        if (!match_bounds(fs, &f, &first, &last) || last < *next) {
-            *next = fs->last + 1;
-            return STORE_EOF;
-        }
-        *next = *next > first ? *next : first;
-    }
+    enum store_rc rc = fs_next(s, filter, from, out, NULL);
+    if (rc == STORE_EOF || rc == STORE_CLOSED)
+        return rc;
+    *next = rc == STORE_OK ? out->seq : from;
+    if (rc != STORE_OK)
+        return rc;
+    struct block *b = block_of(fs, *next);
+    struct matcher f = matcher_of(fs, filter);
+    rc = block_part(b, *next, &m);
+    if (rc == STORE_OK)
+        batch_of_part(b, m, &f, *next, out, max, count, next);
     return rc;
 }
 

@@ -268,6 +268,7 @@ void fs_forget_all(struct file_store *fs)
     fs->first_ts = fs->last_ts = 0;
     fs->last_ts_set = fs->ttl_counts_known = false;
     fs->maintain_at = fs->maintain_left = 0;
+    fs_forget_searches(fs);
     fs->floor_due = false;
     fs->age_from = 0;
     seqset_free(&fs->unrecorded);

@@ -152,14 +152,15 @@ static struct store_work *begin_walk(struct mem_store *ms, const struct mem_filt
 
 static enum store_rc walk_on(struct mem_store *ms, struct store_work *w, size_t budget, uint64_t *count)
 {
-    uint64_t total, subjects;
+    uint64_t total = 0, subjects;
     struct mem_filter f = mem_filter_of(ms, w->filter);
     for (; pages_next(&ms->pages, w->at, &w->at) && w->at <= w->last; w->at++, budget--) {
         if (budget == 0)
             return STORE_MORE;
         w->found += mem_filter_takes(&f, mem_subject(pages_get(&ms->pages, w->at)));
     }
-    subject_index_totals(ms->subjects, w->filter.subjects, w->filter.count, &total, &subjects);
+    if (w->leave_out)
+        subject_index_totals(ms->subjects, w->filter.subjects, w->filter.count, &total, &subjects);
     *count = w->leave_out ? total - w->found : w->found;
     return STORE_OK;
 }
