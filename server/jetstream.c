@@ -225,6 +225,10 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : now->max_memory,
         .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage : now->max_storage,
         .server = limits_of(js),
+        .batches = batches_of(&js->limits),
+        .max_ha_assets = js->limits.max_ha_assets,
+        .meta_entries = js->meta_compact,
+        .meta_bytes = js->meta_compact_size,
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);

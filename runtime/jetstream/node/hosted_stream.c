@@ -7,6 +7,7 @@
 #include "jetstream/node/transfer.h"
 #include "jetstream/node/view.h"
 #include "jetstream/node/zones.h"
+#include "jetstream/stream/batch_limits.h"
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 
@@ -241,8 +242,19 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     return subscribe_direct(h, c) && ok;
 }
 
+static struct stream_batch_limits batch_limits(const struct js_node *n)
+{
+    size_t per_stream = atomic_load(&n->batch_per_stream);
+    return (struct stream_batch_limits){.atomic_per_stream = per_stream,
+                                        .fast_per_stream = per_stream,
+                                        .max_msgs = atomic_load(&n->batch_msgs),
+                                        .timeout_ns = atomic_load(&n->batch_timeout_ns)};
+}
+
 void hosted_stream_follow(struct hosted_stream *h)
 {
+    if (h->engine != NULL)
+        stream_limit_batches(h->engine, batch_limits(h->shard->node));
     for (size_t i = 0; i < h->sub_count; i++) {
         if (h->subs[i] != NULL && !letterbox_follow(&h->box, h->account, h->subs[i]))
             log_err(h->shard->node->options.log, "out of memory: stream %s misses imported messages",
@@ -375,10 +387,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .wake_at = wake_at,
                                         .trace = tell_trace},
                                .quota = js_node_quota(h),
-                               .batches = {.atomic_per_stream = node->options.batches.per_stream,
-                                           .fast_per_stream = node->options.batches.per_stream,
-                                           .max_msgs = node->options.batches.max_msgs,
-                                           .timeout_ns = node->options.batches.timeout_ns},
+                               .batches = batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};
     if (h->replica != NULL)

@@ -152,6 +152,19 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     return !arena_failed(arena);
 }
 
+/* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_follow. */
+static void publish_limits(struct js_node *n, const struct js_node_limits *l)
+{
+    ledger_set_limit(&n->atomic_batches, l->batches.total > 0 ? l->batches.total : ATOMIC_BATCHES);
+    ledger_set_limit(&n->fast_batches, l->batches.total > 0 ? l->batches.total : FAST_BATCHES);
+    atomic_store(&n->batch_per_stream, l->batches.per_stream);
+    atomic_store(&n->batch_msgs, l->batches.max_msgs);
+    atomic_store(&n->batch_timeout_ns, l->batches.timeout_ns);
+    atomic_store(&n->max_ha_assets, l->max_ha_assets);
+    atomic_store(&n->meta_entries, l->meta_entries);
+    atomic_store(&n->meta_bytes, l->meta_bytes);
+}
+
 struct js_node *js_node_new(const struct js_node_options *o, char err[256])
 {
     struct js_node *n = calloc(1, sizeof *n);
@@ -160,8 +173,12 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
         return NULL;
     n->start.fn = run_start;
     sem_init(&n->told, 0, 0);
-    ledger_init(&n->atomic_batches, o->batches.total > 0 ? o->batches.total : ATOMIC_BATCHES);
-    ledger_init(&n->fast_batches, o->batches.total > 0 ? o->batches.total : FAST_BATCHES);
+    ledger_init(&n->atomic_batches, 0);
+    ledger_init(&n->fast_batches, 0);
+    publish_limits(n, &(struct js_node_limits){.batches = o->batches,
+                                               .max_ha_assets = o->clustering.max_ha_assets,
+                                               .meta_entries = o->clustering.meta_entries,
+                                               .meta_bytes = o->clustering.meta_bytes});
     if (!keep_options(n, o) || !make_dir_name(n) || !js_folder_open(n, err) ||
         !js_writer_open(&n->writer, o, n->dir, err) || !make_shards(n) || !make_engines(n) ||
         !js_clustered_open(n, err)) {
@@ -260,6 +277,7 @@ bool js_node_limit(struct js_node *n, const struct js_node_limits *limits)
     if (t == NULL)
         return false;
     *t = (struct limit_task){.post = {.fn = run_limit}, .node = n, .limits = *limits};
+    publish_limits(n, limits);
     net_post(n->home, &t->post);
     return true;
 }

@@ -78,6 +78,8 @@ struct js_node_limits {
     bool on;
     int64_t max_memory, max_storage;
     struct js_server_limits server;
+    struct js_batch_limits batches;
+    int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
 };
 /* [any] false without memory: nothing changes. */
 bool js_node_limit(struct js_node *, const struct js_node_limits *);

@@ -75,6 +75,9 @@ struct js_node {
     unsigned placed;            /* streams given to shards so far */
     atomic_uint stores_opening; /* slow_open.c's: by jobs, of all shards */
     struct ledger atomic_batches, fast_batches;
+    /* The current values of the options that a reload may change. Any thread reads them. */
+    _Atomic size_t batch_per_stream, batch_msgs;
+    _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* now; -1: no limit */
     _Atomic int64_t limit_logged;            /* quota.c: when a refusal by those limits was last logged */

@@ -1,0 +1,8 @@
+#include "jetstream/stream/batch_limits.h"
+
+#include "jetstream/stream/stream_impl.h"
+
+void stream_limit_batches(struct stream *s, struct stream_batch_limits limits)
+{
+    s->options.batches = limits;
+}

@@ -1,0 +1,10 @@
+/* batch_limits.h: changes the batch limits of a running stream, after a reload. */
+#ifndef JETSTREAM_STREAM_BATCH_LIMITS_H
+#define JETSTREAM_STREAM_BATCH_LIMITS_H
+
+#include "jetstream/stream/stream.h"
+
+/* [the stream's thread] Replaces the limits. Open batches continue under the new ones. */
+void stream_limit_batches(struct stream *, struct stream_batch_limits);
+
+#endif
