@@ -5,10 +5,10 @@
  * yields after PIECE_WORK, and keeps its position across STORE_AGAIN in a gap (gaps.c). */
 #include "store/file/match.h"
 
-#define PIECE_WORK    16384 /* a unit is one message examined, */
+#define PIECE_WORK    49152 /* a unit is one message examined, */
 #define BYTES_A_UNIT  512   /* so many bytes of messages, */
 #define PLACES_A_UNIT 16    /* or so many places skipped */
-#define OPEN_WORK     64    /* for opening a file */
+#define OPEN_WORK     64    /* reading a window or a block costs so much more */
 
 struct search {
     struct file_store *fs;
@@ -135,6 +135,7 @@ static enum store_rc step_up(struct search *s, struct block *b, struct store_msg
         if (examine(s, b, m, i, out))
             return STORE_OK;
     }
+    s->work += OPEN_WORK;
     s->at = until + 1;
     return STORE_MORE;
 }
@@ -155,6 +156,7 @@ static enum store_rc step_down(struct search *s, struct block *b, struct store_m
         if (examine(s, b, m, i, out))
             return STORE_OK;
     }
+    s->work += OPEN_WORK;
     s->at = since - 1;
     return STORE_MORE;
 }
