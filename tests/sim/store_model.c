@@ -748,6 +748,18 @@ static struct store_limits make_limits(struct model *m)
     return l;
 }
 
+/* The size of the pieces follows from the time, so that it draws no random number. */
+static enum store_rc update_in_pieces(struct store *s, const struct store_limits *l, int64_t now)
+{
+    struct store_cursor c = {0};
+    size_t budget = (size_t)(now / 1000000 % 7);
+    enum store_rc rc = STORE_MORE;
+    while (rc == STORE_MORE)
+        rc = store_update_piece(s, l, SLICE_EMPTY, now,
+                                budget == 0 || l->marker_ttl_ns > 0 ? STORE_AT_ONCE : budget, &c);
+    return rc;
+}
+
 static void do_update(struct model *m)
 {
     struct store_limits l = make_limits(m);
@@ -755,7 +767,7 @@ static void do_update(struct model *m)
     for (int i = 0; i < 2; i++) {
         struct side *d = &m->side[i];
         naive_update(&d->n, &l, m->now);
-        same(m, d, "update", store_update(d->s, &l, SLICE_EMPTY, m->now), STORE_OK);
+        same(m, d, "update", update_in_pieces(d->s, &l, m->now), STORE_OK);
     }
 }
 

@@ -99,6 +99,34 @@ static void test_full_stream_writes_only_its_messages(void)
     stop(&r);
 }
 
+/* A piece removes a bounded number of messages, and a change between two pieces sees the limits enforced. */
+static void test_new_limits_in_pieces(void)
+{
+    static const struct store_limits limits[] = {
+        {.max_msgs = 2}, {.max_per_subject = 1}, {.max_age_ns = SECOND}};
+    for (size_t i = 0; i < 6; i++) {
+        struct rig r;
+        struct store_cursor c = {0};
+        enum store_rc rc = STORE_MORE;
+        bool interrupted = i % 2 == 1 && i < 4;
+        start(&r, 1);
+        r.o.block_size = 10000;
+        up(&r);
+        for (int k = 0; k < 200; k++)
+            put(&r, "ab");
+        for (int piece = 0; rc == STORE_MORE; piece++) {
+            int64_t before = r.msgs;
+            rc = store_update_piece(r.s, &limits[i / 2], SLICE_EMPTY, NOW + 2 * SECOND, 10, &c);
+            CU_ASSERT(before - r.msgs <= 20);
+            if (interrupted && piece == 3)
+                drop(&r, 400, STORE_REMOVE);
+        }
+        CU_ASSERT_EQUAL(rc, STORE_OK);
+        CU_ASSERT_EQUAL(r.msgs, i >= 4 ? 0 : interrupted ? 1 : 2);
+        stop(&r);
+    }
+}
+
 static bool has_backlog(struct rig *r)
 {
     struct store_status st;
@@ -171,6 +199,7 @@ static const struct unit_test tests[] = {UNIT_TEST(test_overwritten_value_stays_
                                          UNIT_TEST(test_evicted_message_stays_gone),
                                          UNIT_TEST(test_expired_message_stays_gone_when_the_clock_steps_back),
                                          UNIT_TEST(test_marker_outlives_max_age),
+                                         UNIT_TEST(test_new_limits_in_pieces),
                                          UNIT_TEST(test_full_stream_writes_only_its_messages),
                                          UNIT_TEST(test_space_of_overwrites_and_their_tombstones_returns),
                                          UNIT_TEST(test_erase_writes_one_record_and_a_tombstone)};

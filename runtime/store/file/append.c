@@ -202,6 +202,7 @@ static enum store_rc check_append(struct file_store *fs, const struct store_appe
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
+    fs_finish_limits(fs);
     if (a->refuse_over_limit) {
         enum store_rc rc = fs_check_new(fs, a, size);
         if (rc != STORE_OK)

@@ -129,6 +129,7 @@ enum store_rc fs_sync_deletes(struct store *s, slice blocks)
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
+    fs_finish_limits(fs);
     enum store_rc rc = walk_blocks(fs, blocks, false);
     if (rc == STORE_OK) {
         fs_drop_index(fs);

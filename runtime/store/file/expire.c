@@ -161,6 +161,10 @@ enum store_rc fs_expire(struct store *s, int64_t now, size_t max, int64_t *next_
         return STORE_CLOSED;
     if (fs->failed != STORE_OK)
         return fs->failed;
+    if (fs_apply_limits(fs, max)) {
+        *next_due = now;
+        return STORE_OK;
+    }
     struct expire_run x = {
         .fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
     enum store_rc rc = fs->limits.max_age_ns > 0 ? expire_age(&x) : STORE_OK;

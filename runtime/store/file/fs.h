@@ -262,6 +262,14 @@ struct cut_file {
     bool again;    /* it was tried before: the file may show what is not on disk */
 };
 
+/* The removals that new limits still call for, in this order (limits.c). */
+struct limit_work {
+    bool totals;     /* by max_msgs and max_bytes */
+    uint64_t excess; /* so many by the limit per subject, */
+    uint64_t at;     /* between these sequences */
+    uint64_t last;
+};
+
 struct file_store {
     struct store base;
     struct store_host host;
@@ -304,6 +312,7 @@ struct file_store {
     bool may_ask;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
+    struct limit_work limit_work;
     bool floor_due;           /* messages were removed from the front since the last floor */
     struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
     int64_t opened_at;        /* a reload repeats the expiry that the opening did */
@@ -574,6 +583,15 @@ enum store_rc fs_enforce_subject(struct file_store *, slice subject);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
 /* After opening: index.db may know of evictions that no floor records. */
 void fs_suspect_front(struct file_store *);
+/* Removes up to `budget` of the messages that exceed new limits. Returns true if more remain. A failure is
+ * logged and left to maintenance. */
+bool fs_apply_limits(struct file_store *, size_t budget);
+/* Must precede every change whose result depends on which messages the store holds. */
+static inline void fs_finish_limits(struct file_store *fs)
+{
+    if (fs->limit_work.totals || fs->limit_work.excess > 0)
+        fs_apply_limits(fs, STORE_AT_ONCE);
+}
 enum store_rc fs_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
 void fs_enforce_limits(struct store *, slice subject);
 enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,

@@ -53,7 +53,7 @@ static bool whole_block_goes(const struct file_store *fs, const struct block *b)
                            over(fs->limits.max_bytes, fs->byte_count - b->bytes));
 }
 
-enum store_rc fs_enforce(struct file_store *fs)
+static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
 {
     const struct store_limits *l = &fs->limits;
     if (l->discard != STORE_DISCARD_OLD)
@@ -62,12 +62,20 @@ enum store_rc fs_enforce(struct file_store *fs)
         struct block *b = block_of(fs, fs->first);
         if (b == NULL)
             return STORE_CORRUPT;
-        enum store_rc rc = whole_block_goes(fs, b) ? fs_drop_block(fs, b)
-                                                   : fs_remove_message(fs, b, fs->first, REMOVAL_FRONT);
+        if (budget == 0)
+            return STORE_MORE;
+        bool whole = whole_block_goes(fs, b) && b->msgs <= budget;
+        budget -= whole ? (size_t)b->msgs : 1;
+        enum store_rc rc = whole ? fs_drop_block(fs, b) : fs_remove_message(fs, b, fs->first, REMOVAL_FRONT);
         if (rc != STORE_OK)
             return rc;
     }
     return STORE_OK;
+}
+
+enum store_rc fs_enforce(struct file_store *fs)
+{
+    return enforce_totals(fs, STORE_AT_ONCE);
 }
 
 enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
@@ -88,62 +96,94 @@ enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
     return STORE_OK;
 }
 
+/* The limits hold all the same: maintenance removes the excess. */
+static void postpone(struct file_store *fs, enum store_rc rc)
+{
+    fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
+    fs->over_limits = true;
+}
+
 void fs_enforce_limits(struct store *s, slice subject)
 {
     struct file_store *fs = fs_of(s);
     if (fs->closed || fs->failed != STORE_OK)
         return;
+    fs_finish_limits(fs);
     enum store_rc rc = subject.len > 0 ? fs_enforce_subject(fs, subject) : fs_enforce(fs);
-    if (rc != STORE_OK) {
-        fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
-        fs->over_limits = true;
-    }
+    if (rc != STORE_OK)
+        postpone(fs, rc);
     fs_relieve(fs);
 }
 
-/* What subjects hold too many of, and where that lies. */
 struct excess {
     uint64_t max;
-    uint64_t count;
-    uint64_t first, last;
+    struct limit_work *work;
 };
 
 static bool note_excess(void *ctx, slice subject, struct subject_entry *e)
 {
     (void)subject;
-    struct excess *x = ctx;
+    const struct excess *x = ctx;
+    struct limit_work *w = x->work;
     if (e->msgs <= x->max)
         return true;
-    x->count += e->msgs - x->max;
-    x->first = e->first < x->first ? e->first : x->first;
-    x->last = e->last > x->last ? e->last : x->last;
+    w->excess += e->msgs - x->max;
+    w->at = e->first < w->at ? e->first : w->at;
+    w->last = e->last > w->last ? e->last : w->last;
     return true;
 }
 
-/* From the front: each message that has too many younger ones on its subject goes. One walk for all; what is
- * counted and was lost is not met. */
-enum store_rc fs_enforce_all_subjects(struct file_store *fs)
+/* Finds how many messages exceed the limit per subject, and where they lie. */
+static struct limit_work find_excess(struct file_store *fs)
+{
+    struct limit_work w = {.at = UINT64_MAX};
+    struct excess x = {(uint64_t)fs->limits.max_per_subject, &w};
+    if (fs->subjects != NULL && fs->limits.max_per_subject > 0)
+        subject_index_match(fs->subjects, NULL, 0, note_excess, &x);
+    return w;
+}
+
+/* Walks from the front and removes each message that has too many newer ones on its subject. The walk does
+ * not meet messages that are counted but lost. */
+static enum store_rc remove_excess(struct file_store *fs, struct limit_work *w, size_t budget)
 {
     static const struct matcher all = {.kind = MATCH_ALL};
-    if (fs->subjects == NULL || fs->limits.max_per_subject <= 0)
-        return STORE_OK;
-    struct excess x = {.max = (uint64_t)fs->limits.max_per_subject, .first = UINT64_MAX};
-    subject_index_match(fs->subjects, NULL, 0, note_excess, &x);
     struct store_msg m;
-    for (uint64_t seq = x.first; x.count > 0; seq++) {
-        enum store_rc rc = walk_up(fs, &all, seq, x.last, &m);
+    enum store_rc rc = STORE_OK;
+    for (; rc == STORE_OK && w->excess > 0; budget--) {
+        rc = budget > 0 ? walk_up(fs, &all, w->at, w->last, &m) : STORE_MORE;
         if (rc != STORE_OK)
-            return rc == STORE_EOF ? STORE_OK : rc;
-        seq = m.seq;
+            break;
+        w->at = m.seq + 1;
         const struct subject_entry *e = subject_index_find(fs->subjects, m.subject);
-        if (e == NULL || e->msgs <= x.max)
+        if (e == NULL || !over(fs->limits.max_per_subject, e->msgs))
             continue;
-        rc = fs_remove_message(fs, block_of(fs, seq), seq, REMOVAL_SUBJECT);
-        if (rc != STORE_OK)
-            return rc;
-        x.count--;
+        w->excess--;
+        rc = fs_remove_message(fs, block_of(fs, m.seq), m.seq, REMOVAL_SUBJECT);
     }
-    return STORE_OK;
+    if (rc != STORE_MORE)
+        w->excess = 0;
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
+enum store_rc fs_enforce_all_subjects(struct file_store *fs)
+{
+    struct limit_work w = find_excess(fs);
+    return remove_excess(fs, &w, STORE_AT_ONCE);
+}
+
+bool fs_apply_limits(struct file_store *fs, size_t budget)
+{
+    struct limit_work *w = &fs->limit_work;
+    enum store_rc rc = w->totals ? enforce_totals(fs, budget) : STORE_OK;
+    w->totals = rc == STORE_MORE;
+    if (rc == STORE_OK)
+        rc = remove_excess(fs, w, budget);
+    if (rc != STORE_OK && rc != STORE_MORE) {
+        w->excess = 0;
+        postpone(fs, rc);
+    }
+    return rc == STORE_MORE;
 }
 
 void fs_suspect_front(struct file_store *fs)
@@ -152,21 +192,16 @@ void fs_suspect_front(struct file_store *fs)
     fs->floor_due |= l->max_msgs > 0 || l->max_bytes > 0 || l->max_age_ns > 0;
 }
 
-enum store_rc fs_update(struct store *s, const struct store_limits *l, slice meta, int64_t now, size_t budget,
-                        struct store_cursor *c)
+static enum store_rc set_limits(struct file_store *fs, const struct store_limits *l, slice meta)
 {
-    (void)budget;
-    (void)c;
-    struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    fs_finish_limits(fs);
     /* The new limits would not repeat the removals that the old ones made. Once they are on disk, they must
      * find the messages that they were applied to, or they would remove too many. */
     enum store_rc rc = fs_record_removals(fs);
     if (meta.len == 0) /* a stream must get its limits at a start, also on a full disk */
         rc = STORE_OK;
     if (rc == STORE_OK && meta.len > 0)
-        rc = fs_sync_now(s);
+        rc = fs_sync_now(&fs->base);
     if (rc == STORE_OK && meta.len > 0)
         rc = fs_write_meta(fs, meta);
     if (rc != STORE_OK)
@@ -182,20 +217,31 @@ enum store_rc fs_update(struct store *s, const struct store_limits *l, slice met
         rc = fs_recover_ttl(fs, true);
     else if (!l->allow_ttl)
         expiry_heap_free(&fs->ttl);
-    if (rc == STORE_OK && !l->restored)
-        rc = fs_enforce(fs);
-    if (rc == STORE_OK && l->max_per_subject > 0 &&
-        (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject))
-        rc = fs_enforce_all_subjects(fs);
-    if (rc == STORE_OK && l->restored)
-        rc = fs_enforce(fs);
-    int64_t due;
-    if (rc == STORE_OK && l->max_age_ns > 0)
-        rc = fs_expire(s, now, SIZE_MAX, &due);
     fs_changed(fs);
-    if (rc != STORE_OK) { /* they hold; what is too many goes another time */
-        fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
-        fs->over_limits = true;
-    }
+    bool lowered = old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject;
+    if (rc == STORE_OK && l->restored)
+        rc = fs_enforce_all_subjects(fs);
+    else if (rc == STORE_OK && lowered)
+        fs->limit_work = find_excess(fs);
+    fs->limit_work.totals = rc == STORE_OK;
+    if (rc != STORE_OK)
+        postpone(fs, rc);
     return STORE_OK;
+}
+
+enum store_rc fs_update(struct store *s, const struct store_limits *l, slice meta, int64_t now, size_t budget,
+                        struct store_cursor *c)
+{
+    struct file_store *fs = fs_of(s);
+    int64_t due = STORE_TIME_NONE;
+    if (fs->closed)
+        return STORE_CLOSED;
+    enum store_rc rc = c->count++ == 0 ? set_limits(fs, l, meta) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    bool more = fs_apply_limits(fs, budget);
+    if (!more && l->max_age_ns > 0 && (rc = fs_expire(s, now, budget, &due)) != STORE_OK)
+        postpone(fs, rc);
+    fs_relieve(fs);
+    return more || (rc == STORE_OK && due == now && l->marker_ttl_ns <= 0) ? STORE_MORE : STORE_OK;
 }

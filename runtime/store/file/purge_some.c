@@ -238,6 +238,7 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
+    fs_finish_limits(fs);
     if (c->work == NULL) {
         bool any = filter.len == 0 || slice_eq_str(filter, ">"), all = any && (keep == 0 || below > 0);
         slice subject = any ? SLICE_LIT(">") : filter;

@@ -269,6 +269,7 @@ void fs_forget_all(struct file_store *fs)
     fs->last_ts_set = fs->ttl_counts_known = false;
     fs->maintain_at = fs->maintain_left = 0;
     fs_forget_searches(fs);
+    fs->limit_work = (struct limit_work){0}; /* a reload enforces all limits */
     fs->floor_due = false;
     fs->age_from = 0;
     seqset_free(&fs->unrecorded);

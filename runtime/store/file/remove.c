@@ -372,6 +372,7 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
+    fs_finish_limits(fs);
     if (seq == 0)
         return STORE_NOT_FOUND;
     if (seq > fs->last)

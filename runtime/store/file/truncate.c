@@ -261,6 +261,7 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
+    fs_finish_limits(fs);
     if (last > fs->last)
         return STORE_INVALID;
     enum store_rc rc = fs_record_removals(fs);

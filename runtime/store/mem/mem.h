@@ -34,6 +34,8 @@ struct mem_store {
     size_t ttl_sweep_at;
     struct store_work *works;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
+    bool totals_due;         /* new limits: max_msgs and max_bytes are still to be enforced, */
+    uint64_t subjects_due;   /* and the limit per subject from this sequence on; 0: not */
     uint64_t age_from;       /* every message below it is exempt from max_age */
     uint64_t written;        /* mark */
     uint64_t reported;       /* mark that `progress` was last called with */
@@ -94,6 +96,14 @@ enum store_rc mem_sync_deletes(struct store *, slice blocks);
 /* mem_limits.c */
 enum store_rc mem_check_new(struct mem_store *, const struct store_append *, uint64_t size);
 void mem_enforce(struct mem_store *);
+/* Removes up to `budget` of the messages that exceed new limits. Returns true if more remain. */
+bool mem_apply_limits(struct mem_store *, size_t budget);
+/* Must precede every change whose result depends on which messages the store holds. */
+static inline void mem_finish_limits(struct mem_store *ms)
+{
+    if (ms->totals_due || ms->subjects_due != 0)
+        mem_apply_limits(ms, STORE_AT_ONCE);
+}
 void mem_enforce_subject(struct mem_store *, slice subject);
 enum store_rc mem_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
                          struct store_cursor *);

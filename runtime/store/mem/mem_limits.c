@@ -40,11 +40,15 @@ enum store_rc mem_check_new(struct mem_store *ms, const struct store_append *a, 
     return STORE_OK;
 }
 
+static bool over_totals(const struct mem_store *ms)
+{
+    return ms->limits.discard == STORE_DISCARD_OLD && ms->msgs > 0 &&
+           (over(ms->limits.max_msgs, ms->msgs) || over(ms->limits.max_bytes, ms->bytes));
+}
+
 void mem_enforce(struct mem_store *ms)
 {
-    if (ms->limits.discard != STORE_DISCARD_OLD)
-        return;
-    while (ms->msgs > 0 && (over(ms->limits.max_msgs, ms->msgs) || over(ms->limits.max_bytes, ms->bytes)))
+    while (over_totals(ms))
         mem_remove_message(ms, ms->first, false);
 }
 
@@ -63,16 +67,26 @@ void mem_enforce_subject(struct mem_store *ms, slice subject)
         trim_subject(ms, e->first, e->msgs);
 }
 
-/* Over all messages from the front: each that has too many younger ones on its subject goes. */
-static void enforce_all_subjects(struct mem_store *ms)
+/* The limit per subject walks from the front, and removes each message with too many newer ones. */
+bool mem_apply_limits(struct mem_store *ms, size_t budget)
 {
-    uint64_t seq = ms->first;
-    for (; ms->subjects != NULL && pages_next(&ms->pages, seq, &seq); seq++) {
-        const struct mem_msg *m = pages_get(&ms->pages, seq);
-        const struct subject_entry *e = subject_index_find(ms->subjects, mem_subject(m));
+    for (; ms->totals_due && over_totals(ms); budget--) {
+        if (budget == 0)
+            return true;
+        mem_remove_message(ms, ms->first, false);
+    }
+    ms->totals_due = false;
+    for (uint64_t seq; ms->subjects_due != 0 && pages_next(&ms->pages, ms->subjects_due, &seq); budget--) {
+        if (budget == 0)
+            return true;
+        const struct subject_entry *e =
+            subject_index_find(ms->subjects, mem_subject(pages_get(&ms->pages, seq)));
         if (e != NULL && over(ms->limits.max_per_subject, e->msgs))
             mem_remove_message(ms, seq, false);
+        ms->subjects_due = seq + 1;
     }
+    ms->subjects_due = 0;
+    return false;
 }
 
 /* ---- age and TTLs ---- */
@@ -214,6 +228,9 @@ static enum store_rc expire_ttl(struct check *c)
 enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
 {
     struct mem_store *ms = mem_of(s);
+    *next_due = now;
+    if (mem_apply_limits(ms, max))
+        return STORE_OK;
     struct check c = {.ms = ms, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
     enum store_rc rc = ms->limits.max_age_ns > 0 ? expire_age(&c) : STORE_OK;
     if (rc == STORE_OK && ms->limits.allow_ttl)
@@ -230,26 +247,30 @@ enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next
 
 /* ---- new limits ---- */
 
-enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now,
-                         size_t budget, struct store_cursor *c)
+static enum store_rc set_limits(struct mem_store *ms, const struct store_limits *l)
 {
-    (void)budget;
-    (void)c;
-    (void)meta;
-    struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     struct store_limits old = ms->limits;
     ms->limits = *l;
     ms->age_from = 0;
-    enum store_rc rc = STORE_OK;
-    if (l->allow_ttl && !old.allow_ttl)
-        rc = collect_ttls(ms);
-    else if (!l->allow_ttl)
+    ms->totals_due = true;
+    ms->subjects_due = ms->subjects != NULL && l->max_per_subject > 0 &&
+                       (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject);
+    if (!l->allow_ttl)
         expiry_heap_free(&ms->ttl);
-    mem_enforce(ms);
-    if (l->max_per_subject > 0 && (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject))
-        enforce_all_subjects(ms);
-    int64_t due;
+    return l->allow_ttl && !old.allow_ttl ? collect_ttls(ms) : STORE_OK;
+}
+
+enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now,
+                         size_t budget, struct store_cursor *c)
+{
+    (void)meta;
+    struct mem_store *ms = mem_of(s);
+    int64_t due = STORE_TIME_NONE;
+    enum store_rc rc = c->count++ == 0 ? set_limits(ms, l) : STORE_OK;
+    if (rc == STORE_OK && mem_apply_limits(ms, budget))
+        return STORE_MORE;
     if (rc == STORE_OK && l->max_age_ns > 0)
-        rc = mem_expire(s, now, SIZE_MAX, &due);
-    return rc;
+        rc = mem_expire(s, now, budget, &due);
+    return rc == STORE_OK && due == now && l->marker_ttl_ns <= 0 ? STORE_MORE : rc;
 }

@@ -48,6 +48,7 @@ void mem_remove_message(struct mem_store *ms, uint64_t seq, bool erase)
 enum store_rc mem_remove(struct store *s, uint64_t seq, enum store_remove_how how, bool *removed)
 {
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     *removed = pages_get(&ms->pages, seq) != NULL;
     if (*removed)
         mem_remove_message(ms, seq, how == STORE_REMOVE_ERASE);
@@ -114,6 +115,7 @@ static uint64_t drop_all(struct mem_store *ms, uint64_t last)
 enum store_rc mem_compact(struct store *s, uint64_t first, uint64_t *purged)
 {
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     *purged = 0;
     if (first > STORE_SEQUENCE_MAX + 1)
         return STORE_INVALID;
@@ -194,6 +196,7 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
                         struct store_cursor *c)
 {
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     if (below == 1)
         return STORE_OK;
     bool any = filter.len == 0 || slice_eq_str(filter, ">"), all = any && (keep == 0 || below > 0);
@@ -219,6 +222,7 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
 enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t budget, struct store_cursor *c)
 {
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     ms->age_from = 0;
     struct tally t = {.ms = ms};
     enum store_rc rc = STORE_OK;
@@ -269,6 +273,7 @@ static enum store_rc walk_deletes(struct tally *t, slice blocks, bool apply)
 enum store_rc mem_sync_deletes(struct store *s, slice blocks)
 {
     struct tally t = {.ms = mem_of(s)};
+    mem_finish_limits(t.ms);
     enum store_rc rc = walk_deletes(&t, blocks, false);
     if (rc == STORE_OK)
         rc = walk_deletes(&t, blocks, true);

@@ -82,6 +82,7 @@ static enum store_rc mem_append(struct store *s, const struct store_append *a, i
 {
     (void)now;
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     uint64_t size = (uint64_t)a->subject.len + a->hdr.len + a->data.len + MEM_OVERHEAD, seq = ms->last + 1;
     enum store_rc rc = check_append(ms, a, size);
     if (rc == STORE_OK)
@@ -109,6 +110,7 @@ static enum store_rc mem_append(struct store *s, const struct store_append *a, i
 static void mem_enforce_limits(struct store *s, slice subject)
 {
     struct mem_store *ms = mem_of(s);
+    mem_finish_limits(ms);
     if (subject.len == 0)
         mem_enforce(ms);
     else if (ms->limits.max_per_subject > 0)
