@@ -168,6 +168,8 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
         rc = fetch_block(b, false) ? STORE_AGAIN : block_learn(b);
     if (files_trouble(rc) || rc == STORE_AGAIN)
         return rc;
+    if (!b->places.known) /* it holds damage: the pool would only fail at it again, for ever */
+        return block_load(b, out);
     if (b->damaged || (b->compressed && b->places.piece == NULL) || b->fs->cut_count > 0 ||
         b->places.count == 0)
         return fetch_block(b, true) ? STORE_AGAIN : block_load(b, out);
