@@ -68,13 +68,12 @@ bool js_clustered_step_down(struct js_cluster *c, struct raft_group *g, const st
 
 static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 {
-    const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     struct raft_status s;
     js_group_status(js_cluster_meta(c->node->cluster), &s);
     for (uint32_t i = 0; i < s.peers.count; i++) {
-        const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
         bool by_id = r->id.len == 8 && raft_id_of((const char *)r->id.ptr) == s.peers.ids[i];
-        if (r->id.len > 0 ? by_id : p != NULL && slice_eq(p->name, r->peer))
+        /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
+        if (r->id.len > 0 ? by_id : js_peer_id(r->peer) == s.peers.ids[i])
             return s.peers.ids[i];
     }
     return 0;
