@@ -27,7 +27,19 @@ struct stream_state {
     uint64_t messages, bytes, first, last;
 };
 
+struct repair_row {
+    uint64_t missing, repaired, lost;
+    bool damaged;
+};
+
+struct cluster_row {
+    struct repair_row repair;
+    bool has_repair;
+};
+
 struct stream_row {
+    struct cluster_row cluster;
+    bool has_cluster;
     slice account, name;
     struct stream_state state;
     struct codec_json_array consumers;
@@ -65,7 +77,23 @@ static const struct codec_json_field state_fields[] = {
 static const struct codec_json_table state_table =
     CODEC_JSON_TABLE("state", struct stream_state, state_fields);
 
+static const struct codec_json_field repair_fields[] = {
+    CODEC_JSON_FIELD(struct repair_row, damaged, "damaged", CODEC_JSON_T_BOOL, 0),
+    NUMBER(struct repair_row, missing, "missing"),
+    NUMBER(struct repair_row, repaired, "repaired"),
+    NUMBER(struct repair_row, lost, "lost"),
+};
+static const struct codec_json_table repair_table =
+    CODEC_JSON_TABLE("repair", struct repair_row, repair_fields);
+
+static const struct codec_json_field cluster_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct cluster_row, repair, has_repair, "repair", 0, &repair_table),
+};
+static const struct codec_json_table cluster_table =
+    CODEC_JSON_TABLE("cluster", struct cluster_row, cluster_fields);
+
 static const struct codec_json_field stream_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct stream_row, cluster, has_cluster, "cluster", 0, &cluster_table),
     CODEC_JSON_FIELD(struct stream_row, name, "name", CODEC_JSON_T_STRING, 0),
     CODEC_JSON_FIELD_OBJECT(struct stream_row, state, has_state, "state", 0, &state_table),
     CODEC_JSON_FIELD_OBJECTS(struct stream_row, consumers, "consumer_detail", 0, &consumer_table),
@@ -179,6 +207,31 @@ static void put_streams(const struct writer *w)
     }
 }
 
+/* Only for the streams that have had damage: the others have no samples. */
+static void put_repairs(const struct writer *w)
+{
+    static const char *const all[][2] = {
+        {"stream_damaged", "1: this replica lacks messages because of damage, and is being repaired."},
+        {"stream_missing_messages", "Messages that this replica is known to lack, at most."},
+        {"stream_repaired_messages", "Messages restored from other replicas since the stream was opened."},
+        {"stream_lost_messages", "Damaged messages that no replica had, at most."},
+    };
+    for (size_t m = 0; m < sizeof all / sizeof all[0]; m++) {
+        bool begun = false;
+        for (size_t i = 0; i < w->count; i++) {
+            const struct repair_row *r = &w->rows[i].cluster.repair;
+            const uint64_t values[] = {r->damaged, r->missing, r->repaired, r->lost};
+            if (!w->rows[i].cluster.has_repair)
+                continue;
+            if (!begun)
+                begin_metric(w, all[m][0], all[m][1]);
+            begun = true;
+            begin_sample(w, all[m][0], &w->rows[i]);
+            text_printf(w->out, "} %" PRIu64 "\n", values[m]);
+        }
+    }
+}
+
 static void put_consumer_metric(const struct writer *w, const struct metric *m)
 {
     size_t left = METRICS_ROWS;
@@ -228,6 +281,7 @@ static void write_all(void *ctx)
         w.count += read_document(z->arena, d, &rows[w.count]);
     put_server(&w);
     put_streams(&w);
+    put_repairs(&w);
     put_consumers(&w);
     codec_out_put(&a->text.out, slice_str(last));
     jsz_free(z);

@@ -109,7 +109,8 @@ const char *rig_request(struct cluster_rig *r, unsigned server, bool system, con
                         const char *body, int64_t timeout)
 {
     struct sim_client **kept = &r->clients[server][system];
-    if (*kept == NULL)
+    const char *text;
+    if (*kept == NULL || !sim_client_settle(*kept, &text)) /* it has missed the server's PINGs */
         *kept = rig_client(r, server, system);
     struct sim_client *c = *kept;
     unsigned n = ++r->requests; /* a late reply must not pass for that of a later request */
@@ -119,7 +120,7 @@ const char *rig_request(struct cluster_rig *r, unsigned server, bool system, con
     for (int64_t waited = 0; waited < timeout && strstr(sim_client_text(c), "MSG ") == NULL;
          waited += 20 * RIG_MS)
         rig_run(r, 20 * RIG_MS);
-    const char *text = sim_client_sync(c);
+    text = sim_client_sync(c);
     snprintf(r->reply, sizeof r->reply, "%s", strstr(text, "MSG ") != NULL ? text : "");
     return r->reply;
 }

@@ -21,6 +21,7 @@ struct catchup_feed {
     bool failed;
     int64_t bytes; /* on their way */
     uint64_t msgs;
+    int64_t turned;                 /* the last turn */
     int64_t heard;                  /* its last answer */
     char acks[CATCHUP_SUBJECT_MAX]; /* $JSC.ACK.<8>.* */
     char peer[CATCHUP_NAME + 1];
@@ -41,7 +42,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->next = r->first;
     f->last = r->last;
     f->ranges = r->ranges;
-    f->heard = now;
+    f->heard = f->turned = now;
     f->inbox_len = inbox.len;
     memcpy(f->inbox, slice_ptr(inbox), inbox.len);
     memcpy(f->peer, slice_ptr(r->peer), r->peer.len < CATCHUP_NAME ? r->peer.len : CATCHUP_NAME);
@@ -70,7 +71,7 @@ uint64_t catchup_feed_lag(const struct catchup_feed *f)
 
 int64_t catchup_feed_at(const struct catchup_feed *f)
 {
-    return f->heard + (f->msgs > 0 ? QUIET : TICK);
+    return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;
 }
 
 /* What was written last. With `counted` it is answered, and takes room until then; false: there is none. */
@@ -132,6 +133,7 @@ static bool send_next(struct catchup_feed *f)
 bool catchup_feed_turn(struct catchup_feed *f, int64_t now, bool *more)
 {
     int i = 0;
+    f->turned = now;
     while (i < PIECE && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
         i++;
     *more = i == PIECE;

@@ -11,6 +11,9 @@
 #define LOOK_EVERY INT64_C(100000000)
 #define TOLD_AFTER INT64_C(100000000) /* then it is worth a line */
 
+#define SCRUB_BYTES_A_SECOND (8u << 20)   /* of the whole server */
+#define SCRUB_BYTES_MIN      (128u << 10) /* what a small file counts as */
+
 /* ---- groups ---- */
 
 /* The folder whose name the Go server gives it; its parent is made. */
@@ -87,6 +90,15 @@ enum raft_rc js_group_step_down(struct js_cluster *c, struct raft_group *g, raft
             online[e.peers.count++] = all->list[i].id;
     }
     return js_group_event(g, e);
+}
+
+int64_t js_cluster_reserve_scrub(struct js_cluster *c, unsigned loop, uint64_t bytes)
+{
+    int64_t *free_at = &c->wires[loop].scrub_free_at, now = c->options.loops->loops[loop].now;
+    uint64_t cost =
+        (bytes > SCRUB_BYTES_MIN ? bytes : SCRUB_BYTES_MIN) * c->count; /* the loops share the disk */
+    *free_at = (*free_at > now ? *free_at : now) + (int64_t)(cost * 1000 / SCRUB_BYTES_A_SECOND) * RAFT_MS;
+    return *free_at;
 }
 
 /* ---- what is known ---- */

@@ -106,6 +106,10 @@ void js_group_put(const struct js_cluster *, const struct raft_group *, struct c
 /* [any] Groups that this server is a member of, with the meta group. */
 unsigned js_cluster_groups(const struct js_cluster *);
 
+/* [shard] Reserves a share of the loop's budget for checking message files in the background. Returns the
+ * monotonic time at which so many bytes may be read. */
+int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t bytes);
+
 /* ---- servers ---- */
 
 /* [any] What is known now, good until the end of the turn. */

@@ -35,6 +35,7 @@ struct js_wire {
     struct raft_group **deaf;         /* opened before there was a way to the others */
     size_t deaf_count, deaf_cap;
     bool open;
+    int64_t scrub_free_at; /* js_cluster_reserve_scrub */
 };
 
 extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */

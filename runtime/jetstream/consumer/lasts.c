@@ -4,6 +4,8 @@
  * is created, and again after a restart, a change of leader, a reset or a change of filters. */
 #include "jetstream/consumer/consumer_i.h"
 
+#include "store/repair.h"
+
 void lasts_free(struct consumer *c)
 {
     free(c->lasts.seqs);
@@ -92,6 +94,7 @@ void lasts_check(struct consumer *c)
 {
     struct store_state st;
     store_state(c->stream->store, &st);
+    st.first = store_trusted_first(c->stream->store);
     if (c->lasts.left == 0 || (st.first > 0 && !remove_range(&c->lasts, 0, st.first - 1)))
         return;
     if (store_deleted(c->stream->store, remove_range, &c->lasts) != STORE_OK)

@@ -1,6 +1,8 @@
 /* Messages that went away without this consumer (semantics 12.6, 12.7). */
 #include "jetstream/consumer/consumer_i.h"
 
+#include "store/repair.h"
+
 #include <midge/subject.h>
 
 bool consumer_needs(const struct consumer *c, uint64_t seq)
@@ -83,7 +85,7 @@ static void forget_missing(struct consumer *c, uint64_t last, slice reason, int6
 {
     struct store_state st;
     store_state(c->stream->store, &st);
-    if (st.first > 1)
+    if (store_trusted_first(c->stream->store) > 1)
         forget_gap(c, (struct gap){1, st.first - 1, true}, reason, now);
     if (st.num_deleted > 0)
         forget_gap(c, (struct gap){st.first, last < st.last ? last : st.last, false}, SLICE_EMPTY, now);
@@ -111,9 +113,8 @@ void check_floor(struct consumer *c, int64_t now)
  * again. */
 static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
 {
-    struct store_state st;
-    store_state(c->stream->store, &st);
-    next = next > st.first ? next : st.first;
+    uint64_t first = store_trusted_first(c->stream->store);
+    next = next > first ? next : first;
     c->next = c->next > next ? c->next : next;
     if (state_of(c)->delivered.stream < c->next - 1)
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);

@@ -1,6 +1,8 @@
 /* Where a new consumer starts (semantics 13.4). */
 #include "jetstream/consumer/consumer_i.h"
 
+#include "store/repair.h"
+
 /* With one message for each subject the stream itself is the list. */
 static bool needs_lasts(const struct consumer *c)
 {
@@ -76,6 +78,7 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
         return rc;
     if (c->config.opt_start_seq == 0 && start > st.last)
         start = st.last + 1;
+    st.first = store_trusted_first(c->stream->store);
     if (start < st.first)
         start = st.first;
     c->next = start > 0 ? start : 1;

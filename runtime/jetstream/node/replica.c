@@ -8,6 +8,7 @@
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/config_watch.h"
 #include "jetstream/node/replica_reads.h"
+#include "jetstream/node/replica_repair.h"
 #include "raft/log.h"
 
 #include <stdio.h>
@@ -41,6 +42,7 @@ struct replica {
     int64_t patience;
     struct net_timer timer;
     struct replica_reads reads;
+    struct replica_repair repair;
     struct config_watch watch;
     struct epoch_node dead;
     struct js_group_config config; /* whose name stands behind the peers */
@@ -100,7 +102,9 @@ static void link_log(void *ctx, int level, const char *line)
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct replica *r = (struct replica *)box;
-    if (l->tag >= READS_TAG)
+    if (l->tag == REPAIR_TAG)
+        replica_repair_letter(&r->repair, l);
+    else if (l->tag >= READS_TAG)
         reads_letter(&r->reads, l);
     else if (r->engine != NULL)
         stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->stream->shard));
@@ -124,12 +128,16 @@ static void on_applied(void *ctx, uint64_t processed, uint64_t applied)
 
 static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
 {
-    return js_group_snapshot(((struct replica *)ctx)->group, state, force);
+    struct replica *r = ctx;
+    return replica_repair_allows_snapshot(&r->repair) ? js_group_snapshot(r->group, state, force)
+                                                      : RAFT_SNAPSHOT_BUSY;
 }
 
 static enum raft_rc on_draft(void *ctx, slice state)
 {
-    return raft_node_draft(raft_group_node(((struct replica *)ctx)->group), state);
+    struct replica *r = ctx;
+    return replica_repair_allows_snapshot(&r->repair) ? raft_node_draft(raft_group_node(r->group), state)
+                                                      : RAFT_SNAPSHOT_BUSY;
 }
 
 static void on_save_draft(void *ctx)
@@ -250,14 +258,14 @@ static void on_note(void *ctx, const struct raft_effect *note)
     switch (note->note) {
     case RAFT_NOTE_LEADER:
         atomic_store(&h->leaderless, 0);
-        stream_group_led(r->engine, true, note->term);
+        replica_repair_led(&r->repair, true, note->term);
         return;
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
             js_waiters_free(&r->told); /* that one answers */
         }
-        stream_group_led(r->engine, false, note->term);
+        replica_repair_led(&r->repair, false, note->term);
         return;
     case RAFT_NOTE_LEADER_LOST:
         if (atomic_load(&h->leaderless) == 0)
@@ -330,7 +338,6 @@ static bool awaits_consumers(struct replica *r, int64_t now)
         count++;
     if (count >= r->awaited || now >= r->patience)
         r->awaited = 0;
-    stream_group_hold(r->engine, r->awaited > 0);
     return r->awaited > 0;
 }
 
@@ -360,8 +367,10 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     }
     follow_members(r);
     bool waits = r->awaited > 0 && awaits_consumers(r, now);
+    stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     config_watch_before(&r->watch, h, r->engine);
     stream_group_turn(r->engine, now);
+    replica_repair_after(&r->repair);
     stream_group_status(r->engine, &s);
     follow_lead(r, s.leads && !s.broken, now);
     if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine))
@@ -452,6 +461,7 @@ void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
     js_group_put_traffic(node_of(r)->cluster, r->group, w);
     codec_json_key(w, SLICE_LIT("replicas"));
     js_group_put_replicas(node_of(r)->cluster, r->group, false, w);
+    replica_repair_put(&r->repair, w);
     codec_json_object_end(w);
 }
 
@@ -480,9 +490,11 @@ const char *replica_trouble(const struct replica *r)
     if (r->group == NULL)
         return NULL;
     stream_group_status(r->engine, &s);
-    return s.broken        ? "stream write error"
-           : s.catching_up ? "stream catching up"
-                           : js_group_trouble(r->group);
+    const char *damage = replica_repair_trouble(&r->repair);
+    return s.broken         ? "stream write error"
+           : damage != NULL ? damage
+           : s.catching_up  ? "stream catching up"
+                            : js_group_trouble(r->group);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)
@@ -559,6 +571,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
         .stream = h, .box = &r->box, .system = r->system, .engine = r->engine, .group_name = r->config.name};
     if (c->sync.len > sizeof r->reads.name)
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
+    replica_repair_init(&r->repair, &r->reads, c->sync);
     js_waiters_add(&r->told, c->told);
     r->regrouped = true;
     r->awaited = c->consumers;
@@ -664,6 +677,7 @@ void replica_close(struct hosted_stream *h, bool destroy)
         stream_group_rest(r->engine, js_shard_now(h->shard));
     if (r->group != NULL && destroy && r->leads && !r->leaving) /* others need not wait until they miss us */
         js_group_step_down(node_of(r)->cluster, r->group, 0);
+    replica_repair_close(&r->repair);
     reads_close(&r->reads, r->leaving);
     stream_group_free(r->engine);
     r->engine = NULL;

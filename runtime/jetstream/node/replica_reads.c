@@ -35,6 +35,13 @@ static slice keep(uint8_t **at, slice s)
     return kept;
 }
 
+static void append(struct held_gets *list, struct held_get *g)
+{
+    g->next = NULL;
+    *(list->first == NULL ? &list->first : &list->last->next) = g;
+    list->last = g;
+}
+
 bool reads_take(struct replica_reads *r, const struct stream_message *m,
                 void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now))
 {
@@ -44,15 +51,13 @@ bool reads_take(struct replica_reads *r, const struct stream_message *m,
     if (g == NULL)
         return false;
     uint8_t *at = g->bytes;
-    g->next = NULL;
     g->len = len;
     g->answer = answer;
     g->message = (struct stream_message){.subject = keep(&at, m->subject),
                                          .reply = keep(&at, m->reply),
                                          .hdr = keep(&at, m->hdr),
                                          .data = keep(&at, m->data)};
-    *(r->later.first == NULL ? &r->later.first : &r->later.last->next) = g;
-    r->later.last = g;
+    append(&r->later, g);
     r->count++;
     r->bytes += len;
     return true;
@@ -260,21 +265,33 @@ static void step_back(struct replica_reads *r, bool on)
                 r->stream->name);
 }
 
-/* Others have what is wanted. Who can be asked by nobody else waits here; a consumer gives what it has. */
-static void pass_on(struct replica_reads *r, int64_t now)
+/* Hands the waiting direct gets to the other replicas. What only this one can answer stays, and so does a get
+ * while no other replica listens. */
+static void pass_on_list(struct replica_reads *r, struct held_gets *list)
 {
-    step_back(r, true);
-    while (r->asked.first != NULL) {
-        const struct held_get *g = r->asked.first;
+    struct held_gets rest = *list;
+    *list = (struct held_gets){NULL, NULL};
+    while (rest.first != NULL) {
+        struct held_get *g = rest.first;
         const struct stream_message *m = &g->message;
         const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
-        if (g->answer != hosted_stream_get)
-            g->answer(r->stream, m, now);
-        else if (js_shard_send(r->stream->shard, r->stream->account, &out) != DELIVERY_YES)
-            return;
-        drop_first(r, &r->asked);
+        if (g->answer == hosted_stream_get &&
+            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES) {
+            drop_first(r, &rest);
+            continue;
+        }
+        rest.first = g->next;
+        append(list, g);
     }
-    read_point_forget(&r->point);
+}
+
+static void pass_on(struct replica_reads *r)
+{
+    step_back(r, true);
+    pass_on_list(r, &r->asked);
+    pass_on_list(r, &r->later);
+    if (r->asked.first == NULL)
+        read_point_forget(&r->point);
 }
 
 /* It was far behind, and so nobody asks it. */
@@ -296,9 +313,13 @@ static bool may_answer(struct replica_reads *r, int64_t now)
         r->later = (struct held_gets){NULL, NULL};
     }
     const struct read_scene scene = look(r, &s);
+    if (r->damaged) {
+        pass_on(r);
+        return false;
+    }
     enum read_verdict v = read_point_turn(&r->point, &link, &scene, now);
     if (v == READ_LATE)
-        pass_on(r, now);
+        pass_on(r);
     return v == READ_NOW;
 }
 
@@ -312,13 +333,15 @@ void reads_turn(struct replica_reads *r, int64_t now)
             return;
         }
     }
-    if (r->behind)
+    if (r->damaged)
+        step_back(r, true);
+    else if (r->behind)
         come_back(r);
 }
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->count > 0 ? read_point_at(&r->point) : STORE_TIME_NONE;
+    return r->count > 0 && !r->damaged ? read_point_at(&r->point) : STORE_TIME_NONE;
 }
 
 /* ---- life ---- */

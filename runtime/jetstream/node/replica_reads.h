@@ -34,6 +34,7 @@ struct replica_reads {
     struct raft_group *group; /* NULL: not joined yet, or closed */
     struct stream_group *engine;
     slice group_name;
+    bool damaged; /* messages are missing here: other replicas answer */
     char name[8]; /* of the stream among its members; empty: they have none */
 
     struct held_gets asked, later; /* the present question is for the first ones */

@@ -34,6 +34,7 @@
 #include "store/format/record.h"
 #include "store/format/seqset.h"
 #include "store/expiry_heap.h"
+#include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
 #include "store/consumer/seqmap.h"
@@ -317,6 +318,7 @@ struct file_store {
     struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
     int64_t opened_at;        /* a reload repeats the expiry that the opening did */
     uint64_t age_from;        /* every message below it is exempt from max_age */
+    struct repair_state repair;
 
     uint64_t backlog; /* bytes of records that are not durable yet */
     uint64_t written; /* mark */
@@ -561,6 +563,8 @@ enum store_rc fs_forget_subjects(struct file_store *, struct block *);
 /* A message that damage took is to go: start again from the blocks, which leaves it out. In a recovery it is
  * fs_recover that does. */
 enum store_rc fs_remove_lost(struct file_store *, uint64_t seq);
+/* Rebuilds the state from the blocks, without the messages that cannot be read. */
+enum store_rc fs_recount(struct file_store *);
 /* First and first_ts anew after the front changed. */
 enum store_rc fs_update_first(struct file_store *);
 

@@ -120,7 +120,7 @@ static bool is_consistent(const struct file_store *fs)
 
 enum store_rc fs_write_index(struct file_store *fs)
 {
-    if (!fs->index_stale)
+    if (!fs->index_stale || fs_repair_is_pending(fs))
         return STORE_OK;
     if (!is_consistent(fs)) {
         fs_log(fs, 2, "Stream state encountered internal inconsistency on write");

@@ -88,8 +88,13 @@ enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
         enum store_rc rc = fs_exact_first(fs, subject, e);
         if (rc != STORE_OK)
             return rc;
+        /* The subject's oldest message may be one that cannot be read. A newer one must not go in its place.
+         */
+        uint64_t unreadable = fs_repair_unreadable_below(fs, e->first);
         struct block *b = block_of(fs, e->first);
-        rc = b == NULL ? STORE_CORRUPT : fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
+        rc = unreadable != 0 ? fs_remove_lost(fs, unreadable)
+             : b == NULL     ? STORE_CORRUPT
+                             : fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
         if (rc != STORE_OK)
             return rc;
     }

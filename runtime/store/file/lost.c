@@ -35,6 +35,7 @@ void fs_add_lost(struct file_store *fs, uint64_t first, uint64_t last, uint64_t 
     l->bytes += bytes;
     struct store_lost what = {first, last, bytes};
     push_range(l, what);
+    fs_repair_note_lost(fs, first);
     if (fs->hooks.lost != NULL)
         fs->hooks.lost(fs->hooks.ctx, what);
     if (first != 0 && fs->hooks.can_repair != NULL && fs->hooks.can_repair(fs->hooks.ctx, first, last))
@@ -101,6 +102,11 @@ enum store_rc fs_remove_lost(struct file_store *fs, uint64_t seq)
         fs->recount = true;
         return STORE_CORRUPT;
     }
+    return fs_recount(fs);
+}
+
+enum store_rc fs_recount(struct file_store *fs)
+{
     enum store_rc rc = remember_last(fs);
     if (rc == STORE_OK)
         rc = fs_drop_index_now(fs);
@@ -118,64 +124,10 @@ static bool is_lost(const struct file_store *fs, uint64_t seq)
     return false;
 }
 
-/* The block's content with the message in its place. */
-static enum store_rc with_message(struct block *b, const struct store_msg *m, struct byte_buf *out)
-{
-    struct image *image;
-    enum store_rc rc = block_load(b, &image);
-    if (rc != STORE_OK)
-        return rc;
-    size_t i = image_lower_bound(image, m->seq);
-    size_t at = i < image->count ? image->offsets[i] : image->len;
-    size_t size = (size_t)record_size(m->subject.len, m->hdr.len, m->data.len);
-    struct record r;
-    /* Damaged bytes stay behind: only sound records move along. */
-    for (size_t p = 0; p < image->len;) {
-        if (p == at) {
-            uint8_t *dst = buf_room(out, size);
-            if (dst == NULL)
-                return STORE_NO_MEMORY;
-            out->len += record_encode_message(dst, &b->hash, m->seq, m->ts, m->subject, m->hdr, m->data);
-        }
-        if (record_peek(image->buf->bytes + p, image->len - p, &r) != RECORD_GOOD)
-            break;
-        bool damaged = r.seq == 0 && r.kind == RECORD_ERASED; /* or of no use, from very old servers */
-        if (!damaged && (r.seq != m->seq || r.kind != RECORD_MESSAGE))
-            buf_bytes(out, image->buf->bytes + p, r.size);
-        p += r.size;
-    }
-    if (at == image->len) {
-        uint8_t *dst = buf_room(out, size);
-        if (dst == NULL)
-            return STORE_NO_MEMORY;
-        out->len += record_encode_message(dst, &b->hash, m->seq, m->ts, m->subject, m->hdr, m->data);
-    }
-    return out->failed ? STORE_NO_MEMORY : STORE_OK;
-}
-
 enum store_rc fs_repair(struct store *s, const struct store_msg *m)
 {
-    struct file_store *fs = fs_of(s);
-    if (fs->closed)
+    uint64_t restored = 0;
+    if (fs_of(s)->closed)
         return STORE_CLOSED;
-    if (!is_lost(fs, m->seq) || record_size(m->subject.len, m->hdr.len, m->data.len) > STORE_RECORD_MAX ||
-        m->subject.len > STORE_SUBJECT_MAX)
-        return STORE_INVALID;
-    enum store_rc rc = fs_settle(fs);
-    if (rc != STORE_OK)
-        return rc;
-    size_t i = block_position(fs, m->seq);
-    struct block *b = fs->blocks[i < fs->block_count ? i : fs->block_count - 1];
-    struct byte_buf content = {0};
-    rc = with_message(b, m, &content);
-    if (rc == STORE_OK)
-        rc = fs_drop_index_now(fs);
-    if (rc == STORE_OK)
-        rc = block_rewrite(b, buf_view(&content), false);
-    buf_free(&content);
-    if (rc == STORE_OK)
-        rc = fs_reload(fs);
-    if (rc == STORE_OK)
-        fs_not_lost(fs, m->seq, m->seq);
-    return rc;
+    return is_lost(fs_of(s), m->seq) ? store_repair_insert(s, m, 1, &restored) : STORE_INVALID;
 }

@@ -42,6 +42,7 @@ static void report_damage(struct rebuild *rb, const struct block *b, const struc
     uint64_t before = b->last > rb->floor ? b->last : rb->floor;
     fs_log(rb->fs, 2, "%zu damaged bytes at offset %zu between sequences %llu and %llu", d->len, d->at,
            (unsigned long long)before, (unsigned long long)after);
+    rb->fs->repair.damaged = true;
     bool may_be = after != 0 ? d->seq > before && d->seq < after : d->seq == before + 1;
     if (d->one && may_be && !seqset_has(&rb->tombs, d->seq))
         fs_add_lost(rb->fs, d->seq, d->seq, d->len);

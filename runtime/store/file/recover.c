@@ -147,10 +147,10 @@ static enum store_rc restore_last(struct file_store *fs, const struct store_stat
     if (prior->last <= fs->last)
         return STORE_OK;
     bool was_empty = fs->msg_count == 0;
+    enum store_rc rc = fs_repair_note_lost_tail(fs, prior->last);
     fs->last = prior->last;
     fs->last_ts = prior->last_ts;
     fs->last_ts_set = true;
-    enum store_rc rc = last_block(fs)->raw > 0 ? fs_new_block(fs) : STORE_OK;
     if (rc == STORE_OK)
         rc = fs_tombstone(fs, prior->last, prior->last_ts);
     struct block *b = last_block(fs);
@@ -224,6 +224,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     fits = fits && !blocks_alone;
     if (rc == STORE_OK && !fits) {
         drop_orphan_keys(fs, &n);
+        fs->repair.unverified = true;
         rc = fs_rebuild(fs, &n);
     } else if (rc == STORE_OK)
         rc = fs_add_unlisted(fs, &n);

@@ -1,0 +1,36 @@
+/* repair_state.h: the part of a file store that repair.c, repair_insert.c and scrub.c keep, and the hooks by
+ * which the rest of the store reports to them. Included by fs.h. */
+#ifndef STORE_FILE_REPAIR_STATE_H
+#define STORE_FILE_REPAIR_STATE_H
+
+#include "store/repair.h"
+
+struct block;
+struct file_store;
+
+struct repair_state {
+    enum store_guard guard;
+    bool damaged, unverified;     /* struct store_damage */
+    struct store_range lost_tail; /* only index.db knew of these sequences; first 0: none */
+    struct scrub *scrub;          /* the check that the pool is making, or NULL */
+    uint32_t scrubbed;            /* number of the last block that was checked in this pass */
+};
+
+/* Messages were found missing; `first` is 0 when their sequences are unknown. */
+void fs_repair_note_lost(struct file_store *, uint64_t first);
+/* Recovery has found no record of the sequences up to `last`. Leaves block numbers free for them. */
+enum store_rc fs_repair_note_lost_tail(struct file_store *, uint64_t last);
+/* Returns STORE_AGAIN in place of the result of a read while the guard holds reads back. */
+enum store_rc fs_repair_guard_read(const struct file_store *, enum store_rc);
+/* Returns whether index.db must not be written now. */
+bool fs_repair_is_pending(const struct file_store *);
+/* Returns a sequence below `below` that the store still counts although its record is damaged; 0: there is
+ * none. */
+uint64_t fs_repair_unreadable_below(const struct file_store *, uint64_t below);
+/* Rewrites a damaged block with its intact records. *whole: it has a record for every message that it counts.
+ */
+enum store_rc fs_repair_clean_block(struct block *, bool *whole);
+/* The store is being freed: the result of a running check is dropped. */
+void fs_scrub_forget(struct file_store *);
+
+#endif

@@ -1,0 +1,70 @@
+/* repair.h: what a replica needs from its file store to heal damaged message files from its peers.
+ *
+ * The store cannot tell a sequence that was deleted from one that damage took: a missing block file leaves no
+ * trace. So it names every sequence that it cannot show (the *wanted* ranges), the owner asks the peers for
+ * them, and the store puts back whatever they still hold (docs/internals/replication.md).
+ *
+ * Only for file stores, except store_trusted_first. Owner thread: the store's. Inserting and finishing
+ * rewrite block files and block on the disk; they only run after damage. */
+#ifndef STORE_REPAIR_H
+#define STORE_REPAIR_H
+
+#include "store/store.h"
+
+struct store_range {
+    uint64_t first, last;
+};
+
+struct store_damage {
+    bool damaged;    /* messages are known to be missing, and store_repair_finish has not been called since */
+    bool unverified; /* the state was rebuilt from the blocks, so a gap in it may be damage */
+};
+void store_repair_status(struct store *, struct store_damage *);
+/* Returns the number of sequences in the ranges of known damage. Some of them may have been deleted. */
+uint64_t store_repair_missing(struct store *);
+
+/* Which reads return STORE_AGAIN, so that no reader takes a hole for a deletion. hooks.ready is called when
+ * they may go on, and when damage is found. Except with STORE_GUARD_OFF, index.db is not written while the
+ * store is damaged or unverified: the next start must check it again. */
+enum store_guard {
+    STORE_GUARD_OFF,     /* none: there are no peers */
+    STORE_GUARD_WATCH,   /* none */
+    STORE_GUARD_DAMAGED, /* all while the store is damaged, including the read that finds the damage */
+    STORE_GUARD_ALL,     /* the same, and all while it is unverified */
+};
+void store_repair_guard(struct store *, enum store_guard);
+/* Returns the first sequence, or 1 while a guarded store may have lost its oldest messages. Nobody may skip
+ * or settle messages below the first sequence then. */
+uint64_t store_trusted_first(struct store *);
+/* A peer has a message that this store lacks: it is damaged. */
+void store_repair_mark_damaged(struct store *);
+
+/* Fills `out` with up to `max` wanted ranges at or above `from`, ascending, and returns their number. With
+ * `whole_blocks`, gaps inside one block are left out. Reads no file. */
+size_t store_repair_wanted(struct store *, uint64_t from, bool whole_blocks, struct store_range *out,
+                           size_t max);
+
+/* For a peer: the first readable message in the range, whatever the guard says. STORE_EOF when there is none;
+ * STORE_AGAIN as for other reads. */
+enum store_rc store_repair_read(struct store *, struct store_range, struct store_msg *);
+/* Returns whether known damage overlaps one of the ranges, which are ascending. */
+bool store_repair_overlaps(struct store *, const struct store_range *, size_t count);
+/* Returns whether the store lacks a sequence that is not above its last. */
+bool store_repair_lacks(struct store *, uint64_t seq);
+
+/* Puts messages back, durably, and then enforces the limits. They are ascending, and those that the store
+ * does not lack are ignored. Adds the number of restored messages to *restored, also when it fails in the
+ * middle. */
+enum store_rc store_repair_insert(struct store *, const struct store_msg *, size_t count, uint64_t *restored);
+
+/* Ends a repair: the store is neither damaged nor unverified any more. With `deleted`, a peer has confirmed
+ * that what is still missing was deleted; else the known ranges stay in store_lost_data. */
+enum store_rc store_repair_finish(struct store *, bool deleted);
+
+/* Checks the checksums of the next block on a thread of the pool; what it finds is reported as by a read.
+ * Returns false when a pass over all blocks has ended; the next call begins another. */
+bool store_scrub_next(struct store *);
+/* Returns the size in bytes of the block that store_scrub_next would check. */
+uint64_t store_scrub_size(struct store *);
+
+#endif

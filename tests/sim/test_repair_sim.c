@@ -1,0 +1,216 @@
+/* Replicas heal damaged message files from each other, in the simulator. Planted mistakes show that the game
+ * would notice if they did not. The link replaces file_store_block_size, so that a small stream has many
+ * blocks. */
+#include "sim/repair_game.h"
+#include "sim/sim_disk.h"
+#include "sim/sim_seeds.h"
+#include "store/file_store.h"
+#include "store/files.h"
+#include "store/repair.h"
+#include "unit.h"
+
+enum { MESSAGES = 300, SIZE = 400 };
+
+static enum { NO_MISTAKE, IGNORE_DAMAGE, TRUST_AFTER_CRASH } mistake;
+static uint64_t block_size = 16384;
+static struct cluster_rig rig;
+static bool present[MESSAGES + 2];
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
+uint64_t __wrap_file_store_block_size(const struct file_store_sizing *);
+void __real_store_repair_status(struct store *, struct store_damage *);
+void __wrap_store_repair_status(struct store *, struct store_damage *);
+size_t __real_store_repair_wanted(struct store *, uint64_t, bool, struct store_range *, size_t);
+size_t __wrap_store_repair_wanted(struct store *, uint64_t, bool, struct store_range *, size_t);
+
+uint64_t __wrap_file_store_block_size(const struct file_store_sizing *sizing)
+{
+    (void)sizing;
+    return block_size;
+}
+
+void __wrap_store_repair_status(struct store *s, struct store_damage *out)
+{
+    __real_store_repair_status(s, out);
+    if (mistake == IGNORE_DAMAGE && (out->damaged || out->unverified) &&
+        store_repair_finish(s, false) == STORE_OK)
+        *out = (struct store_damage){0};
+}
+
+size_t __wrap_store_repair_wanted(struct store *s, uint64_t from, bool whole_blocks, struct store_range *out,
+                                  size_t max)
+{
+    struct store_damage found;
+    __real_store_repair_status(s, &found);
+    bool skipped = mistake == IGNORE_DAMAGE || (mistake == TRUST_AFTER_CRASH && !found.damaged);
+    return skipped ? 0 : __real_store_repair_wanted(s, from, whole_blocks, out, max);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+static void damage_heals(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_play(REPAIR_SEEDS, repair_game_play), 0);
+}
+
+static void the_game_finds_ignored_damage(void)
+{
+    mistake = IGNORE_DAMAGE;
+    CU_ASSERT(sim_seeds_find(10, repair_game_play) != 0);
+    mistake = NO_MISTAKE;
+}
+
+/* A block file that is missing after a crash leaves no trace in the store. */
+static void the_game_finds_an_unchecked_restart(void)
+{
+    mistake = TRUST_AFTER_CRASH;
+    CU_ASSERT(sim_seeds_find(60, repair_game_play) != 0);
+    mistake = NO_MISTAKE;
+}
+
+/* The first server leads. No message has an id, and without a duplicate window a start reads none of them. */
+static void open_stream(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(
+        rig_create(&rig, 0, "\"num_replicas\":3,\"allow_direct\":true,\"duplicate_window\":100000000"));
+    CU_ASSERT_FATAL(rig_lead(&rig, 0) && rig_publish(&rig, 0, 1, MESSAGES, 1, SIZE));
+    for (unsigned n = 1; n <= MESSAGES + 1; n++)
+        present[n] = true;
+    rig_run(&rig, 2 * RIG_SECOND);
+}
+
+static void check_messages(unsigned server, uint64_t last)
+{
+    const char *wrong = repair_check_messages(&rig, server, present, last);
+    if (wrong != NULL)
+        printf("%s\n", wrong);
+    CU_ASSERT_PTR_NULL(wrong);
+}
+
+static void the_scrub_finds_damage_that_nobody_reads(void)
+{
+    open_stream();
+    CU_ASSERT(repair_damage(&rig, 1, DAMAGE_PAGE, 2, 30));
+    CU_ASSERT(
+        rig_await_monitor(&rig, 1, "JSZ", "\"repair\":{\"damaged\":false,\"missing\":0,\"repaired\":1"));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"supplied\":1"));
+    rig_close(&rig);
+}
+
+static void the_read_that_finds_damage_gets_its_message(void)
+{
+    open_stream();
+    rig_stop(&rig, 1);
+    CU_ASSERT(repair_damage(&rig, 1, DAMAGE_PAGE, 0, 0));
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_lead(&rig, 1));
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 1, "JSZ"), "\"repair\""));
+    CU_ASSERT_PTR_NOT_NULL(strstr(
+        rig_request(&rig, 1, false, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}", RIG_SECOND), "\"seq\":2,"));
+    rig_close(&rig);
+}
+
+/* Messages 1 to 10 share the first page. */
+static void lose_first_page(unsigned server)
+{
+    rig_stop(&rig, server);
+    CU_ASSERT(repair_damage(&rig, server, DAMAGE_PAGE, 0, 0));
+}
+
+static void a_loss_on_all_replicas_is_reported_and_the_stream_goes_on(void)
+{
+    open_stream();
+    for (unsigned i = 0; i < 3; i++)
+        lose_first_page(i);
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(&rig, i);
+    for (unsigned n = 1; n <= 10; n++)
+        present[n] = false;
+    for (unsigned i = 0; i < 3; i++) {
+        CU_ASSERT(rig_await_monitor(&rig, i, "JSZ", "\"lost\":{\"msgs\":[1,2,3,4,5,6,7,8,9,10]"));
+        CU_ASSERT(rig_await_monitor(&rig, i, "JSZ", "\"repaired\":0,\"lost\":10,"));
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES - 10));
+    }
+    CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, SIZE));
+    check_messages(2, MESSAGES + 1);
+    rig_close(&rig);
+}
+
+/* The two others lack the same file. They wait for the whole replica, then go on without it, and are repaired
+ * when it returns. */
+static void the_only_whole_replica_is_waited_for(void)
+{
+    open_stream();
+    for (unsigned i = 0; i < 3; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < 2; i++) {
+        CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, 1, 0));
+        rig_start(&rig, i);
+    }
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 0, "HEALTHZ"), "damaged"));
+    CU_ASSERT_PTR_NULL(strstr(rig_request(&rig, 0, false, "s.0", "refused", RIG_SECOND), "\"seq\""));
+    CU_ASSERT_PTR_NULL(
+        strstr(rig_request(&rig, 0, false, "$JS.API.DIRECT.GET.S", "{\"seq\":50}", RIG_SECOND), "404"));
+    rig_run(&rig, 40 * RIG_SECOND);
+    CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, SIZE));
+    rig_run(&rig, 200 * RIG_SECOND); /* a snapshot would be due */
+    rig_start(&rig, 2);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
+    check_messages(0, MESSAGES + 1);
+    rig_close(&rig);
+}
+
+static void remove_stream_files(unsigned server)
+{
+    struct sim_disk *disk = sim_server_disk(rig.servers[server]);
+    CU_ASSERT_EQUAL(files_remove_tree(sim_disk_base(disk), RIG_STREAM_DIR), STORE_OK);
+}
+
+/* The leader does not know of its hole before it reads the messages for the empty replica. */
+static void a_hole_does_not_spread_to_an_empty_replica(void)
+{
+    open_stream();
+    lose_first_page(1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_lead(&rig, 1));
+    rig_stop(&rig, 2);
+    remove_stream_files(2);
+    rig_start(&rig, 2);
+    CU_ASSERT(rig_await_copy(&rig, 2, MESSAGES));
+    check_messages(2, MESSAGES);
+    rig_close(&rig);
+}
+
+/* More is missing than one block can hold. */
+static void all_files_of_a_large_stream_come_back(void)
+{
+    block_size = STORE_BLOCK_MAX;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") &&
+                    rig_publish(&rig, 0, 1, MESSAGES, 1, 100000));
+    rig_stop(&rig, 1);
+    CU_ASSERT(repair_damage(&rig, 1, DAMAGE_ALL_FILES, 0, 0));
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await_monitor(&rig, 1, "JSZ", "\"missing\":0,\"repaired\":300,"));
+    rig_kill(&rig, 1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await_copy(&rig, 1, MESSAGES));
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 1, "JSZ"), "\"repair\""));
+    rig_close(&rig);
+    block_size = 16384;
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(damage_heals),
+    UNIT_TEST(the_game_finds_ignored_damage),
+    UNIT_TEST(the_game_finds_an_unchecked_restart),
+    UNIT_TEST(the_scrub_finds_damage_that_nobody_reads),
+    UNIT_TEST(the_read_that_finds_damage_gets_its_message),
+    UNIT_TEST(a_loss_on_all_replicas_is_reported_and_the_stream_goes_on),
+    UNIT_TEST(the_only_whole_replica_is_waited_for),
+    UNIT_TEST(a_hole_does_not_spread_to_an_empty_replica),
+    UNIT_TEST(all_files_of_a_large_stream_come_back),
+};
+UNIT_MAIN("repair of damaged replicas", tests)
