@@ -41,7 +41,7 @@ static void the_advisory_needs_no_further_pull(void)
 
 static void a_raised_max_deliver_revives_within_max_ack_pending(void)
 {
-    struct rig *r = start(STREAM, EXPLICIT ",\"max_deliver\":1}", 3);
+    struct rig *r = start(INTEREST, EXPLICIT ",\"max_deliver\":1}", 3);
     fetch(r, "in", "3");
     ack(r, 1, "-NAK");
     ack(r, 2, "-NAK");
@@ -54,7 +54,7 @@ static void a_raised_max_deliver_revives_within_max_ack_pending(void)
     says(r, "in a.x 2.1.4.1 m\n");
     stands(r, "4.3 3.0 1 2 1");
     ack_as(r, 1, 4, "", NULL);
-    says(r, "in a.x 2.2.5.0 m\n");
+    says(r, "settled 1\nin a.x 2.2.5.0 m\n");
     ack_as(r, 2, 5, "", NULL);
     stands(r, "5.3 5.3 0 0 0");
     rig_stop(r);
@@ -126,7 +126,20 @@ static void deadlines_follow_a_step_of_the_clock(void)
     }
 }
 
+static void an_ack_restarts_the_inactivity_timeout(void)
+{
+    struct rig *r = start(STREAM, EXPLICIT ",\"inactive_threshold\":1000000000}", 1);
+    fetch(r, "in", "1");
+    pass_time(r, 10 * SECOND);
+    says(r, "in a.x 1.1.1.0 m\n");
+    ack(r, 1, "");
+    pass_time(r, 2 * SECOND);
+    says(r, "inactive\n");
+    rig_stop(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_ack_restarts_the_inactivity_timeout),
     UNIT_TEST(the_advisory_needs_no_further_pull),
     UNIT_TEST(a_raised_max_deliver_revives_within_max_ack_pending),
     UNIT_TEST(an_exhausted_message_at_the_floor_survives_a_restart),

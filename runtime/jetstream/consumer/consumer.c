@@ -66,8 +66,10 @@ enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_ent
         consumer_store_set_lasts_through(s, e->count);
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
+        consumer_store_note_activity(s, false, now);
         return consumer_store_delivered(s, &d);
     case CONSUMER_ENTRY_ACKED:
+        consumer_store_note_activity(s, true, now);
         return consumer_store_acked(s, e->consumer, e->stream);
     case CONSUMER_ENTRY_SKIPPED:
         consumer_store_raise(s, e->stream - 1);
@@ -76,6 +78,14 @@ enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_ent
         return consumer_store_reset(s, e->stream - 1, now);
     }
     return STORE_INVALID;
+}
+
+void catch_up(struct consumer *c, int64_t now)
+{
+    if (c->stream->report_removals != NULL)
+        c->stream->report_removals(c->stream->owner, now);
+    if (c->revives != keeps_interest(c))
+        apply_max_deliver(c, now);
 }
 
 void flush_soon(struct consumer *c, int64_t now)
@@ -134,17 +144,17 @@ void used(struct consumer *c, int64_t now)
     c->last_use = now;
 }
 
-/* When the last ack that may still come is missed. */
-static int64_t last_wait(const struct consumer *c)
+/* Returns when the last ack that may still come is missed, or `now` if that is later. */
+static int64_t last_wait(const struct consumer *c, int64_t now)
 {
     const struct seqmap *pending = &state_of(c)->pending;
     int64_t last = 0;
-    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && last < now;
          e = seqmap_after(pending, e->key)) {
         int64_t until = e->b + ack_wait_of(c, e->key);
         last = until > last ? until : last;
     }
-    return last;
+    return last < now ? last : now;
 }
 
 static void check_inactive(struct consumer *c, int64_t now)
@@ -156,8 +166,8 @@ static void check_inactive(struct consumer *c, int64_t now)
         (void)waiting_sweep(c, false, now);
         if (c->waiting.count > 0)
             from = now;
-        if (from + c->inactive_after <= now && last_wait(c) > from)
-            from = last_wait(c);
+        int64_t waited = from + c->inactive_after <= now ? last_wait(c, now) : 0;
+        from = waited > from ? waited : from;
     }
     bool inactive = from + c->inactive_after <= now;
     /* The leader of a cluster removes it, and may not have heard: then it is told again. */
@@ -228,6 +238,10 @@ static void go_on(struct consumer *c, int64_t now)
     c->next = state_of(c)->delivered.stream + 1;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
+    if (state_of(c)->delivered_at != 0) /* under the previous leader */
+        c->last_delivery = state_of(c)->delivered_at;
+    if (state_of(c)->acked_at != 0)
+        c->last_ack = state_of(c)->acked_at;
     if (state_of(c)->redelivered.count > 0)
         set_timer(c, TIMER_FLOOR, now);
     if (state_of(c)->pending.count > 0) {

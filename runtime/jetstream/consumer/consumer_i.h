@@ -119,6 +119,7 @@ struct consumer {
 
     struct seq_queue again;   /* due for another delivery, in this order */
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
+    bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
     bool pending_checked; /* against the store, since the consumer started */
 
@@ -174,14 +175,9 @@ static inline uint64_t next_delivery(const struct consumer *c)
     return state_of(c)->delivered.consumer + 1;
 }
 
-/* Brings the consumer up to date with the stream. An input calls this first if it counts or delivers. */
-static inline void catch_up(const struct consumer *c, int64_t now)
-{
-    if (c->stream->report_removals != NULL)
-        c->stream->report_removals(c->stream->owner, now);
-}
-
 /* ---- consumer.c */
+/* Takes in queued removals and a changed retention. An input calls this first if it counts or delivers. */
+void catch_up(struct consumer *, int64_t now);
 void flush_soon(struct consumer *, int64_t now);
 void set_timer(struct consumer *, enum timer, int64_t at); /* CONSUMER_IDLE: off */
 /* Something may be delivered now. */

@@ -110,7 +110,11 @@ void apply_max_deliver(struct consumer *c, int64_t now)
         retry(c, seq, now);
     }
     seq_queue_free(&c->revived);
-    for (e = seqmap_after(&s->redelivered, 0); e != NULL; e = seqmap_after(&s->redelivered, e->key)) {
+    /* A work queue or an interest stream keeps an exhausted message for this consumer, which is the only way
+     * to get rid of it. With limits retention the consumer is done with the message, as on the Go server. */
+    c->revives = keeps_interest(c);
+    for (e = seqmap_after(&s->redelivered, 0); e != NULL && c->revives;
+         e = seqmap_after(&s->redelivered, e->key)) {
         if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL &&
             !seq_queue_push(&c->revived, e->key))
             say(c, 3, "out of memory: message %llu is delivered again only after a restart",

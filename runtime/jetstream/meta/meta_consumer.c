@@ -94,6 +94,8 @@ static enum meta_verdict change(struct meta_consumer *c, struct consumer_config 
     slice to = c->config.deliver_subject;
     bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
     if (action == ACTION_CREATE) {
+        if (o->clustered) /* a single Go server compares before it fills in the default threshold */
+            consumer_config_settle(config);
         if (consumer_config_equal(&c->config, config))
             return META_SAME;
         js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);

@@ -315,6 +315,15 @@ void stream_tell_removals(struct stream *s, int64_t now)
         tell_gone(s, now);
 }
 
+void members_retention_changed(struct stream *s)
+{
+    const struct members *m = &s->members;
+    for (size_t i = 0; i < m->count; i++)
+        m->list[i]->ops->wake(m->list[i]->consumer);
+    if (s->config.retention == RETENTION_INTEREST)
+        members_sweep(s, 1);
+}
+
 void members_rewound(struct stream *s, uint64_t last, int64_t now)
 {
     const struct members *m = &s->members;

@@ -46,6 +46,8 @@ bool members_interest(struct members *, slice subject);
 void members_tell(struct stream *, int64_t now);
 /* A purge: told at once. */
 void members_purged(struct stream *, const struct stream_purged *, int64_t now);
+/* The stream has another retention. */
+void members_retention_changed(struct stream *);
 void members_rewound(struct stream *, uint64_t last, int64_t now);
 /* A piece of retention's work: true when there is more. */
 bool members_retain(struct stream *);

@@ -184,15 +184,15 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
         done(ctx, &why, 0);
         return;
     }
-    bool interest = config.retention == RETENTION_INTEREST && s->config.retention != RETENTION_INTEREST;
+    bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;
     mappings_free(&s->mappings);
     s->mappings = mappings;
     s->forget_at = STORE_TIME_NONE;
     s->expire_at = now;
-    if (interest)
-        members_sweep(s, 1);
+    if (other_retention)
+        members_retention_changed(s);
     s->schedules_scan |= config.allow_msg_schedules && s->schedules == NULL;
     if (!config.allow_atomic)
         atomic_batches_drop(s);

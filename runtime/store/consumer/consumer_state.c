@@ -11,8 +11,8 @@ void consumer_state_free(struct consumer_state *s)
 
 bool consumer_state_copy(struct consumer_state *to, const struct consumer_state *from)
 {
-    *to = (struct consumer_state){
-        .delivered = from->delivered, .floor = from->floor, .lasts_through = from->lasts_through};
+    *to = *from;
+    to->pending = to->redelivered = (struct seqmap){0};
     if (seqmap_copy(&to->pending, &from->pending) && seqmap_copy(&to->redelivered, &from->redelivered))
         return true;
     consumer_state_free(to);
@@ -174,6 +174,7 @@ void consumer_state_reset(struct consumer_state *s, uint64_t start)
     seqmap_free(&s->pending);
     seqmap_free(&s->redelivered);
     s->floor = s->delivered = (struct consumer_position){0, start};
+    s->delivered_at = s->acked_at = 0;
 }
 
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)

@@ -29,6 +29,8 @@ struct consumer_state {
     /* A last_per_subject consumer delivers only the last message of each subject up to this stream sequence,
      * which was the stream's last one when the consumer was created. 0: there is no such bound. */
     uint64_t lasts_through;
+    /* When this server last applied a delivery and an ack; 0: never. They are not stored. */
+    int64_t delivered_at, acked_at;
 };
 
 struct consumer_policy {

@@ -355,6 +355,11 @@ enum store_rc consumer_store_acked(struct consumer_store *c, uint64_t dseq, uint
     return rc;
 }
 
+void consumer_store_note_activity(struct consumer_store *c, bool ack, int64_t now)
+{
+    *(ack ? &c->state.acked_at : &c->state.delivered_at) = now;
+}
+
 void consumer_store_raise_floor(struct consumer_store *c)
 {
     consumer_state_raise_floor(&c->state);
