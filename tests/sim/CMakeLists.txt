@@ -49,6 +49,21 @@ foreach(function file_store_open msg_ids_undo msg_ids_add)
     target_link_options(test_js_sim_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# Histories of streams and consumers against the reference model.
+file(GLOB history_sources CONFIGURE_DEPENDS history/*.c)
+midge_warnings_for(${history_sources} main_history_sim.c test_history_sim.c)
+add_library(midge-history STATIC ${history_sources})
+target_link_libraries(midge-history PUBLIC midge-sim)
+add_executable(history-sim main_history_sim.c)
+target_link_libraries(history-sim PRIVATE midge-history)
+set_target_properties(history-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_history_sim test_history_sim.c)
+target_link_libraries(test_history_sim PRIVATE midge-history)
+target_compile_definitions(test_history_sim PRIVATE HISTORY_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,32,160>)
+foreach(function consumer_purged consumer_removed consumer_state_decode)
+    target_link_options(test_history_sim PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # A stream with three replicas.
 midge_warnings_for(main_group_sim.c test_group_sim.c test_group_sim_bugs.c)
 add_executable(group-sim main_group_sim.c)
