@@ -148,8 +148,15 @@ struct store_state {
 struct store_filter {
     const slice *subjects;
     size_t count;
+    /* Optional, for a large set: tests a subject without trying each member. It must outlive any cursor that
+     * the filter is used with. */
+    const struct store_filter_index *index;
 };
-#define STORE_ALL ((struct store_filter){NULL, 0})
+struct store_filter_index {
+    bool (*matches)(const struct store_filter_index *, slice subject);
+};
+bool store_filter_matches(struct store_filter, slice subject);
+#define STORE_ALL ((struct store_filter){.subjects = NULL, .count = 0})
 
 struct store_subject_state {
     uint64_t msgs;

@@ -1,4 +1,5 @@
 #include "store/subject_filter.h"
+#include "store/store.h"
 #include "store/subject_index.h"
 
 /* Reads tokens off the front of a subject. */
@@ -64,6 +65,12 @@ bool store_subject_matches_any(slice subject, const slice *filters, size_t count
             return true;
     }
     return count == 0;
+}
+
+bool store_filter_matches(struct store_filter f, slice subject)
+{
+    return f.index != NULL ? f.index->matches(f.index, subject)
+                           : store_subject_matches_any(subject, f.subjects, f.count);
 }
 
 bool store_subject_has_wildcard(slice filter)

@@ -22,7 +22,7 @@ struct store_work *work_begin(struct store_work **list, struct store_filter f)
         subjects[i] = slice_make(p, len);
         p += len;
     }
-    *w = (struct store_work){.next = *list, .filter = {subjects, f.count}};
+    *w = (struct store_work){.next = *list, .filter = {.subjects = subjects, .count = f.count}};
     *list = w;
     return w;
 }
@@ -51,7 +51,7 @@ void work_end_all(struct store_work **list)
 
 static bool takes(const struct store_work *w, slice subject)
 {
-    return store_subject_matches_any(subject, w->filter.subjects, w->filter.count);
+    return store_filter_matches(w->filter, subject);
 }
 
 void work_came(struct store_work *list, slice subject)

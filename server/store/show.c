@@ -223,7 +223,7 @@ static void dump_message(struct tool *t, const struct tree_stream *s, const stru
 
 static void dump_messages(struct tool *t, struct opened *o)
 {
-    struct store_filter filter = {&t->subject, 1};
+    struct store_filter filter = {.subjects = &t->subject, .count = 1};
     struct store_msg batch[BATCH];
     struct progress progress;
     struct store_state st;

@@ -312,7 +312,7 @@ static void bench_open(void)
 static double timed_pending(struct store *s, const char *filter, uint64_t from, bool last, uint64_t *count)
 {
     slice f = slice_str(filter);
-    struct store_filter set = {&f, 1};
+    struct store_filter set = {.subjects = &f, .count = 1};
     double best = 1e9;
     for (int i = 0; i < 5; i++) {
         double t = seconds_now();

@@ -129,7 +129,8 @@ struct piece {
 
 static enum store_rc count_piece(struct piece *p)
 {
-    return store_pending_piece(p->s, (struct store_filter){&p->filter, 1}, p->from, false, p->budget, &p->c);
+    return store_pending_piece(p->s, (struct store_filter){.subjects = &p->filter, .count = 1}, p->from,
+                               false, p->budget, &p->c);
 }
 
 static enum store_rc purge_piece(struct piece *p)

@@ -64,6 +64,13 @@ foreach(function consumer_purged consumer_removed consumer_state_decode)
     target_link_options(test_history_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# The work of consumers at two sizes.
+midge_warnings_for(test_consumer_growth.c)
+midge_test(test_consumer_growth test_consumer_growth.c)
+foreach(function seqmap_get seqmap_after seqmap_copy store_filter_matches)
+    target_link_options(test_consumer_growth PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # A stream with three replicas.
 midge_warnings_for(main_group_sim.c test_group_sim.c test_group_sim_bugs.c)
 add_executable(group-sim main_group_sim.c)

@@ -191,7 +191,7 @@ static void make_question(struct model *m, struct question *q)
 
 static struct store_filter filter_of(const struct question *q)
 {
-    return (struct store_filter){q->slices, q->count};
+    return (struct store_filter){.subjects = q->slices, .count = q->count};
 }
 
 static const struct naive_msg *naive_next(const struct naive_store *n, const struct question *q,

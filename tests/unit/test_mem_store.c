@@ -233,7 +233,7 @@ static void test_sparse(void)
         add(s, subject, "", "", NOW + i, 0);
     }
     slice rare = SLICE_LIT("rare.*"), one = SLICE_LIT("rare.0");
-    struct store_filter set = {&rare, 1}, literal = {&one, 1};
+    struct store_filter set = {.subjects = &rare, .count = 1}, literal = {.subjects = &one, .count = 1};
     struct store_msg m;
     uint64_t count;
     CU_ASSERT(store_next(s, set, 5001, &m, NULL) == STORE_OK && m.seq == 10000);
@@ -319,7 +319,7 @@ static void test_no_subject(void)
     struct seen seen;
     struct store *s = open_store(&seen, (struct mem_store_options){0});
     slice star = SLICE_LIT("*");
-    struct store_filter f = {&star, 1};
+    struct store_filter f = {.subjects = &star, .count = 1};
     struct store_msg m;
     uint64_t count, purged;
     const char *const subjects[] = {"", "a", "", "b.c", "a", ""};

@@ -131,7 +131,7 @@ static void get_some(struct rig *r)
 static void count_on(struct rig *r)
 {
     slice odd[] = {SLICE_LIT("s.1"), SLICE_LIT("s.*")};
-    struct store_filter f = {odd, 1};
+    struct store_filter f = {.subjects = odd, .count = 1};
     enum store_rc rc = STORE_MORE;
     while (!r->counted && rc == STORE_MORE)
         rc = store_pending_piece(r->s, f, MESSAGES / 2, false, 100, &r->cursor);

@@ -42,7 +42,9 @@ static void stop(struct pair *p)
 static uint64_t pending(struct store *s, slice filter, uint64_t from)
 {
     uint64_t count;
-    CU_ASSERT_EQUAL(store_pending(s, (struct store_filter){&filter, 1}, from, false, &count), STORE_OK);
+    CU_ASSERT_EQUAL(
+        store_pending(s, (struct store_filter){.subjects = &filter, .count = 1}, from, false, &count),
+        STORE_OK);
     return count;
 }
 
@@ -74,7 +76,7 @@ static void test_pending(void)
     struct pair p;
     start(&p, MESSAGES);
     slice filter = SLICE_LIT("o.*.new");
-    struct store_filter f = {&filter, 1};
+    struct store_filter f = {.subjects = &filter, .count = 1};
     for (int i = 0; i < 2; i++) {
         struct store *s = p.s[i];
         static const uint64_t froms[] = {1, 2, 700, 1500, 2300, MESSAGES, MESSAGES + 1};
@@ -185,7 +187,8 @@ static void test_abandon(void)
     for (int i = 0; i < 2; i++) {
         struct store_cursor c = {0}, left = {0};
         store_abandon(p.s[i], &c);
-        (void)store_pending_piece(p.s[i], (struct store_filter){&filter, 1}, MESSAGES / 2, false, 1, &c);
+        (void)store_pending_piece(p.s[i], (struct store_filter){.subjects = &filter, .count = 1},
+                                  MESSAGES / 2, false, 1, &c);
         (void)store_purge_piece(p.s[i], filter, 0, 0, 1, &left); /* the close ends it */
         store_abandon(p.s[i], &c);
         CU_ASSERT_PTR_NULL(c.work);

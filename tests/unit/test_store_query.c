@@ -135,7 +135,8 @@ static void test_lasts_in_the_past(void)
     start(&r, (struct store_limits){0});
     fill(&r, SUBJECTS, ROUNDS);
     uint64_t before = sim_disk_counts(r.disk)->bytes_read, past = SUBJECTS * 2 + SUBJECTS / 2;
-    CU_ASSERT_EQUAL(store_last_seqs(r.s, (struct store_filter){&filter, 1}, past, 0, count_range, &count),
+    CU_ASSERT_EQUAL(store_last_seqs(r.s, (struct store_filter){.subjects = &filter, .count = 1}, past, 0,
+                                    count_range, &count),
                     STORE_OK);
     CU_ASSERT_EQUAL(count, SUBJECTS);
     check_cost(&r, before);
@@ -169,7 +170,7 @@ static void test_found_ends_are_kept(void)
     struct rig r;
     struct store_msg m;
     slice name = SLICE_LIT("s.003");
-    struct store_filter f = {&name, 1};
+    struct store_filter f = {.subjects = &name, .count = 1};
     start(&r, (struct store_limits){0});
     fill(&r, 20, 3);
     reopen(&r);
@@ -191,7 +192,7 @@ static void test_batches_jump(void)
     struct rig r;
     struct store_msg m[4];
     slice names[2] = {SLICE_LIT("s.*.x"), SLICE_LIT("t.>")};
-    struct store_filter f = {names, 2};
+    struct store_filter f = {.subjects = names, .count = 2};
     size_t n;
     uint64_t next = 1;
     start(&r, (struct store_limits){0});
@@ -226,7 +227,8 @@ static void test_error_in_the_middle(void)
     CU_ASSERT_EQUAL(store_last_seqs(r.s, STORE_ALL, 0, 0, count_range, &msgs), STORE_IO);
     CU_ASSERT_EQUAL(store_last_seqs(r.s, STORE_ALL, 90, 0, count_range, &msgs), STORE_IO);
     CU_ASSERT_EQUAL(msgs, 0);
-    CU_ASSERT_EQUAL(store_pending(r.s, (struct store_filter){&wild, 1}, 2, true, &count), STORE_IO);
+    CU_ASSERT_EQUAL(store_pending(r.s, (struct store_filter){.subjects = &wild, .count = 1}, 2, true, &count),
+                    STORE_IO);
     sim_disk_heal(r.disk);
     CU_ASSERT_EQUAL(store_load_last(r.s, SLICE_LIT("s.005"), &m), STORE_OK);
     CU_ASSERT_EQUAL(m.seq, 86);
@@ -319,7 +321,7 @@ static void ask_all_sparse(const struct sparse *x)
         {"*"},   {"c.*.x", "d.1"}, {"e.*", "e"}};
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
         slice names[3];
-        struct store_filter f = {names, 0};
+        struct store_filter f = {.subjects = names, .count = 0};
         for (; f.count < 3 && filters[i][f.count] != NULL; f.count++)
             names[f.count] = slice_str(filters[i][f.count]);
         for (uint64_t from = 0; from <= LONG_LAST + 100; from += 67)
@@ -373,7 +375,7 @@ static void test_no_subject(void)
 {
     struct rig r;
     slice star = SLICE_LIT("*"), tail = SLICE_LIT(">");
-    struct store_filter f = {&star, 1};
+    struct store_filter f = {.subjects = &star, .count = 1};
     struct store_append a = {.ts = FIXTURE_NOW};
     struct store_msg m;
     uint64_t seq, count, purged;
@@ -390,7 +392,8 @@ static void test_no_subject(void)
     CU_ASSERT_EQUAL(m.seq, 4);
     CU_ASSERT_EQUAL(store_load_last(r.s, star, &m), STORE_OK);
     CU_ASSERT_EQUAL(m.seq, 10);
-    CU_ASSERT_EQUAL(store_pending(r.s, (struct store_filter){&tail, 1}, 2, false, &count), STORE_OK);
+    CU_ASSERT_EQUAL(
+        store_pending(r.s, (struct store_filter){.subjects = &tail, .count = 1}, 2, false, &count), STORE_OK);
     CU_ASSERT_EQUAL(count, 11);
     CU_ASSERT_EQUAL(store_purge(r.s, star, 0, 1, &purged), STORE_OK);
     CU_ASSERT(purged == 3 && fixture_state(r.s).msgs == 9 && fixture_state(r.s).num_subjects == 2);

@@ -31,7 +31,7 @@ struct rig {
 static void try_search(void *ctx)
 {
     struct rig *r = ctx;
-    const struct store_filter f = {&r->filter, 1};
+    const struct store_filter f = {.subjects = &r->filter, .count = 1};
     struct store_msg m = {0};
     size_t count;
     if (r->rc != STORE_AGAIN || ++r->repeats > REPEATS_MAX)
@@ -219,7 +219,8 @@ static uint64_t cost_of(enum shape shape, unsigned n)
         CU_ASSERT(store_filtered_state(r.s, SLICE_LIT("order.7.*"), 1, &st) == STORE_OK && st.last == 18);
     } else {
         const slice paid = SLICE_LIT("order.*.paid");
-        CU_ASSERT(store_pending(r.s, (struct store_filter){&paid, 1}, last - 100, false, &count) == STORE_OK);
+        CU_ASSERT(store_pending(r.s, (struct store_filter){.subjects = &paid, .count = 1}, last - 100, false,
+                                &count) == STORE_OK);
         CU_ASSERT_EQUAL(count, 50);
     }
     uint64_t cost = bytes_read(&r) - before;

@@ -116,7 +116,7 @@ static void compare(struct rig *r, int count)
     for (int i = 0; i < count; i++) {
         static const char *const filters[] = {">", "s.3", "s.*", "s.17", "none"};
         slice subject = slice_str(filters[sched_below(r->sched, 5)]);
-        struct store_filter f = {&subject, 1};
+        struct store_filter f = {.subjects = &subject, .count = 1};
         uint64_t seq = sched_below(r->sched, st.last + 2), n, want_n;
         struct store_msg m, want;
         enum store_rc rc = store_load(r->model, seq, &want);

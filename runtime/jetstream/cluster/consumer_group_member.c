@@ -41,6 +41,13 @@ static void wake(void *member)
         stream_consumer_engine.wake(g->engine);
 }
 
+static void no_match(void *member, uint64_t from, uint64_t before)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.no_match(g->engine, from, before);
+}
+
 static void fetched(void *member)
 {
     const struct consumer_group *g = member;
@@ -70,6 +77,7 @@ static void rewound(void *member, uint64_t last, int64_t now)
 }
 
 const struct stream_consumer_ops consumer_group_member = {.wake = wake,
+                                                          .no_match = no_match,
                                                           .fetched = fetched,
                                                           .needs = needs,
                                                           .floor = needs_none_through,

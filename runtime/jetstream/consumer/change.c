@@ -82,6 +82,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
         release_pin(c, NULL, now);
     if (!same_filters(c, &old)) {
+        filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_anew(c);
     }

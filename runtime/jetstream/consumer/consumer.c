@@ -268,6 +268,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     for (int i = 0; i < TIMERS; i++)
         c->timers[i] = CONSUMER_IDLE;
     c->pinned_at = c->last_delivery = c->last_ack = STORE_TIME_NONE;
+    filters_index(c);
     c->is_new = !consumer_store_has_state(c->store);
     enum store_rc rc = c->is_new ? choose_start(c, now) : STORE_OK;
     if (rc != STORE_OK) {
@@ -295,7 +296,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
 
 void consumer_free(struct consumer *c)
 {
-    store_abandon(c->stream->store, &c->cursor);
+    filters_free(c);
     lasts_free(c);
     waiting_free(c);
     seq_queue_free(&c->again);

@@ -149,6 +149,8 @@ void consumer_run(struct consumer *, int64_t now, unsigned budget);
 
 /* stream->visible has risen, and something new may match its filters. Once a turn is enough. */
 void consumer_stored(struct consumer *);
+/* No message in from..before-1 matches its filters, so it need not read them. */
+void consumer_no_match(struct consumer *, uint64_t from, uint64_t before);
 /* One message is gone, by whatever but an ack; only of messages that match its filters. */
 void consumer_removed(struct consumer *, uint64_t seq, int64_t now);
 /* The store holds no message in first..last that matches `filter` (empty: all). */

@@ -2,6 +2,7 @@
  *
  *     consumer.c    life, the one timer, a turn
  *     start.c       where a new consumer starts
+ *     filter.c      which messages it wants
  *     lasts.c       the list of a last_per_subject consumer
  *     count.c       num_pending
  *     next.c        which message is next
@@ -109,6 +110,12 @@ struct consumer {
     int64_t timers[TIMERS];
     int64_t told; /* the time last given to sink.wake */
 
+    struct filter_index *filters; /* NULL: they are few */
+    struct store_filter_index filters_for_store;
+    struct {
+        uint64_t from, before;
+    } gap; /* no message in from..before-1 matches; searches and counts jump over it */
+
     uint64_t next; /* stream sequence: everything below has been considered */
     struct last_list lasts;
     uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
@@ -208,9 +215,14 @@ void lasts_remove(struct consumer *, uint64_t seq);
 /* Takes off all that the store no longer has. */
 void lasts_check(struct consumer *);
 
-/* ---- count.c */
+/* ---- filter.c */
+/* Builds the index for the present filters. Abandons a count that is under way. */
+void filters_index(struct consumer *);
+void filters_free(struct consumer *);
 struct store_filter filter_of(const struct consumer *);
 bool has_filter(const struct consumer *);
+
+/* ---- count.c */
 /* num_pending: the messages that wait for a first delivery, or for a new one after max_deliver was raised. */
 uint64_t num_pending(const struct consumer *);
 void count_anew(struct consumer *);

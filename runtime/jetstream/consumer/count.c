@@ -6,32 +6,8 @@
  * included the message. */
 #include "jetstream/consumer/consumer_i.h"
 
-#include <midge/subject.h>
-
 #define PIECE      65536 /* messages that one piece looks at */
 #define ONE_BY_ONE 256   /* so many new messages are counted by looking at them */
-
-struct store_filter filter_of(const struct consumer *c)
-{
-    if (c->config.filter_subjects.count > 0)
-        return (struct store_filter){c->config.filter_subjects.items, c->config.filter_subjects.count};
-    return (struct store_filter){&c->config.filter_subject, c->config.filter_subject.len > 0};
-}
-
-bool has_filter(const struct consumer *c)
-{
-    return filter_of(c).count > 0;
-}
-
-bool consumer_matches(const struct consumer *c, slice subject)
-{
-    const struct store_filter f = filter_of(c);
-    for (size_t i = 0; i < f.count; i++) {
-        if (codec_subject_matches(f.subjects[i], subject))
-            return true;
-    }
-    return f.count == 0;
-}
 
 static uint64_t last_of(const struct consumer *c)
 {
@@ -55,6 +31,7 @@ void count_anew(struct consumer *c)
 {
     store_abandon(c->stream->store, &c->cursor);
     c->cursor = (struct store_cursor){0};
+    c->gap.before = 0;
     c->counting = true;
     (void)count_on(c);
 }
@@ -108,6 +85,8 @@ void count_new(struct consumer *c)
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     if (c->counted < count_from(c) - 1)
         c->counted = count_from(c) - 1;
+    if (c->counted + 1 >= c->gap.from && c->counted + 1 < c->gap.before)
+        c->counted = c->gap.before - 1;
     if (last <= c->counted)
         return;
     bool few = has_filter(c) && last - c->counted <= ONE_BY_ONE;

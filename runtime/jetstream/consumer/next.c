@@ -92,6 +92,8 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     uint64_t visible = c->stream->visible;
     if (c->next > visible)
         return FOUND_NONE;
+    if (c->next >= c->gap.from && c->next < c->gap.before)
+        c->next = c->gap.before;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &m->msg, NULL);
     if (rc == STORE_OK && m->msg.seq <= visible)
         return FOUND;

@@ -6,6 +6,11 @@ static void stored(void *c)
     consumer_stored(c);
 }
 
+static void no_match(void *c, uint64_t from, uint64_t before)
+{
+    consumer_no_match(c, from, before);
+}
+
 static void fetched(void *c)
 {
     consumer_fetched(c);
@@ -40,6 +45,7 @@ static void rewound(void *c, uint64_t last, int64_t now)
 }
 
 const struct stream_consumer_ops stream_consumer_engine = {.wake = stored,
+                                                           .no_match = no_match,
                                                            .fetched = fetched,
                                                            .needs = needs,
                                                            .floor = floor_of,

@@ -187,7 +187,7 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g)
         up_to--;
     }
     up_to = up_to == 0 ? st.last : up_to;
-    const struct store_filter filter = {r->multi_last.items, r->multi_last.count};
+    const struct store_filter filter = {.subjects = r->multi_last.items, .count = r->multi_last.count};
     enum store_rc rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
     if (rc == STORE_AGAIN)
         return rc;
@@ -213,7 +213,8 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
     if (r->last_by_subj.len > 0)
         return store_load_last(s->store, r->last_by_subj, m);
     if (r->next_by_subj.len > 0)
-        rc = store_next(s->store, (struct store_filter){&r->next_by_subj, 1}, g->seq, m, NULL);
+        rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, g->seq, m,
+                        NULL);
     else if (r->batch > 0)
         rc = store_next(s->store, STORE_ALL, g->seq, m, NULL);
     else
@@ -228,7 +229,7 @@ static enum store_rc count_pending(struct stream *s, struct direct_get *g)
     struct store_state st;
     const struct request *r = &g->request;
     const struct store_filter filter =
-        r->next_by_subj.len > 0 ? (struct store_filter){&r->next_by_subj, 1} : STORE_ALL;
+        r->next_by_subj.len > 0 ? (struct store_filter){.subjects = &r->next_by_subj, .count = 1} : STORE_ALL;
     enum store_rc rc = store_pending_piece(s->store, filter, g->seq, false, COUNT_PIECE, &g->cursor);
     if (rc == STORE_OK) {
         store_state(s->store, &st);

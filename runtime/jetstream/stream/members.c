@@ -73,6 +73,7 @@ static void note_hidden(struct stream *s, struct stream_member *who)
 {
     struct store_state st;
     store_state(s->store, &st);
+    who->quiet_from = st.last + 1; /* nothing is known about the messages before */
     if (st.last <= s->view.visible)
         return;
     if (who->first_new == 0) {
@@ -243,6 +244,10 @@ static void wake(struct members *m, uint64_t visible)
     for (struct stream_member *who = list, *next; who != NULL; who = next) {
         next = who->next_new;
         bool due = who->first_new <= visible;
+        if (due && who->quiet_from < who->first_new && who->ops->no_match != NULL)
+            who->ops->no_match(who->consumer, who->quiet_from, who->first_new);
+        if (due && who->quiet_from <= who->last_new)
+            who->quiet_from = who->last_new + 1;
         who->first_new = !due ? who->first_new : who->last_new > visible ? visible + 1 : 0;
         if (who->first_new != 0) {
             who->next_new = later;
@@ -328,8 +333,13 @@ void members_rewound(struct stream *s, uint64_t last, int64_t now)
 {
     const struct members *m = &s->members;
     stream_tell_removals(s, now);
-    for (size_t i = 0; i < m->count; i++)
-        m->list[i]->ops->rewound(m->list[i]->consumer, last, now);
+    for (size_t i = 0; i < m->count; i++) {
+        struct stream_member *who = m->list[i];
+        who->quiet_from = last + 1; /* the sequences from there on will be used again */
+        if (who->first_new > last)
+            who->first_new = last + 1;
+        who->ops->rewound(who->consumer, last, now);
+    }
 }
 
 void members_tell(struct stream *s, int64_t now)

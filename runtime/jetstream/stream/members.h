@@ -14,6 +14,8 @@ struct stream_member {
     void *consumer;
     uint64_t first_new; /* the first message that matches and that it has not been woken for; 0: none */
     uint64_t last_new;
+    /* No message from here up to first_new matches, or up to the stream's end when first_new is 0. */
+    uint64_t quiet_from;
     struct stream_member *next_new; /* of those with one */
 };
 

@@ -154,7 +154,8 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
     if (rc == STORE_OK && r->last_by_subj.len > 0)
         rc = store_load_last(s->store, r->last_by_subj, m);
     else if (rc == STORE_OK && r->next_by_subj.len > 0)
-        rc = store_next(s->store, (struct store_filter){&r->next_by_subj, 1}, from, m, NULL);
+        rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, from, m,
+                        NULL);
     else if (rc == STORE_OK && r->start_time != STORE_TIME_NONE)
         rc = store_next(s->store, STORE_ALL, from, m, NULL);
     else if (rc == STORE_OK)

@@ -103,6 +103,8 @@ struct stream_consumer_ops {
     /* Messages through stream_visible may be delivered, and one that the consumer has not been woken for
      * matches its filters. Called from stream_turn, once for all new messages of a turn. */
     void (*wake)(void *consumer);
+    /* Before wake: no message in from..before-1 matches its filters. May be NULL. */
+    void (*no_match)(void *consumer, uint64_t from, uint64_t before);
     /* What the store was asked for has been fetched. Told to all consumers; may be NULL. */
     void (*fetched)(void *consumer);
     /* Must the message stay because of it? Asked only when its filters match (semantics 12.2). */

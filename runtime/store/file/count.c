@@ -169,6 +169,7 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
         if (w == NULL)
             return STORE_NO_MEMORY;
         w->counts = true;
+        w->filter.index = filter.index;
         w->first = w->at = walk.first;
         w->last = walk.last;
         w->leave_out = walk.leave_out;
@@ -200,7 +201,7 @@ enum store_rc fs_filtered_state(struct store *s, slice filter, uint64_t from, st
         *st = (struct store_subject_state){0, fs->first, fs->last};
         return STORE_OK;
     }
-    struct store_filter f = {&filter, filter.len > 0};
+    struct store_filter f = {.subjects = &filter, .count = filter.len > 0};
     struct store_msg m;
     enum store_rc rc = store_pending(s, f, from, false, &st->msgs);
     if (rc != STORE_OK || st->msgs == 0)

@@ -4,7 +4,7 @@ struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
 {
     if (f.count == 0)
         return (struct matcher){.kind = MATCH_ALL};
-    for (size_t i = 0; i < f.count; i++) {
+    for (size_t i = 0; f.index == NULL && i < f.count; i++) {
         if (f.subjects[i].len == 0 || slice_eq_str(f.subjects[i], ">"))
             return (struct matcher){.kind = MATCH_ALL};
     }

@@ -26,7 +26,7 @@ static inline bool matcher_takes(const struct matcher *m, slice subject)
     case MATCH_SET:
         break;
     }
-    return store_subject_matches_any(subject, m->set.subjects, m->set.count);
+    return store_filter_matches(m->set, subject);
 }
 
 /* Rules out places of a block by their signatures. Zeroed but for the matcher at first. */

@@ -247,7 +247,7 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         if (all && (below == 0 || below > fs->last))
             return budget == STORE_AT_ONCE ? fs_purge_all(fs, below, &c->count)
                                            : fs_purge_all_first(fs, below, c);
-        struct store_work w = {.filter = {&subject, !all}};
+        struct store_work w = {.filter = {.subjects = &subject, .count = !all}};
         if (!plan(fs, below, all ? 0 : keep, &w))
             return STORE_OK;
         c->work = work_begin(&fs->works, w.filter);

@@ -187,7 +187,7 @@ enum store_rc fs_subjects(struct store *s, slice filter, store_subject_fn fn, vo
     struct subject_visit v = {fs, fn, ctx, STORE_OK};
     if (fs->subjects == NULL)
         return STORE_OK;
-    enum store_rc rc = resolve(fs, (struct store_filter){&filter, 1},
+    enum store_rc rc = resolve(fs, (struct store_filter){.subjects = &filter, .count = 1},
                                (struct loose_ends){.firsts = true, .most = UINT64_MAX});
     if (rc != STORE_OK)
         return rc;

@@ -116,7 +116,7 @@ enum store_rc fs_load_last(struct store *s, slice filter, struct store_msg *m)
         enum store_rc rc = fs->last == 0 ? STORE_NOT_FOUND : fs_load(s, fs->last, m);
         return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
     }
-    struct store_filter f = {&filter, 1};
+    struct store_filter f = {.subjects = &filter, .count = 1};
     enum store_rc rc = load_last_of(fs, filter, m);
     if (rc == STORE_EOF) /* a pattern, or damage: then the one before it is the last */
         rc = fs_prev(s, f, fs->last, m, NULL);

@@ -25,7 +25,7 @@ struct search {
 
 static struct store_filter filter_of(const struct matcher *m)
 {
-    return m->kind == MATCH_LITERAL ? (struct store_filter){&m->literal, 1} : m->set;
+    return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
 }
 
 static bool is_over(const struct search *s)

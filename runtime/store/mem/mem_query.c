@@ -144,6 +144,7 @@ static struct store_work *begin_walk(struct mem_store *ms, const struct mem_filt
     if (w == NULL) /* then at once */
         return NULL;
     w->counts = true;
+    w->filter.index = filter.index;
     w->leave_out = head < tail;
     w->first = w->at = w->leave_out ? ms->first : from;
     w->last = w->leave_out ? from - 1 : ms->last;
@@ -190,7 +191,7 @@ enum store_rc mem_pending(struct store *s, struct store_filter filter, uint64_t 
 
 enum store_rc mem_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
-    struct store_filter f = {&filter, 1};
+    struct store_filter f = {.subjects = &filter, .count = 1};
     struct store_msg m;
     *st = (struct store_subject_state){0};
     enum store_rc rc = store_pending(s, f, from, false, &st->msgs);

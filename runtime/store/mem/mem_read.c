@@ -10,7 +10,7 @@ struct mem_filter mem_filter_of(const struct mem_store *ms, struct store_filter 
     struct mem_filter all = {.kind = MEM_ALL};
     if (f.count == 0)
         return all;
-    for (size_t i = 0; i < f.count; i++) {
+    for (size_t i = 0; f.index == NULL && i < f.count; i++) {
         if (f.subjects[i].len == 0 || slice_eq_str(f.subjects[i], ">"))
             return all;
     }
@@ -33,7 +33,7 @@ bool mem_filter_takes(const struct mem_filter *f, slice subject)
     case MEM_SET:
         break;
     }
-    return store_subject_matches_any(subject, f->set.subjects, f->set.count);
+    return store_filter_matches(f->set, subject);
 }
 
 /* From both ends at once: the shorter way decides the cost. */
@@ -196,7 +196,7 @@ enum store_rc mem_load_last(struct store *s, slice filter, struct store_msg *m)
     if (filter.len == 0 || slice_eq_str(filter, ">"))
         rc = ms->msgs == 0 ? STORE_NOT_FOUND : mem_load(s, ms->last, m);
     else
-        rc = mem_prev(s, (struct store_filter){&filter, 1}, ms->last, m, NULL);
+        rc = mem_prev(s, (struct store_filter){.subjects = &filter, .count = 1}, ms->last, m, NULL);
     return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
 }
 

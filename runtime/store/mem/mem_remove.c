@@ -205,7 +205,8 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
     slice subject = any ? SLICE_LIT(">") : filter;
     enum store_rc rc = STORE_OK;
     if (c->work == NULL)
-        rc = plan_purge(ms, (struct store_filter){&subject, !all}, below, all ? 0 : keep, c);
+        rc = plan_purge(ms, (struct store_filter){.subjects = &subject, .count = !all}, below, all ? 0 : keep,
+                        c);
     if (rc != STORE_OK)
         return rc == STORE_EOF ? STORE_OK : rc;
     struct store_work *w = c->work;
