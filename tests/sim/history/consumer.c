@@ -331,7 +331,7 @@ static bool may_change_filter(const struct play *p, int i, unsigned filter)
     const struct model_consumer *c = &s->consumers[i];
     if (p->readers[i].start_vague || p->readers[i].lasts_through > 0 || overlaps_in_work_queue(p, i, filter))
         return false;
-    if (p->target->reference && filter == MODEL_ALL) /* the Go server goes on counting by the old filter */
+    if (p->target->reference && filter == MODEL_ALL) /* the Go server miscounts from then on */
         return false;
     for (unsigned seq = 1; seq <= s->last && !model_awaits(s, c, seq); seq++) {
         bool matters = c->records[seq].state == MODEL_UNSEEN || s->config.retention != MODEL_LIMITS ||

@@ -96,7 +96,7 @@ const struct history_target *history_sim_target(uint64_t seed)
     w.target = (struct history_target){.ctx = &w,
                                        .replicas = cluster ? SERVERS_MAX : 1,
                                        .tick = seed % 3 == 0 ? 0 : (cluster ? 200 : 100) * SECOND,
-                                       .timeout = (cluster ? 60 : 15) * SECOND,
+                                       .timeout = 15 * SECOND,
                                        .open = open_world,
                                        .close = close_world,
                                        .restart = restart,

@@ -96,7 +96,7 @@ static bool may_have_interest_retention(const struct play *p)
             return false;
     }
     return !has_copy(p) &&
-           !p->target->reference; /* the Go server keeps what matches no consumer for minutes */
+           !p->target->reference; /* the Go server keeps what matches no consumer */
 }
 
 void step_update_stream(struct play *p)
@@ -174,8 +174,7 @@ static void draw_headers(struct play *p, struct outgoing *o)
 {
     struct model_msg *m = &o->msg;
     m->rollup = !one_in(p, 12) ? MODEL_NO_ROLLUP : one_in(p, 4) ? MODEL_ROLLUP_ALL : MODEL_ROLLUP_SUBJECT;
-    if (go_mishandles_purge(p, m->rollup == MODEL_ROLLUP_SUBJECT) ||
-        (p->target->reference && p->stream.config.retention == MODEL_INTEREST))
+    if (go_mishandles_purge(p, m->rollup == MODEL_ROLLUP_SUBJECT))
         m->rollup = MODEL_NO_ROLLUP;
     if (m->rollup != MODEL_NO_ROLLUP)
         add(o->headers, "Nats-Rollup: %s\r\n", m->rollup == MODEL_ROLLUP_ALL ? "all" : "sub");
