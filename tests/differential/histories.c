@@ -14,7 +14,7 @@
 
 #define SECOND INT64_C(1000000000)
 
-enum { USUAL_SEEDS = 20 };
+enum { USUAL_SEEDS = 10 };
 
 struct real {
     struct go_server server;

@@ -27,9 +27,7 @@ static bool needs(void *member, uint64_t seq)
     const struct consumer_state *s = state_of(g);
     if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
         return true;
-    if (g->options.policy.ack == CONSUMER_ACK_EXPLICIT)
-        return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
-    return seq > floor_of(member);
+    return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
 }
 
 /* The rest is for the one who delivers; what he makes of it comes to the others by the log. */

@@ -10,9 +10,7 @@ bool consumer_needs(const struct consumer *c, uint64_t seq)
     const struct consumer_state *s = state_of(c);
     if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
         return true;
-    if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT)
-        return seq >= c->next || seqmap_get(&s->pending, seq) != NULL;
-    return seq > consumer_floor(c);
+    return seq >= c->next || seqmap_get(&s->pending, seq) != NULL;
 }
 
 /* The stored floor stays behind where nothing is pending: what was passed over needs no ack. */
@@ -163,6 +161,8 @@ void consumer_thinned(struct consumer *c, int64_t now)
 void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
+    if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
+        last = c->config.opt_start_seq - 1;
     if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
         say(c, 2, "delivered sequence %llu past last stream sequence of %llu", (unsigned long long)delivered,
             (unsigned long long)last);

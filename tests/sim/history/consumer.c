@@ -420,6 +420,7 @@ void step_reset(struct play *p)
     }
     model_reset(s, c, at);
     r->retry_lost = false;
+    r->was_reset = true;
     r->highest_ack = 0;
     r->flow[0] = '\0';
     touch(p);
@@ -453,8 +454,11 @@ bool prepare_consumers_for_restart(struct play *p)
         if (r->retry_lost && model_in_state(c, MODEL_DUE) > 0)
             fetch(p, i, model_in_state(c, MODEL_DUE));
         r->retry_lost = false;
-        if (p->target->reference &&
-            model_in_state(c, MODEL_EXHAUSTED) > 0) /* it may forget one at the floor */
+        /* The Go server may forget an exhausted message at the floor, or a reset that met another write. */
+        if (p->target->reference && c->exists && (model_in_state(c, MODEL_EXHAUSTED) > 0 || r->was_reset))
+            return false;
+        /* At a start, a reset past the stream's end looks like a stream that has lost its end. */
+        if (r->was_reset && c->records[p->stream.last + 1].state == MODEL_SKIPPED)
             return false;
     }
     stop_listening(p);

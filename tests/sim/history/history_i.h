@@ -27,10 +27,11 @@ struct delivery {
 /* The client's side of a consumer. */
 struct reader {
     bool push;
-    bool listening;   /* it subscribes to the deliver subject, or has a long pull request open */
-    bool retry_lost;  /* a message is due in the leader's memory only: it was rejected, or its timer restarted
-                       */
-    bool start_vague; /* servers may start anywhere before the first match */
+    bool listening;  /* it subscribes to the deliver subject, or has a long pull request open */
+    bool retry_lost; /* a message is due in the leader's memory only: it was rejected, or its timer restarted
+                      */
+    bool was_reset;
+    bool start_vague;       /* servers may start anywhere before the first match */
     unsigned lasts_through; /* the stream's last sequence when a last_per_subject consumer was created */
     unsigned highest_ack;   /* consumer sequence */
     char start_time[48];

@@ -95,8 +95,7 @@ static bool may_have_interest_retention(const struct play *p)
             c->records[p->stream.last + 1].state == MODEL_SKIPPED)
             return false;
     }
-    return !has_copy(p) &&
-           !p->target->reference; /* the Go server keeps what matches no consumer */
+    return !has_copy(p) && !p->target->reference; /* the Go server keeps what matches no consumer */
 }
 
 void step_update_stream(struct play *p)
