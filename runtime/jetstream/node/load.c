@@ -106,7 +106,8 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 {
     struct store_state st;
     store_state(stream_store(h->engine), &st);
-    if (h->replica == NULL && consumer_store_state(consumer_state_store(c))->delivered.stream > st.last)
+    const struct consumer_state *s = consumer_store_state(consumer_state_store(c));
+    if (h->replica == NULL && (s->delivered.stream > st.last || s->lasts_through > st.last))
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
