@@ -63,6 +63,7 @@ static const struct flag_name {
     {"jetstream", FLAG_JETSTREAM, BOOLEAN},
     {"sd", FLAG_STORE_DIR, TEXT},
     {"store_dir", FLAG_STORE_DIR, TEXT},
+    {"mqtt", FLAG_MQTT, INTEGER},
     {"user", FLAG_USER, TEXT},
     {"pass", FLAG_PASS, TEXT},
     {"auth", FLAG_AUTH, TEXT},
@@ -323,6 +324,23 @@ static void apply_number(const struct flags *f, enum flag_id id, int64_t *to)
         *to = f->values[id].number;
 }
 
+/* --mqtt supplies what a broker needs. A server that joins others must get its unique name from its operator.
+ */
+static void apply_mqtt(const struct flags *f, struct options *o)
+{
+    bool joins = o->cluster.port != 0 || f->values[FLAG_CLUSTER].set || o->gateway.name.len > 0 ||
+                 o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
+    if (!f->values[FLAG_MQTT].set || f->values[FLAG_MQTT].number == 0)
+        return;
+    o->mqtt.l.port = opt_port(f->values[FLAG_MQTT].number);
+    o->jetstream.enabled = o->jetstream.enabled || o->mqtt.js_domain.len == 0;
+    apply_text(f, FLAG_HOST, &o->mqtt.l.host);
+    if (o->mqtt.l.host.len == 0)
+        o->mqtt.l.host = o->host;
+    if (o->server_name.len == 0 && !joins)
+        o->server_name = SLICE_LIT("midge");
+}
+
 void flags_apply(const struct flags *f, struct options *o)
 {
     apply_text(f, FLAG_HOST, &o->host);
@@ -334,6 +352,7 @@ void flags_apply(const struct flags *f, struct options *o)
         o->https_port = opt_port(f->values[FLAG_HTTPS_PORT].number);
     if (f->values[FLAG_PROFILE].set && f->values[FLAG_PROFILE].number != 0)
         o->prof_port = opt_port(f->values[FLAG_PROFILE].number);
+    apply_mqtt(f, o);
     apply_bool(f, FLAG_JETSTREAM, &o->jetstream.enabled);
     apply_text(f, FLAG_STORE_DIR, &o->jetstream.store_dir);
     apply_text(f, FLAG_NAME, &o->server_name);

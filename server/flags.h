@@ -40,6 +40,7 @@ enum flag_id {
     FLAG_MAX_TRACED_MSG_LEN,
     FLAG_JETSTREAM,
     FLAG_STORE_DIR,
+    FLAG_MQTT,
     FLAG_USER,
     FLAG_PASS,
     FLAG_AUTH,

@@ -42,6 +42,7 @@ const char flags_usage[] =
     "JetStream Options:\n"
     "    -js, --jetstream                 Enable JetStream functionality\n"
     "    -sd, --store_dir <dir>           Set the storage directory\n"
+    "        --mqtt <port>                Accept MQTT clients on this port; enables JetStream\n"
     "\n"
     "Authorization Options:\n"
     "        --user <user>                User required for connections\n"
