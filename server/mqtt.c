@@ -48,6 +48,9 @@ static struct mqtt_settings settings_of(const struct options *o)
         .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * SECOND,
         .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 5 * SECOND,
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
+        .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
+        .alone = o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
+                 o->leafnodes.remote_count == 0,
         .replicas = replicas_of(o),
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,

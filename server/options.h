@@ -219,9 +219,9 @@ struct opt_websocket {
 };
 
 struct opt_mqtt {
-    struct opt_listener l;               /* first */
-    int64_t ack_wait_ns, api_timeout_ns; /* 0: the default */
-    int64_t max_ack_pending;             /* the same */
+    struct opt_listener l;                /* first */
+    int64_t ack_wait_ns, api_timeout_ns;  /* 0: the default */
+    int64_t max_ack_pending, max_filters; /* the same */
     slice js_domain;
     int64_t stream_replicas;
     bool consumer_memory_storage;

@@ -64,7 +64,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
 
 /* ---- lame duck mode ---- */
 
-static void on_duck_done(void *ctx)
+static void finish(void *ctx)
 {
     struct server *s = ctx;
     system_tell_shutdown(s->system);
@@ -86,7 +86,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
-    s->duck.done = on_duck_done;
+    s->duck.done = finish;
     s->duck.ctx = s;
     lame_duck_start(&s->duck);
 }
@@ -107,12 +107,14 @@ bool server_in_lame_duck(const struct server *s)
 
 /* ---- the last word ---- */
 
+/* MQTT sessions are saved while JetStream and the routes still work. */
 static void run_end(struct net_task *task, struct net_loop *l)
 {
     struct server *s = ((struct control_task *)task)->server;
-    (void)l;
-    system_tell_shutdown(s->system);
-    s->config.done(s->config.ctx, 0);
+    if (s->mqtt != NULL)
+        mqtt_host_end(mqtt_server_host(s->mqtt), l, finish, s);
+    else
+        finish(s);
 }
 
 void server_end(struct server *s)

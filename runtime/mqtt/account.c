@@ -1,12 +1,12 @@
 /* What MQTT keeps for an account: its streams, made at the first login, its sessions and retained messages.
  */
-#include "mqtt/job.h"
+#include "mqtt/reaper.h"
+#include "mqtt/retained.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ERR_STREAM_NOT_FOUND 10059
-#define ERR_NAME_IN_USE      10058
+#define ERR_NAME_IN_USE 10058
 
 /* The streams in the order in which they are looked for. */
 struct stream_spec {
@@ -33,6 +33,12 @@ static void run_waiter(struct net_task *task, struct net_loop *l)
     w->fn(w->ctx);
 }
 
+void mqtt_wake(struct mqtt_waiter *w)
+{
+    w->task.fn = run_waiter;
+    net_post(w->loop, &w->task);
+}
+
 static void end_building(struct mqtt_account *a, const char *error)
 {
     pthread_mutex_lock(&a->lock);
@@ -43,10 +49,11 @@ static void end_building(struct mqtt_account *a, const char *error)
     pthread_mutex_unlock(&a->lock);
     while (w != NULL) {
         struct mqtt_waiter *next = w->next;
-        w->task.fn = run_waiter;
-        net_post(w->loop, &w->task);
+        mqtt_wake(w);
         w = next;
     }
+    if (error == NULL)
+        mqtt_reaper_start(a->reaper);
 }
 
 /* ---- the streams ---- */
@@ -94,13 +101,17 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
     bool ok = mqtt_read_answer(r, &answer) && mqtt_has_part(&answer, answer.has_config);
     int64_t code = answer.error.err_code;
-    bool missing = !ok && !b->creating && code == ERR_STREAM_NOT_FOUND;
+    bool missing = !ok && !b->creating && code == MQTT_JS_NO_STREAM;
     if (!ok && !missing && !(b->creating && code == ERR_NAME_IN_USE))
         snprintf(error, sizeof error, "%s %s stream for account \"%.*s\": %s",
                  b->creating ? "create" : "lookup", specs[b->at].what, LOG_SLICE(a->account->name),
                  mqtt_error_text(&answer.error, why));
     if (ok && !b->creating)
         compare_replicas(a, &specs[b->at], answer.config.replicas);
+    if (ok && answer.state.messages > 0) {
+        a->had_records = a->had_records || strcmp(specs[b->at].name, "$MQTT_sess") == 0;
+        a->had_staged = a->had_staged || strcmp(specs[b->at].name, "$MQTT_qos2in") == 0;
+    }
     free(answer.memory);
     if (error[0] != '\0') {
         end_building(a, error);
@@ -119,69 +130,12 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
         ask_next(a);
 }
 
-static void on_retained_consumer(void *ctx, const struct mqtt_reply *r)
-{
-    struct mqtt_account *a = ctx;
-    struct mqtt_js_answer answer;
-    char error[MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
-    bool ok = mqtt_read_answer(r, &answer) && mqtt_has_part(&answer, answer.has_config);
-    snprintf(error, sizeof error, "create retained messages consumer for account \"%.*s\": %s",
-             LOG_SLICE(a->account->name), mqtt_error_text(&answer.error, why));
-    atomic_store(&a->kept_wanted, answer.num_pending > 0);
-    free(answer.memory);
-    end_building(a, ok ? NULL : error);
-}
-
-/* That of an older server of this name. */
-static void drop_old_consumer(struct mqtt_account *a, struct net_loop *l)
-{
-    char subject[2 * MQTT_NAME];
-    int n = snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE.$MQTT_rmsgs.$MQTT_rmsgs_%s",
-                     a->host->node);
-    mqtt_tell(a, l, slice_make(subject, (size_t)n), SLICE_EMPTY, SLICE_EMPTY);
-}
-
-/* Who follows the retained messages of all servers. */
-static void ask_retained_consumer(struct mqtt_account *a)
-{
-    char body[512], token[MQTT_TOKEN + 1], deliver[MQTT_NAME];
-    struct net_loop *l = a->building.loop;
-    mqtt_token(a->host, token);
-    snprintf(deliver, sizeof deliver, "$MQTT.sub.%s", token);
-    struct sub *sub =
-        sub_new(slice_str(deliver), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->retained);
-    if (sub == NULL) {
-        end_building(a, "out of memory");
-        return;
-    }
-    a->retained.take = mqtt_retained_take;
-    delivery_set_kind(sub, DELIVERY_SERVICE);
-    if (sublist_insert(a->account->sublist, &l->reader, sub) < 0) {
-        sub_free(sub);
-        end_building(a, "out of memory");
-        return;
-    }
-    int n = snprintf(
-        body, sizeof body,
-        "{\"stream_name\":\"$MQTT_rmsgs\",\"config\":{\"name\":\"$MQTT_rmsgs_%s\","
-        "\"deliver_policy\":\"all\",\"ack_policy\":\"none\",\"filter_subject\":\"$MQTT.rmsgs.\\u003e\","
-        "\"replay_policy\":\"instant\",\"deliver_subject\":\"%s\","
-        "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
-        token, deliver);
-    drop_old_consumer(a, l);
-    const struct mqtt_question q = {.kind = "CC",
-                                    .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE.$MQTT_rmsgs"),
-                                    .body = slice_make(body, (size_t)n)};
-    if (!mqtt_ask(a, l, &q, on_retained_consumer, a))
-        end_building(a, "out of memory");
-}
-
 static void ask_next(struct mqtt_account *a)
 {
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[1024];
     if (b->at == SPECS) {
-        ask_retained_consumer(a);
+        mqtt_retained_load(a, b->loop, end_building);
         return;
     }
     const struct stream_spec *s = &specs[b->at];
@@ -255,15 +209,17 @@ static struct mqtt_account *new_account(struct mqtt_host *h, struct account *acc
     a->host = h;
     a->account = account_ref(account);
     pthread_mutex_init(&a->lock, NULL);
+    a->sessions.seed = h->seed;
+    a->retained = mqtt_retained_new(a);
+    a->reaper = mqtt_reaper_new(a);
     if (a->account != NULL)
         choose_domain(a);
-    if (a->account != NULL && mqtt_calls_open(a, r) && mqtt_rivals_open(a, r))
+    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_calls_open(a, r) &&
+        mqtt_rivals_open(a, r))
         return a;
     if (a->account != NULL && a->heard != NULL)
         sublist_remove(a->account->sublist, r, a->heard);
-    account_unref(a->account, r);
-    pthread_mutex_destroy(&a->lock);
-    free(a);
+    mqtt_account_free(a, r);
     return NULL;
 }
 
@@ -285,102 +241,9 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r)
 {
     mqtt_migration_free(a);
-    for (size_t i = 0; i < MQTT_BUCKETS; i++) {
-        while (a->sessions[i] != NULL) {
-            struct mqtt_session *next = a->sessions[i]->next;
-            mqtt_session_end(a->sessions[i]);
-            a->sessions[i] = next;
-        }
-        while (a->kept[i] != NULL) {
-            struct mqtt_retained *next = a->kept[i]->next;
-            mqtt_retained_free(a->kept[i]);
-            a->kept[i] = next;
-        }
-    }
+    mqtt_reaper_free(a->reaper);
+    mqtt_retained_free(a->retained);
     account_unref(a->account, r);
     pthread_mutex_destroy(&a->lock);
     free(a);
-}
-
-/* ---- sessions ---- */
-
-static struct mqtt_session **bucket_of(struct mqtt_account *a, const char *hash)
-{
-    unsigned n = 0;
-    for (int i = 0; i < MQTT_HASH; i++)
-        n = n * 31 + (uint8_t)hash[i];
-    return &a->sessions[n % MQTT_BUCKETS];
-}
-
-struct mqtt_session *mqtt_session_of(struct mqtt_account *a, slice client_id)
-{
-    char hash[MQTT_HASH + 1];
-    mqtt_hash(client_id, hash);
-    struct mqtt_session **bucket = bucket_of(a, hash);
-    pthread_mutex_lock(&a->lock);
-    struct mqtt_session *s = *bucket;
-    while (s != NULL && !slice_eq_str(client_id, s->id))
-        s = s->next;
-    if (s == NULL && (s = mqtt_session_new(a, client_id)) != NULL) {
-        s->listed = true;
-        s->next = *bucket;
-        *bucket = s;
-    }
-    if (s != NULL)
-        mqtt_session_ref(s);
-    pthread_mutex_unlock(&a->lock);
-    return s;
-}
-
-struct mqtt_session *mqtt_session_by_hash(struct mqtt_account *a, slice hash)
-{
-    char text[MQTT_HASH + 1];
-    snprintf(text, sizeof text, "%.*s", LOG_SLICE(hash));
-    pthread_mutex_lock(&a->lock);
-    struct mqtt_session *s = *bucket_of(a, text);
-    while (s != NULL && strcmp(s->hash, text) != 0)
-        s = s->next;
-    if (s != NULL)
-        mqtt_session_ref(s);
-    pthread_mutex_unlock(&a->lock);
-    return s;
-}
-
-bool mqtt_session_retire(struct mqtt_session *s, bool entered)
-{
-    struct mqtt_account *a = s->account;
-    pthread_mutex_lock(&a->lock);
-    bool wanted = s->listed && s->busy && !entered, listed = s->listed && !wanted;
-    if (listed) {
-        struct mqtt_session **at = bucket_of(a, s->hash);
-        while (*at != s)
-            at = &(*at)->next;
-        *at = s->next;
-        s->listed = false;
-    }
-    pthread_mutex_unlock(&a->lock);
-    if (listed)
-        mqtt_session_drop(s);
-    return !wanted;
-}
-
-void mqtt_session_unlist(struct mqtt_session *s)
-{
-    (void)mqtt_session_retire(s, true);
-}
-
-bool mqtt_session_enter(struct mqtt_session *s)
-{
-    pthread_mutex_lock(&s->account->lock);
-    bool mine = !s->busy && s->listed; /* one that is over is nobody's any more */
-    s->busy = s->busy || mine;
-    pthread_mutex_unlock(&s->account->lock);
-    return mine;
-}
-
-void mqtt_session_leave(struct mqtt_session *s)
-{
-    pthread_mutex_lock(&s->account->lock);
-    s->busy = false;
-    pthread_mutex_unlock(&s->account->lock);
 }

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct mqtt_call {
-    struct mqtt_call *next;
+    struct mqtt_link link; /* first */
     uint64_t id;
     struct net_loop *loop;
     struct mqtt_host *host;
@@ -32,16 +32,10 @@ struct came {
 
 static struct mqtt_call *take_out(struct mqtt_call_list *list, uint64_t id)
 {
-    for (struct mqtt_call **at = &list->first; *at != NULL; at = &(*at)->next) {
-        struct mqtt_call *call = *at;
-        if (call->id == id) {
-            *at = call->next;
-            if (call->next == NULL)
-                list->end = at;
-            return call;
-        }
-    }
-    return NULL;
+    struct mqtt_call *call = mqtt_table_find(&list->open, slice_make(&id, sizeof id));
+    if (call != NULL)
+        mqtt_table_remove(&list->open, &call->link);
+    return call;
 }
 
 static void answer(struct mqtt_call *call, const struct mqtt_reply *r)
@@ -70,8 +64,11 @@ void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l)
 {
     struct mqtt_call_list *list = &h->calls[l->index];
     const struct mqtt_reply none = {.failed = "server shutdown"};
-    while (list->first != NULL)
-        answer(take_out(list, list->first->id), &none);
+    list->stopped = true;
+    for (struct mqtt_link *item = mqtt_table_take_all(&list->open), *next; item != NULL; item = next) {
+        next = item->next;
+        answer(MQTT_OWNER(item, struct mqtt_call, link), &none);
+    }
 }
 
 /* ---- answers ---- */
@@ -106,6 +103,8 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
     struct mqtt_account *a = (struct mqtt_account *)(void *)s;
     uint64_t loop, id;
     (void)from;
+    if (mqtt_take_peer_request(a, d->loop, m))
+        return DELIVERY_YES;
     if (m->subject.len < MQTT_TOKEN)
         return DELIVERY_NO;
     slice token = slice_from(m->subject, m->subject.len - MQTT_TOKEN);
@@ -118,7 +117,6 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
     *k = (struct came){.task = {.fn = on_came}, .host = a->host, .id = id, .len = m->data.len};
     if (m->data.len > 0)
         memcpy(k->data, m->data.ptr, m->data.len);
-    (void)d;
     net_post(&a->host->clients->loops->loops[loop], &k->task);
     return DELIVERY_YES;
 }
@@ -135,6 +133,20 @@ static void tell(const struct origin_client *who, struct client_info *out)
     out->start = time_text_local(a->since, out->start_text);
 }
 
+struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
+                           struct delivery_service *service)
+{
+    struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)service);
+    if (sub == NULL)
+        return NULL;
+    delivery_set_kind(sub, DELIVERY_SERVICE);
+    delivery_set_born(sub, a->host->clients->env);
+    if (sublist_insert(a->account->sublist, r, sub) == 0)
+        return sub;
+    sub_free(sub);
+    return NULL;
+}
+
 bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r)
 {
     char subject[MQTT_NAME];
@@ -143,18 +155,8 @@ bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r)
     a->who = (struct origin_client){.cid = atomic_fetch_add(&clients->next_cid, 1), .tell = tell};
     a->answers.take = take_answer;
     int n = snprintf(subject, sizeof subject, "$MQTT.JSA.%s.>", a->host->node);
-    struct sub *sub =
-        sub_new(slice_make(subject, (size_t)n), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->answers);
-    if (sub == NULL)
-        return false;
-    delivery_set_kind(sub, DELIVERY_SERVICE);
-    delivery_set_born(sub, clients->env);
-    if (sublist_insert(a->account->sublist, r, sub) == 0) {
-        a->heard = sub;
-        return true;
-    }
-    sub_free(sub);
-    return false;
+    a->heard = mqtt_subscribe(a, r, slice_make(subject, (size_t)n), &a->answers);
+    return a->heard != NULL;
 }
 
 /* ---- questions ---- */
@@ -167,12 +169,6 @@ static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct messa
     delivery_map(d, a->account, m); /* JetStream may be elsewhere */
     message_sizes(m, &sizes);
     return m->subject.len == 0 ? 0 : delivery_publish(d, &from, a->account, m);
-}
-
-void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body)
-{
-    struct message m = {.subject = subject, .hdr = hdr, .data = body};
-    publish(a, l, &m);
 }
 
 /* Where a question to JetStream's API goes: that of the domain, if one is configured. To be freed when it is
@@ -190,6 +186,32 @@ static slice addressed(const struct mqtt_account *a, slice subject)
     return slice_make(text, (size_t)n);
 }
 
+static void send_unawaited(struct mqtt_account *a, struct net_loop *l, struct message *m)
+{
+    slice given = m->subject, subject = addressed(a, given);
+    m->subject = subject;
+    if (subject.len > 0 && !a->host->calls[l->index].stopped)
+        publish(a, l, m);
+    if (subject.len > 0 && subject.ptr != given.ptr)
+        free((void *)(uintptr_t)subject.ptr);
+}
+
+void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body)
+{
+    send_unawaited(a, l, &(struct message){.subject = subject, .hdr = hdr, .data = body});
+}
+
+void mqtt_tell_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body)
+{
+    send_unawaited(a, l, &(struct message){.subject = subject, .reply = reply, .data = body});
+}
+
+slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])
+{
+    snprintf(out, MQTT_NAME, "{\"seq\":%llu,\"no_erase\":true}", (unsigned long long)seq);
+    return slice_str(out);
+}
+
 /* A call with what is to be said when nobody answers. NULL: out of memory. */
 static struct mqtt_call *new_call(const struct mqtt_question *q, slice reply)
 {
@@ -199,7 +221,7 @@ static struct mqtt_call *new_call(const struct mqtt_question *q, slice reply)
     struct mqtt_call *call = malloc(sizeof *call + room);
     if (call == NULL)
         return NULL;
-    *call = (struct mqtt_call){.next = NULL};
+    *call = (struct mqtt_call){.id = 0};
     call->about[0] = '\0';
     if (!pipelined)
         snprintf(call->about, room, format, q->kind, LOG_SLICE(q->subject), LOG_SLICE(reply));
@@ -257,6 +279,8 @@ bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_ques
     struct mqtt_call_list *list = &h->calls[l->index];
     char room[2 * MQTT_NAME + MQTT_TOKEN];
     struct codec_out on_stack = codec_out_on(room, sizeof room);
+    if (list->stopped)
+        return false;
     slice subject = addressed(a, q->subject);
     bool copied = subject.ptr != q->subject.ptr;
     uint64_t id = ++list->last_id;
@@ -272,21 +296,20 @@ bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_ques
     call->host = h;
     call->answer = fn;
     call->ctx = ctx;
-    call->asked = l->now;
-    if (list->first == NULL)
-        list->end = &list->first;
-    *list->end = call; /* answers come in the order of the questions, mostly */
-    list->end = &call->next;
+    call->asked = env_mono_ns(l->env); /* the turn may have begun long ago */
+    mqtt_table_add(&list->open, &call->link, slice_make(&call->id, sizeof call->id));
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct message m = {.subject = subject,
                         .reply = reply,
                         .hdr = q->hdr.len > 0 ? q->hdr : who_asks(a, &hdr),
                         .data = q->body};
-    publish(a, l, &m);
+    int64_t timeout = q->timeout > 0 ? q->timeout : mqtt_settings_now(h).api_timeout;
+    if (publish(a, l, &m) == 0 && q->timeout > 0)
+        timeout = 0;
     free(hdr.ptr);
     if (copied)
         free((void *)(uintptr_t)subject.ptr);
-    net_arm(l, &call->timer, l->now + mqtt_settings_now(h).api_timeout, on_timeout, call);
+    net_arm(l, &call->timer, call->asked + timeout, on_timeout, call);
     return true;
 }
 
@@ -317,7 +340,24 @@ static const struct codec_json_field config_fields[] = {
 static const struct codec_json_table config_table =
     CODEC_JSON_TABLE("server.StreamConfig", struct mqtt_js_config, config_fields);
 
+static const struct codec_json_field position_fields[] = {
+    ROW(struct mqtt_js_position, consumer_seq, "consumer_seq", CODEC_JSON_T_UINT),
+    ROW(struct mqtt_js_position, stream_seq, "stream_seq", CODEC_JSON_T_UINT),
+};
+static const struct codec_json_table position_table =
+    CODEC_JSON_TABLE("server.SequenceInfo", struct mqtt_js_position, position_fields);
+
+static const struct codec_json_field state_fields[] = {
+    ROW(struct mqtt_js_state, messages, "messages", CODEC_JSON_T_UINT),
+    ROW(struct mqtt_js_state, last_seq, "last_seq", CODEC_JSON_T_UINT),
+};
+static const struct codec_json_table state_table =
+    CODEC_JSON_TABLE("server.StreamState", struct mqtt_js_state, state_fields);
+
 static const struct codec_json_field answer_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_answer, delivered, has_delivered, "delivered", 0, &position_table),
+    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_answer, state, has_state, "state", 0, &state_table),
+    ROW(struct mqtt_js_answer, num_ack_pending, "num_ack_pending", CODEC_JSON_T_UINT),
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_answer, error, has_error, "error", 0, &error_table),
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_answer, message, has_message, "message", 0, &message_table),
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_answer, config, has_config, "config", 0, &config_table),

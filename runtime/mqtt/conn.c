@@ -1,5 +1,5 @@
 /* An MQTT connection: packets in, and its end. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/session.h"
 
 #include "websocket/door.h"
 
@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TOPIC_ROOM 65560 /* of a PUBLISH beside its payload */
+#define CONNECT_MAX (512u << 10) /* bounds the memory of a connection that has not logged in */
+#define TOPIC_ROOM  65560        /* of a PUBLISH beside its payload */
 
 void mqtt_send(struct client *c, const void *bytes, size_t len)
 {
@@ -44,9 +45,10 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
 void mqtt_send_connack(struct client *c, bool present, uint8_t reason)
 {
     uint8_t properties[96], packet[112];
-    struct codec_mqtt_event ev = {.type = CODEC_MQTT_CONNACK,
-                                  .version = mqtt_is_v5(c) ? 5 : 4,
-                                  .connack = {.session_present = present, .reason = reason}};
+    struct codec_mqtt_event ev = {
+        .type = CODEC_MQTT_CONNACK,
+        .version = mqtt_is_v5(c) ? 5 : 4,
+        .connack = {.session_present = present && !mqtt_of(c)->parser.v31, .reason = reason}};
     if (mqtt_is_v5(c) && reason == MQTT_OK)
         ev.connack.properties = slice_make(properties, connack_properties(c, properties, sizeof properties));
     if (!mqtt_is_v5(c)) {
@@ -119,8 +121,9 @@ static void leave(struct client *c, const struct codec_mqtt_reason *r)
             mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "session that ends with its connection cannot be kept");
             return;
         }
-        m->session->clean = expiry.number == 0;
-        m->session->expiry = mqtt_expiry(expiry.number);
+        m->session->life.clean = expiry.number == 0;
+        m->session->life.expiry = mqtt_expiry(expiry.number);
+        m->session->changes++;
     }
     if (r->reason == MQTT_OK)
         mqtt_free_will(c);
@@ -156,16 +159,16 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
         mqtt_on_publish(c, &ev->publish);
         break;
     case CODEC_MQTT_PUBACK:
-        mqtt_on_puback(c, ev->ack.packet_id);
+        mqtt_queue_puback(mqtt_of(c)->session, ev->ack.packet_id);
         break;
     case CODEC_MQTT_PUBREC:
-        mqtt_on_pubrec(c, ev->ack.packet_id, ev->ack.reason);
+        mqtt_queue_pubrec(mqtt_of(c)->session, ev->ack.packet_id, ev->ack.reason);
         break;
     case CODEC_MQTT_PUBREL:
         mqtt_on_pubrel(c, ev->ack.packet_id);
         break;
     case CODEC_MQTT_PUBCOMP:
-        mqtt_on_pubcomp(c, ev->ack.packet_id);
+        mqtt_queue_pubcomp(mqtt_of(c)->session, ev->ack.packet_id);
         break;
     case CODEC_MQTT_SUBSCRIBE:
         mqtt_on_subscribe(c, &ev->filters);
@@ -214,6 +217,8 @@ static size_t on_bytes(struct client *c, slice all)
                                        client_max_payload(c) < CODEC_MQTT_LENGTH_MAX - TOPIC_ROOM
                                    ? client_max_payload(c) + TOPIC_ROOM
                                    : client_max_payload(c); /* as CONNACK has told MQTT 5 */
+        if (!m->parser.connected && m->parser.max_packet > CONNECT_MAX)
+            m->parser.max_packet = CONNECT_MAX;
         slice before = in;
         struct codec_mqtt parser = m->parser;
         enum codec_rc rc = codec_mqtt_next(&m->parser, &in, &ev);
@@ -239,6 +244,8 @@ static void on_keep_alive(void *ctx)
 {
     struct client *c = ctx;
     int64_t due = c->last_active + mqtt_of(c)->keep_alive;
+    if (c->conn.parked > 0) /* the server is not reading, so the silence is not the client's */
+        due = c->conn.loop->now + mqtt_of(c)->keep_alive;
     if (c->conn.loop->now >= due) {
         client_close(c, CLOSE_READ);
         return;
@@ -262,6 +269,7 @@ static void on_let_in(struct client *c)
 
 static void on_refused(struct client *c)
 {
+    mqtt_free_will(c);                          /* a user that was removed publishes nothing more */
     if (!mqtt_is_v5(c) || !mqtt_of(c)->greeted) /* DISCONNECT says it else */
         mqtt_send_connack(c, false, MQTT_NOT_AUTHORIZED);
     client_log(c, LOG_ERR, "unable to connect: authentication error");
@@ -315,10 +323,21 @@ static void last_words(struct client *c, enum close_reason why)
 
 static void on_leaving(struct client *c, enum close_reason why)
 {
-    (void)why;
+    struct mqtt *m = mqtt_of(c);
     mqtt_drop_acks(c);
     mqtt_proof_free(c);
-    mqtt_leave_session(c);
+    if (m->session == NULL)
+        return;
+    mqtt_session_close(m->session);
+    if (m->greeted)
+        mqtt_will_on_close(c, m->session, why);
+    m->session = NULL;
+}
+
+static void on_reauthorized(struct client *c)
+{
+    if (mqtt_of(c)->greeted && mqtt_of(c)->session != NULL)
+        mqtt_filters_authorize(mqtt_of(c)->session);
 }
 
 static void on_free(struct client *c)
@@ -333,6 +352,7 @@ static void on_free(struct client *c)
 static const struct client_speech speech = {.bytes = on_bytes,
                                             .let_in = on_let_in,
                                             .refused = on_refused,
+                                            .reauthorized = on_reauthorized,
                                             .last_words = last_words,
                                             .leaving = on_leaving,
                                             .free = on_free};
@@ -348,6 +368,7 @@ static struct client *new_client(struct mqtt_host *h)
     m->host = h;
     codec_mqtt_init(&m->parser, CODEC_MQTT_FROM_CLIENT);
     m->parser.accept_v5 = !mqtt_settings_now(h).no_v5;
+    m->parser.accept_legacy = true;
     c->own = m;
     c->speech = &speech;
     return c;

@@ -1,8 +1,9 @@
-/* Messages to MQTT clients. All of it runs on the loop of whoever publishes. */
+/* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
+ * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
+#include "mqtt/message.h"
 #include "mqtt/mqtt_i.h"
 #include "mqtt/sparkplug.h"
 
-#include <midge/ack.h>
 #include <midge/headers.h>
 #include <stdlib.h>
 
@@ -196,22 +197,11 @@ bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *
     return put_publish(to, &out, shared, t);
 }
 
-/* The QoS with which MQTT published it; 0 of messages that are not MQTT's, too. */
-static int published_qos(const struct message *m)
+uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 {
     slice value;
-    if (m->hdr.len == 0 || !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Pub"), &value) || value.len == 0 ||
-        value.ptr[0] < '0' || value.ptr[0] > '9')
-        return 0;
-    return value.ptr[0] - '0';
-}
-
-/* The bit for the first byte, if the subscriber wants to know. */
-static uint8_t retain_flag(uint32_t options, const struct message *m)
-{
-    slice value;
-    return (options & MQTT_AS_PUBLISHED) && m->hdr.len > 0 &&
-           codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Retain"), &value);
+    return (options & MQTT_AS_PUBLISHED) && hdr.len > 0 &&
+           codec_headers_get(hdr, SLICE_LIT("Nmqtt-Retain"), &value);
 }
 
 static bool denies(const struct client *to, const struct sub *sub, slice subject)
@@ -236,7 +226,7 @@ static bool is_for(const struct sub *sub, const struct origin *from, const struc
         return false;
     if ((sub->flags & MQTT_SUB_RESERVED) && subject.ptr[0] == '$')
         return false;
-    return !(sub->flags & MQTT_SUB_STORED) || published_qos(m) == 0;
+    return !(sub->flags & MQTT_SUB_STORED) || mqtt_published_qos(m->hdr) == 0;
 }
 
 static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
@@ -252,7 +242,7 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
                                .hdr = m->hdr,
                                .reply = m->reply,
                                .options = sub->max,
-                               .flags = retain_flag(sub->max, m)};
+                               .flags = mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(to, sub, p.subject);
     if (open && o->stalls && from->patient) {
@@ -269,167 +259,3 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
 }
 
 const struct delivery_ops mqtt_delivery_ops = {.take = direct_take};
-
-/* ---- what a consumer of the session delivers ---- */
-
-/* A packet id for a message: the one that it had before, or a new one. NULL: not now. */
-static struct mqtt_pending *pending_for(struct mqtt_session *s, struct mqtt_feed *f, const struct message *m,
-                                        const struct codec_ack_reply *ack, int qos)
-{
-    struct mqtt_pending *p = ack->delivered > 1 ? mqtt_pending_of(s, f, ack->stream_seq) : NULL;
-    if (p != NULL)
-        return p;
-    if (s->publishes >= s->max_pending ||
-        s->publishes >= atomic_load_explicit(&s->account->host->max_ack_pending, memory_order_relaxed))
-        return NULL;
-    uint16_t id = mqtt_next_id(s);
-    p = id == 0 ? NULL : mqtt_pending_add(s, id, m->reply);
-    if (p == NULL)
-        return NULL;
-    p->feed = f;
-    p->seq = ack->stream_seq;
-    p->state = MQTT_PENDING_ACK;
-    p->qos = (uint8_t)qos;
-    s->publishes++;
-    return p;
-}
-
-/* MQTT 5 wants nothing twice over one connection. */
-static bool was_sent(const struct mqtt_pending *p, const struct mqtt_session *s, const struct client *to)
-{
-    return mqtt_is_v5(to) && p->connection == s->connection;
-}
-
-static void put_pubrel(struct client *to, uint16_t id, struct touched *t)
-{
-    struct outbox *o = &to->conn.out;
-    uint8_t *at = outbox_room(o, 4);
-    if (at == NULL) {
-        outbox_touch(o, t);
-        return;
-    }
-    const uint8_t packet[] = {CODEC_MQTT_PUBREL << 4 | 2, 2, (uint8_t)(id >> 8), (uint8_t)id};
-    memcpy(at, packet, sizeof packet);
-    outbox_put(o, sizeof packet, t);
-}
-
-/* The session's lock and the outbox's are held. */
-static enum delivery_verdict deliver_pubrel(struct mqtt_feed *f, struct client *to, const struct message *m,
-                                            const struct codec_ack_reply *ack, struct touched *t)
-{
-    struct mqtt_session *s = f->session;
-    slice value;
-    unsigned id = 0;
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-PubRel"), &value))
-        return DELIVERY_NO;
-    for (size_t i = 0; i < value.len && id <= UINT16_MAX; i++)
-        id = id * 10 + (unsigned)(value.ptr[i] - '0');
-    if (id == 0 || id > UINT16_MAX)
-        return DELIVERY_NO;
-    struct mqtt_pending *p = mqtt_pending_find(s, (uint16_t)id);
-    if (p != NULL && p->state == MQTT_PENDING_COMP && was_sent(p, s, to))
-        return DELIVERY_YES;
-    if (p != NULL)
-        mqtt_pending_remove(s, p);
-    p = mqtt_pending_add(s, (uint16_t)id, m->reply); /* it is acknowledged by PUBCOMP now */
-    if (p == NULL)
-        return DELIVERY_NO;
-    p->feed = f;
-    p->seq = ack->stream_seq;
-    p->state = MQTT_PENDING_COMP;
-    p->connection = s->connection;
-    put_pubrel(to, (uint16_t)id, t);
-    return DELIVERY_YES;
-}
-
-/* *unwanted: it is too long for the client. */
-static enum delivery_verdict deliver_stored(struct mqtt_feed *f, struct client *to, const struct message *m,
-                                            const struct codec_ack_reply *ack, struct touched *t,
-                                            bool *unwanted)
-{
-    slice subject = slice_from(message_shown(m), sizeof "$MQTT.msgs." - 1);
-    int qos = published_qos(m);
-    if (qos > f->qos)
-        qos = f->qos;
-    if (qos == 0)
-        return DELIVERY_YES; /* as if it had been sent: nobody acknowledges it */
-    struct mqtt_pending *p = pending_for(f->session, f, m, ack, qos);
-    if (p == NULL)
-        return DELIVERY_YES; /* JetStream sends it again after a while */
-    if (p->state != MQTT_PENDING_ACK || was_sent(p, f->session, to))
-        return DELIVERY_YES; /* its PUBREC is here, or may still come */
-    p->connection = f->session->connection;
-    const struct mqtt_out out = {
-        .subject = subject,
-        .payload = m->data,
-        .hdr = m->hdr,
-        .stored = true,
-        .options = f->options,
-        .flags = (uint8_t)(qos << 1 | (ack->delivered > 1 ? 8 : 0) | retain_flag(f->options, m)),
-        .id = p->id};
-    *unwanted = !mqtt_put_publish(to, &out, NULL, t);
-    if (*unwanted)
-        mqtt_pending_remove(f->session, p);
-    return DELIVERY_YES;
-}
-
-/* Nobody wants it: so that it does not come again. */
-static bool is_unwanted(const struct mqtt_feed *f, const struct client *to, const struct message *m)
-{
-    slice subject = message_shown(m);
-    if (f->pubrel || !begins(subject, "$MQTT.msgs."))
-        return false;
-    subject = slice_from(subject, sizeof "$MQTT.msgs." - 1);
-    slice publisher;
-    if ((f->options & MQTT_NO_LOCAL) && codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) &&
-        slice_eq_str(publisher, f->session->hash))
-        return true;
-    return mqtt_has_expired(m->hdr, now_ms(to)) ||
-           (f->reserved && subject.len > 0 && subject.ptr[0] == '$') ||
-           !client_may_receive(to, subject, SLICE_EMPTY);
-}
-
-/* The connection's user may differ from the one who subscribed, or may have lost the permission since. */
-static bool is_allowed(const struct mqtt_feed *f, const struct client *to)
-{
-    slice filter = slice_str(f->id);
-    if (filter.len > 4 && slice_eq_str(slice_from(filter, filter.len - 4), " fwc"))
-        filter.len -= 4;
-    return f->pubrel || client_may_subscribe(to, filter, SLICE_EMPTY);
-}
-
-enum delivery_verdict mqtt_feed_take(struct delivery_service *service, struct delivery *d,
-                                     struct origin *from, struct message *m)
-{
-    struct mqtt_feed *f = (struct mqtt_feed *)(void *)service;
-    struct mqtt_session *s = f->session;
-    struct codec_ack_reply ack;
-    enum delivery_verdict verdict = DELIVERY_NO;
-    bool unwanted = false;
-    if (!codec_ack_reply_read(m->reply, &ack))
-        return DELIVERY_NO;
-    pthread_mutex_lock(&s->lock);
-    struct client *to = f->sub == NULL ? NULL : s->owner;
-    if (to != NULL) {
-        struct outbox *o = &to->conn.out;
-        outbox_lock(o);
-        bool allowed = is_allowed(f, to);
-        unwanted = allowed && is_unwanted(f, to, m);
-        if (o->state != OUTBOX_OPEN || unwanted || !allowed)
-            verdict = DELIVERY_NO;
-        else if (o->stalls && from->patient)
-            verdict = DELIVERY_NOT_NOW;
-        else if (f->pubrel)
-            verdict = deliver_pubrel(f, to, m, &ack, &d->loop->touched);
-        else if (begins(message_shown(m), "$MQTT.msgs."))
-            verdict = deliver_stored(f, to, m, &ack, &d->loop->touched, &unwanted);
-        outbox_unlock(o);
-    }
-    pthread_mutex_unlock(&s->lock);
-    if (!unwanted)
-        return verdict;
-    struct origin self = {.from = FROM_INTERNAL};
-    struct message done = {.subject = m->reply, .size_text = SLICE_LIT("0")};
-    delivery_publish_inside(d, &self, s->account->account, &done);
-    return DELIVERY_YES;
-}

@@ -1,7 +1,11 @@
-#include "mqtt/mqtt_i.h"
+#include "mqtt/reaper.h"
+#include "mqtt/session.h"
 
 #include "store/format/hash.h"
 #include <stdlib.h>
+
+#define END_TIMEOUT (2 * MQTT_SECOND)
+#define END_POLL    (MQTT_SECOND / 500)
 
 void mqtt_hash(slice name, char out[MQTT_HASH + 1])
 {
@@ -25,7 +29,9 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     if (h == NULL)
         return NULL;
     h->clients = clients;
-    h->start = env_mono_ns(clients->env);
+    h->start = env_wall_ns(clients->env);
+    h->alone = settings->alone;
+    env_random(clients->env, &h->seed, sizeof h->seed);
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
     pthread_mutex_init(&h->lock, NULL);
@@ -53,6 +59,42 @@ void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r)
     free(h->server_reference);
     free(h->domain);
     free(h);
+}
+
+struct mqtt_account *mqtt_first_account(struct mqtt_host *h)
+{
+    pthread_mutex_lock(&h->lock);
+    struct mqtt_account *a = h->accounts;
+    pthread_mutex_unlock(&h->lock);
+    return a;
+}
+
+static void check_end(void *ctx)
+{
+    struct mqtt_host *h = ctx;
+    struct mqtt_ending *e = &h->end;
+    if (atomic_load(&h->open_sessions) == 0 || e->loop->now >= e->deadline ||
+        !net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
+        e->done(e->ctx);
+}
+
+void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx)
+{
+    if (atomic_exchange(&h->ending, true))
+        return; /* the first call ends the server */
+    h->end = (struct mqtt_ending){.loop = l, .deadline = l->now + END_TIMEOUT, .done = done, .ctx = ctx};
+    for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
+        mqtt_signal_all(a, MQTT_SIGNAL_SHUTDOWN);
+    check_end(h);
+}
+
+void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l)
+{
+    if (l->index == 0)
+        net_disarm(l, &h->end.timer);
+    for (struct mqtt_account *a = mqtt_first_account(h); l->index == 0 && a != NULL; a = a->next)
+        mqtt_reaper_stop(a->reaper);
+    mqtt_calls_end(h, l);
 }
 
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings)

@@ -18,6 +18,8 @@ struct mqtt_settings {
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
+    uint32_t max_filters;    /* of a session */
+    bool alone;              /* there is no cluster, gateway or leaf node */
     int64_t replicas;        /* of its streams */
     bool replicas_are_given; /* by the configuration: others are worth a warning */
     bool consumers_in_memory;
@@ -38,6 +40,10 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
 /* [each loop] The users were replaced: retained messages go whose publisher may not have published them now.
  */
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
+
+/* [the first loop, before the loops stop] Closes all MQTT connections, and calls `done` when their sessions
+ * are stored or two seconds have passed. */
+void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
 /* [each loop, when its last connection is gone] Nothing more is waited for. */
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l);

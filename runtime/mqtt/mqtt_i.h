@@ -1,8 +1,7 @@
-/* mqtt_i.h: what the files of runtime/mqtt share; nobody else includes it.
+/* mqtt_i.h: what the files of runtime/mqtt share; nothing else includes it. Sessions are in session.h.
  *
- * Threads. A connection belongs to its loop, and so do the questions that it asks of JetStream and the job
- * that may be waiting for an answer. An account's state and its sessions are shared by all loops: each has a
- * short lock. Order of locks: account, session, outbox. */
+ * Threads. A connection belongs to its loop, and so do its session and their requests to JetStream. An
+ * account's state is shared by all loops, under short locks that are never held together. */
 #ifndef MQTT_MQTT_I_H
 #define MQTT_MQTT_I_H
 
@@ -11,16 +10,28 @@
 #include "mqtt/fault.h"
 #include "mqtt/mqtt.h"
 #include "mqtt/properties.h"
+#include "mqtt/table.h"
 #include "mqtt/topic.h"
 #include <midge/mqtt.h>
 
 enum {
-    MQTT_HASH = 8,              /* characters of a hash */
-    MQTT_TOKEN = 22,            /* ... of a unique token */
-    MQTT_NAME = 64,             /* room for the names made of them */
-    MQTT_ACK_WINDOW = 1024,     /* acknowledgements that wait for JetStream before reading stops */
-    MQTT_PENDING_TOTAL = 65535, /* of all consumers of a session */
-    MQTT_REFERENCE_MAX = 1024,  /* bytes of a server reference */
+    MQTT_HASH = 8,             /* characters of a hash */
+    MQTT_TOKEN = 22,           /* ... of a unique token */
+    MQTT_NAME = 64,            /* room for the names made of them */
+    MQTT_ACK_WINDOW = 1024,    /* acknowledgements that wait for JetStream before reading stops */
+    MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
+};
+
+#define MQTT_SECOND INT64_C(1000000000)
+
+/* Error codes of the JetStream API. */
+enum {
+    MQTT_JS_NO_CONSUMER = 10014,
+    MQTT_JS_NO_MESSAGE = 10037,
+    MQTT_JS_NO_SEQUENCE = 10043,
+    MQTT_JS_NO_STREAM = 10059,
+    MQTT_JS_WRONG_SEQUENCE = 10071,
+    MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject under way */
 };
 
 /* Flags of struct sub that belong to DELIVERY_MQTT; CLIENT_SUB_CHECK_DENY is one, too. */
@@ -43,13 +54,13 @@ enum {
 /* ---- questions to JetStream: calls.c ---- */
 
 struct mqtt_account;
-struct mqtt_call;
-struct mqtt_job;
+struct mqtt_session;
 
 struct mqtt_question {
     const char *kind; /* two letters: docs/spec/mqtt.md, 6.1 */
     slice hash;       /* of SP: of the client id */
     slice subject, hdr, body;
+    int64_t timeout; /* ns, and the request fails at once if nothing subscribes; 0: js_api_timeout */
 };
 
 /* The answer, or why there is none. Slices live during the call. */
@@ -60,11 +71,18 @@ struct mqtt_reply {
 typedef void mqtt_answer(void *ctx, const struct mqtt_reply *r);
 
 /* [loop] Ask; `answer` is called on this loop, once, and never before this returns. ctx must live until then.
- * answer NULL: nobody waits. false: out of memory, nothing is asked. */
+ * false: out of memory or the loop has stopped, and nothing is sent. */
 bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_question *q, mqtt_answer *answer,
               void *ctx);
 /* [loop] Publish without a reply: acknowledgements. */
 void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
+/* [loop] Sends a request to the JetStream API whose replies go to a subscription of the caller's. */
+void mqtt_tell_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
+/* [loop] Subscribes a function of the server in the account. Returns NULL on allocation failure. */
+struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
+                           struct delivery_service *service);
+/* Writes the body of a request that deletes one message. */
+slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
 /* [loop] All that wait are told that no answer comes. */
 void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l);
 bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r);
@@ -84,7 +102,14 @@ struct mqtt_js_answer {
     struct mqtt_js_message message;
     bool has_message;
     uint64_t seq;
-    uint64_t num_pending; /* of a consumer */
+    uint64_t num_pending, num_ack_pending; /* of a consumer */
+    struct mqtt_js_position {
+        uint64_t consumer_seq, stream_seq;
+    } delivered;
+    struct mqtt_js_state {
+        uint64_t messages, last_seq;
+    } state; /* of a stream */
+    bool has_delivered, has_state;
     bool did_create, success;
     slice domain;
     struct mqtt_js_config {
@@ -104,103 +129,6 @@ bool mqtt_has_part(struct mqtt_js_answer *a, bool there);
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
 
-/* ---- sessions: session.c ---- */
-
-/* One consumer of a session, as a subscriber to its deliver subject. */
-struct mqtt_feed {
-    struct delivery_service service; /* first */
-    struct epoch_node dead;
-    struct mqtt_session *session; /* a reference */
-    struct mqtt_feed *next;
-    struct sub *sub; /* while the session has a connection; NULL else */
-    uint8_t qos;
-    bool pubrel;      /* delivers PUBRELs */
-    bool reserved;    /* mqtt_is_reserved, of the filter */
-    uint32_t options; /* the filter's */
-    uint32_t max_pending;
-    char durable[MQTT_NAME], deliver[MQTT_NAME];
-    char *config; /* JSON, as it was created */
-    char id[];    /* in the session's record: the filter, or "<parent> fwc" */
-};
-
-struct mqtt_filter {
-    struct mqtt_filter *next;
-    uint8_t qos;
-    uint32_t options; /* MQTT_OPTIONS_ALL */
-    uint32_t len;
-    char subject[];
-};
-
-enum mqtt_pending_state { MQTT_PENDING_ACK, MQTT_PENDING_REC, MQTT_PENDING_COMP };
-
-/* A packet id in use: a PUBLISH or PUBREL that the client has not acknowledged. */
-struct mqtt_pending {
-    struct mqtt_feed *feed; /* NULL: a retained message */
-    uint64_t seq;           /* in its stream; 0 of a retained message */
-    uint16_t id;
-    uint8_t qos;
-    uint8_t state;       /* enum mqtt_pending_state */
-    uint32_t connection; /* of the session, over which it was sent last; 0: none */
-    char ack[];          /* JetStream's reply subject */
-};
-
-struct mqtt_session {
-    atomic_uint refs;
-    pthread_mutex_t lock;
-    struct mqtt_session *next; /* in the account's bucket; under its lock */
-    struct mqtt_account *account;
-    char hash[MQTT_HASH + 1];
-    bool busy;      /* somebody connects, subscribes or leaves; under the account's lock, as the next */
-    int64_t left;   /* when its connection went; 0: it has one, or never had */
-    int64_t expiry; /* ns that it stays then; 0: for ever (or not at all, when it is clean) */
-    bool listed;
-    _Atomic int64_t replaced; /* when a connection took it from another; 0: not lately */
-    /* Under its own lock: */
-    struct mqtt_absence *absence;                    /* NULL: nobody waits for its connection */
-    struct client *owner;                            /* NULL: it has no connection */
-    struct net_loop *loop;                           /* the owner's */
-    struct mqtt_pending **pending;                   /* open addressing by id; NULL: none */
-    uint32_t pending_mask, pending_count, publishes; /* publishes: those that the limit counts */
-    uint16_t last_id;
-    uint32_t connection;  /* number of its connections */
-    uint32_t max_pending; /* what its client takes at once; UINT32_MAX: what the server sends */
-    /* Of who has made it busy: */
-    bool clean, loaded;
-    uint64_t seq; /* of its record; 0: not stored */
-    struct mqtt_filter *filters;
-    struct mqtt_feed *feeds;
-    uint32_t total_pending; /* max_ack_pending of all feeds */
-    char id[];              /* the client id */
-};
-
-struct mqtt_session *mqtt_session_new(struct mqtt_account *a, slice client_id);
-struct mqtt_session *mqtt_session_ref(struct mqtt_session *s);
-void mqtt_session_drop(struct mqtt_session *s);
-struct mqtt_filter *mqtt_filter_find(const struct mqtt_session *s, slice subject);
-struct mqtt_feed *mqtt_feed_find(const struct mqtt_session *s, slice id);
-/* Is it the consumer of that filter, or of its parent ("<parent> fwc")? */
-bool mqtt_feed_is_of(const struct mqtt_feed *f, slice subject);
-/* Let it deliver as its filter says now. */
-void mqtt_feed_follow(const struct mqtt_session *s, struct mqtt_feed *f);
-/* [the loops are gone] Its consumers hold it, too. */
-void mqtt_session_end(struct mqtt_session *s);
-/* Forget filters, feeds and packet ids: it is as new. Its connection has no subscriptions. */
-void mqtt_session_reset(struct mqtt_session *s, struct epoch_reader *r);
-void mqtt_feed_free(struct mqtt_session *s, struct mqtt_feed *f, struct epoch_reader *r);
-/* The record of docs/spec/mqtt.md, 6.5; out grows. */
-void mqtt_session_write(const struct mqtt_session *s, struct codec_out *out);
-#define MQTT_OTHER_ID "stored session does not match client ID"
-/* What a record says, into an empty session. NULL, or what is wrong: MQTT_OTHER_ID, or with its JSON. */
-const char *mqtt_session_read(struct mqtt_session *s, slice json);
-
-/* Packet ids; the session's lock is held. NULL: none is free, or no memory. */
-struct mqtt_pending *mqtt_pending_add(struct mqtt_session *s, uint16_t id, slice ack);
-struct mqtt_pending *mqtt_pending_find(const struct mqtt_session *s, uint16_t id);
-struct mqtt_pending *mqtt_pending_of(const struct mqtt_session *s, const struct mqtt_feed *f, uint64_t seq);
-void mqtt_pending_remove(struct mqtt_session *s, struct mqtt_pending *p);
-/* The next id that is not in use; 0: none. */
-uint16_t mqtt_next_id(struct mqtt_session *s);
-
 /* ---- accounts: account.c ---- */
 
 /* Who waits until the streams are there. */
@@ -214,19 +142,12 @@ struct mqtt_waiter {
 
 enum mqtt_account_state { MQTT_ACCOUNT_NEW, MQTT_ACCOUNT_BUILDING, MQTT_ACCOUNT_READY };
 
-#define MQTT_BUCKETS 1024
-
-struct mqtt_retained {
-    struct mqtt_retained *next;
-    char *source; /* the user who published it on this server; NULL: nobody known */
-    uint32_t len;
-    char subject[];
-};
+/* [any] Runs w->fn on w->loop. */
+void mqtt_wake(struct mqtt_waiter *w);
 
 struct mqtt_account {
     struct delivery_service answers;  /* first: who hears the answers */
-    struct delivery_service retained; /* ... and the retained messages */
-    struct delivery_service rivals;   /* ... and the sessions that other servers store */
+    struct delivery_service rivals;   /* receives the acks of session records that other servers store */
     struct sub *heard;                /* that of `answers` */
     struct mqtt_migration *migration; /* old sessions on their way; NULL: none */
     struct origin_client who;         /* as whom it asks JetStream: in a cluster others answer */
@@ -243,13 +164,14 @@ struct mqtt_account {
     } building;                 /* of who makes them */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
     struct mqtt_waiter *waiters;
-    struct mqtt_session *sessions[MQTT_BUCKETS];
-    struct mqtt_retained *kept[MQTT_BUCKETS];
-    size_t kept_count;
-    atomic_bool kept_wanted, kept_known; /* there were some at the start; all of them have come */
-    char domain[MQTT_NAME];              /* of the JetStream that is asked; "": the one at hand */
-    bool has_domain;                     /* it is configured, perhaps as "" */
-    char token[MQTT_NAME];               /* in the subjects of sessions: "" or "<domain>." */
+    struct mqtt_table sessions;     /* those that this server has open, by hash; under the lock */
+    struct mqtt_retained *retained; /* retained.h */
+    struct mqtt_reaper *reaper;     /* reaper.h */
+    atomic_uint reaping;            /* sessions that the reaper has open */
+    bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
+    char domain[MQTT_NAME];       /* of the JetStream that is asked; "": the one at hand */
+    bool has_domain;              /* it is configured, perhaps as "" */
+    char token[MQTT_NAME];        /* in the subjects of sessions: "" or "<domain>." */
 };
 
 /* [loop] The state of an account, made at the first call; NULL when out of memory. */
@@ -257,17 +179,14 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *a, str
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r);
 /* [loop] Run fn when its streams are there, or cannot be (a->error); perhaps before this returns. */
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w);
-/* The session of a client id, made if there is none. [any] */
-struct mqtt_session *mqtt_session_of(struct mqtt_account *a, slice client_id);
-void mqtt_session_unlist(struct mqtt_session *s);
-/* The same, unless somebody else is about to take it: false. `entered`: the caller's login still has it. */
-bool mqtt_session_retire(struct mqtt_session *s, bool entered);
-/* One in memory, with a reference; NULL: there is none. [any] */
-struct mqtt_session *mqtt_session_by_hash(struct mqtt_account *a, slice hash);
+/* [any] The head of a list that only grows at its front. */
+struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
 
-/* ---- the same client id on another server: rival.c ---- */
+/* ---- the same client id on another server: takeover.c ---- */
 
 bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r);
+/* [any loop] Serves a request of another server to this one. Returns false when the message is none. */
+bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);
 
 /* ---- sessions of old versions: migrate.c ---- */
 
@@ -278,21 +197,12 @@ void mqtt_migration_free(struct mqtt_account *a);
 void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice info,
                            void (*done)(struct mqtt_account *, const char *error));
 
-/* ---- retained messages: retained.c ---- */
-
-/* There is one, published by `source` if that is known; or there is none any more. */
-void mqtt_retained_note(struct mqtt_account *a, slice subject, bool there, slice source);
-void mqtt_retained_free(struct mqtt_retained *k);
-/* [any] Those that were there when the account began have not all come yet. */
-bool mqtt_retained_wait(const struct mqtt_account *a);
-enum delivery_verdict mqtt_retained_take(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                         struct message *m);
-
 /* ---- the host ---- */
 
 struct mqtt_call_list {
-    struct mqtt_call *first, **end;
+    struct mqtt_table open; /* by id */
     uint64_t last_id;
+    bool stopped;
 };
 
 struct mqtt_host {
@@ -305,9 +215,18 @@ struct mqtt_host {
     atomic_uint max_ack_pending;   /* the same as in them, for who delivers */
     struct mqtt_account *accounts;
     struct mqtt_call_list calls[NET_LOOPS_MAX]; /* each its loop's */
-    struct mqtt_job *asleep[NET_LOOPS_MAX];     /* the same */
-    struct mqtt_absence *absent[NET_LOOPS_MAX]; /* the same */
-    int64_t start;                              /* when the server began; ns of the loops' clock */
+    int64_t start;                              /* of the server, in ns of Unix time */
+    uint64_t seed;                              /* of hash tables */
+    bool alone;                                 /* no other server can have sessions in the same streams */
+    atomic_bool ending; /* the server is shutting down: no session is opened for a client */
+    atomic_uint open_sessions;
+    struct mqtt_ending {
+        struct net_timer timer;
+        struct net_loop *loop;
+        int64_t deadline;
+        void (*done)(void *ctx);
+        void *ctx;
+    } end; /* of mqtt_host_end */
 };
 struct mqtt_settings mqtt_settings_now(struct mqtt_host *h);
 void mqtt_hash(slice name, char out[MQTT_HASH + 1]);
@@ -328,8 +247,10 @@ struct mqtt_will {
 /* An acknowledgement to the client that waits for JetStream; they leave in order. */
 struct mqtt_ack {
     struct mqtt_ack *next;
-    struct client *client; /* held */
-    uint8_t type;          /* enum codec_mqtt_type */
+    struct client *client;        /* held */
+    struct mqtt_session *session; /* of QoS 2: does not close while `waits` > 0; else NULL */
+    uint64_t staged;              /* of PUBCOMP: the staged copy to delete after the other answers; 0: none */
+    uint8_t type;                 /* enum codec_mqtt_type */
     uint16_t id;
     uint8_t reason; /* for MQTT 5 */
     uint8_t waits;  /* for so many answers */
@@ -340,7 +261,7 @@ struct mqtt {
     struct codec_mqtt parser;
     struct mqtt_host *host;
     struct mqtt_account *account;
-    struct mqtt_session *session; /* NULL: not bound yet, or no more */
+    struct mqtt_session *session; /* NULL before the login has claimed one, and after the close */
     struct mqtt_will *will;
     int64_t keep_alive; /* ns */
     struct mqtt_ack *acks, **acks_end;
@@ -356,9 +277,9 @@ struct mqtt {
     struct mqtt_proof *proof;         /* that is being asked for: prove.c; NULL: none */
     bool proved;                      /* its login was by enhanced authentication */
     bool named;                       /* by this server */
-    bool replaced;                    /* another connection has its session */
-    bool held_back;                   /* parked for the window of acknowledgements */
-    uint8_t reason;                   /* why it ends, for MQTT 5; 0: follows from how it is closed */
+    bool bridge;    /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool held_back; /* parked for the window of acknowledgements */
+    uint8_t reason; /* why it ends, for MQTT 5; 0: follows from how it is closed */
 };
 
 static inline struct mqtt *mqtt_of(const struct client *c)
@@ -394,7 +315,8 @@ void mqtt_trace_in(struct client *c, const struct codec_mqtt_event *ev);
 void mqtt_trace_fault(struct client *c, enum codec_mqtt_type type, const char *text);
 void mqtt_trace_out(struct client *c, const struct codec_mqtt_event *ev);
 
-/* deliver.c: a PUBLISH to the outbox, whose lock is held. false: it is longer than the client takes. */
+/* deliver.c: a PUBLISH to the outbox, whose lock is held. Returns false when the packet is longer than the
+ * client accepts or the subject is no valid topic. */
 struct mqtt_out {
     slice subject; /* its topic is made of it */
     slice payload;
@@ -405,8 +327,9 @@ struct mqtt_out {
     uint16_t id;      /* 0: QoS 0 */
 };
 bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
-enum delivery_verdict mqtt_feed_take(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                     struct message *m);
+
+/* Returns the retain bit of a live message for a subscription with these options. */
+uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
 
 /* spread.c */
 
@@ -449,23 +372,15 @@ void mqtt_ack_settle(struct mqtt_ack *a);
  * one. Empty: it is no topic. NULL: out of memory. */
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
 void mqtt_free_will(struct client *c);
-/* [its loop, still bound] It leaves its session: publish the will, or keep it for later. `stays`: the session
- * does, and hears of mqtt_absence_end when somebody comes. */
-void mqtt_absence_begin(struct client *c, struct mqtt_session *s, bool stays);
-/* [any, the session is busy] Its client is here; or the session is `over`, and the will is due. */
-void mqtt_absence_end(struct mqtt_session *s, bool over);
-void mqtt_absences_stop(struct mqtt_host *h, struct net_loop *l);
-/* receipts.c */
-void mqtt_on_puback(struct client *c, uint16_t id);
-void mqtt_on_pubrec(struct client *c, uint16_t id, uint8_t reason);
-void mqtt_on_pubcomp(struct client *c, uint16_t id);
+/* [its loop, still bound to its account] The connection closes: publishes its will, or hands a delayed one to
+ * the reaper. */
+void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why);
+/* [loop] Publishes a will whose permissions have been checked. */
+void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w);
 
 /* login.c */
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
 void mqtt_begin_session(struct client *c);
-void mqtt_leave_session(struct client *c);
-/* [loop] Its consumers and its record go. */
-void mqtt_session_clear(struct mqtt_session *s, struct net_loop *l);
 
 /* prove.c: enhanced authentication */
 #define MQTT_AUTH_METHOD "nkey"

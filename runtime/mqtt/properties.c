@@ -257,11 +257,16 @@ static int64_t read_number(slice text)
     return n;
 }
 
-bool mqtt_has_expired(slice hdr, int64_t now_ms)
+int64_t mqtt_expiry_of(slice hdr)
 {
     slice value;
-    return hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(OWN "Expires"), &value) &&
-           read_number(value) <= now_ms;
+    return hdr.len > 0 && codec_headers_get(hdr, SLICE_LIT(OWN "Expires"), &value) ? read_number(value) : 0;
+}
+
+bool mqtt_has_expired(slice hdr, int64_t now_ms)
+{
+    int64_t expiry = mqtt_expiry_of(hdr);
+    return expiry != 0 && expiry <= now_ms;
 }
 
 /* `name` is what follows "Nmqtt-". */

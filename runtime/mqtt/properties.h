@@ -43,6 +43,8 @@ void mqtt_properties_lines(slice hdr, struct codec_out *lines);
 /* Returns whether a header line carries this value unchanged. */
 bool mqtt_fits_header(slice value);
 
+/* Returns when a message expires, in ms of Unix time; 0: never. */
+int64_t mqtt_expiry_of(slice hdr);
 bool mqtt_has_expired(slice hdr, int64_t now_ms);
 
 /* Appends one encoded property. */

@@ -75,7 +75,7 @@ static void ask(struct client *c, slice properties, const struct codec_connect *
 bool mqtt_ask_proof(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said)
 {
     struct codec_mqtt_property method;
-    if (p->level < 5 || !mqtt_property_find(p->properties, CODEC_MQTT_AUTH_METHOD, &method))
+    if (p->level != 5 || !mqtt_property_find(p->properties, CODEC_MQTT_AUTH_METHOD, &method))
         return false;
     client_make_nonce(c);
     if (!slice_eq_str(method.text, MQTT_AUTH_METHOD) || c->nonce[0] == '\0') {

@@ -1,15 +1,14 @@
 /* What MQTT clients publish. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/session.h"
 
 #include <midge/headers.h>
 #include <midge/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HDR_SIZE        25    /* of "NATS/1.0", Nmqtt-Pub and the empty line */
-#define ERR_STAGED      10077 /* the subject has its message: the packet came again */
-#define ERR_NO_MESSAGE  10037
-#define ERR_NO_SEQUENCE 10043
+#define HDR_SIZE     25 /* of "NATS/1.0", Nmqtt-Pub and the empty line */
+#define STAGE_ID_MAX 2048
+#define ERR_STAGED   10077 /* the subject has its message: the packet came again */
 
 /* ---- acknowledgements, in order ---- */
 
@@ -21,7 +20,10 @@ static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uin
         mqtt_fail(c, "out of memory");
         return NULL;
     }
-    *a = (struct mqtt_ack){.client = c, .type = (uint8_t)type, .id = id};
+    *a = (struct mqtt_ack){.client = c,
+                           .session = type == CODEC_MQTT_PUBACK ? NULL : m->session,
+                           .type = (uint8_t)type,
+                           .id = id};
     if (m->acks == NULL)
         m->acks_end = &m->acks;
     *m->acks_end = a;
@@ -66,14 +68,22 @@ void mqtt_drop_acks(struct client *c)
 void mqtt_ack_wait(struct mqtt_ack *a)
 {
     net_conn_hold(&a->client->conn);
+    if (a->session != NULL)
+        mqtt_session_hold(a->session);
     a->waits++;
 }
+
+static void delete_staged(struct mqtt_ack *a);
 
 /* One answer less to wait for. */
 void mqtt_ack_settle(struct mqtt_ack *a)
 {
     struct client *c = a->client;
+    if (a->waits == 1 && a->staged != 0)
+        delete_staged(a);
     a->waits--;
+    if (a->session != NULL)
+        mqtt_session_settle(a->session);
     if (!a->dropped)
         send_acks(c);
     else if (a->waits == 0)
@@ -88,6 +98,9 @@ static void ask(struct mqtt_ack *a, const struct mqtt_question *q, mqtt_answer *
     if (mqtt_ask(mqtt_of(c)->account, c->conn.loop, q, fn, a))
         return;
     a->waits--;
+    a->staged = 0;
+    if (a->session != NULL)
+        mqtt_session_settle(a->session);
     net_conn_unhold(&c->conn);
     mqtt_fail(c, "out of memory");
 }
@@ -95,6 +108,7 @@ static void ask(struct mqtt_ack *a, const struct mqtt_question *q, mqtt_answer *
 static void failed(struct mqtt_ack *a, const struct mqtt_js_error *e)
 {
     char why[MQTT_ERROR_MAX];
+    a->staged = 0;
     if (!a->dropped)
         mqtt_fail(a->client,
                   "JetStream failed a pipelined QoS1/2 operation (pi=%u): %s; closing the connection", a->id,
@@ -122,12 +136,13 @@ struct mqtt_speaker mqtt_speaker_of(struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
     const struct codec_connect *said = client_said(c);
-    return (struct mqtt_speaker){.account = m->account,
-                                 .loop = c->conn.loop,
-                                 .from = &c->origin,
-                                 .user = said != NULL ? said->user : SLICE_EMPTY,
-                                 .session = mqtt_is_v5(c) && m->session != NULL ? m->session->hash : "",
-                                 .client = c};
+    return (struct mqtt_speaker){
+        .account = m->account,
+        .loop = c->conn.loop,
+        .from = &c->origin,
+        .user = said != NULL ? said->user : SLICE_EMPTY,
+        .session = (mqtt_is_v5(c) || m->bridge) && m->session != NULL ? m->session->hash : "",
+        .client = c};
 }
 
 /* The server's own subjects lead into the streams that all users of the account share. */
@@ -160,16 +175,25 @@ static void publish(struct client *c, const struct mqtt_publication *said, struc
 
 /* ---- QoS 2 ---- */
 
-/* Where it waits for its PUBREL. */
+/* A client id that cannot be one token of a subject is replaced by two tokens, which no other id can be. */
+void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out)
+{
+    bool plain = s->id[strcspn(s->id, " \t\r\n\f.*>")] == '\0' && strlen(s->id) <= STAGE_ID_MAX;
+    codec_out_put(out, plain ? SLICE_LIT("$MQTT.qos2.in.") : SLICE_LIT("$MQTT.qos2.in.$hash."));
+    codec_out_put(out, slice_str(plain ? s->id : s->hash));
+    codec_out_byte(out, '.');
+}
+
+/* The subject on which a QoS 2 message waits for its PUBREL. The caller frees *text. */
 static slice stage_subject(const struct client *c, uint16_t id, char **text)
 {
-    slice client_id = client_said(c)->name;
-    size_t room = client_id.len + 32;
-    *text = malloc(room);
-    if (*text == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(*text, room, "$MQTT.qos2.in.%.*s.%u", LOG_SLICE(client_id), id);
-    return slice_make(*text, (size_t)n);
+    char last[8];
+    struct codec_out out = {.grow = delivery_text_grow};
+    snprintf(last, sizeof last, "%u", id);
+    mqtt_put_stage_prefix(mqtt_of(c)->session, &out);
+    codec_out_put(&out, slice_str(last));
+    *text = (char *)out.ptr;
+    return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
 }
 
 static void on_staged(void *ctx, const struct mqtt_reply *r)
@@ -210,6 +234,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         }
         return;
     }
+    mqtt_of(c)->session->has_staged = true;
     slice where = stage_subject(c, p->packet_id, &to);
     struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
     struct codec_out hdr = {.grow = delivery_text_grow};
@@ -236,20 +261,21 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     struct mqtt_ack *a = ctx;
     struct mqtt_js_answer answer;
     mqtt_read_answer(r, &answer);
-    if (!mqtt_has_part(&answer, answer.success) && answer.error.err_code != ERR_NO_SEQUENCE &&
-        answer.error.err_code != ERR_NO_MESSAGE)
+    if (!mqtt_has_part(&answer, answer.success) && answer.error.err_code != MQTT_JS_NO_SEQUENCE &&
+        answer.error.err_code != MQTT_JS_NO_MESSAGE)
         failed(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
 
-static void delete_staged(struct mqtt_ack *a, uint64_t seq)
+/* Only after the released message is stored: a crash in between must not lose both. */
+static void delete_staged(struct mqtt_ack *a)
 {
-    char body[64];
-    int n = snprintf(body, sizeof body, "{\"seq\":%llu,\"no_erase\":true}", (unsigned long long)seq);
+    char body[MQTT_NAME];
     const struct mqtt_question q = {.kind = "MD",
                                     .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
-                                    .body = slice_make(body, (size_t)n)};
+                                    .body = mqtt_delete_body(a->staged, body)};
+    a->staged = 0;
     ask(a, &q, on_deleted);
 }
 
@@ -264,10 +290,10 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 {
     slice flags, subject;
     char msg_id[32];
+    a->staged = staged->seq;
     if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags) || flags.len == 0 ||
         flags.ptr[0] != '2' || !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &subject) ||
         subject.len == 0) {
-        delete_staged(a, staged->seq);
         mqtt_fail(a->client, "invalid message in QoS2 PUBREL stream");
         return;
     }
@@ -286,8 +312,6 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
                                        .reply = reply};
     publish(a->client, &p, a);
     free(lines.ptr);
-    if (!a->dropped)
-        delete_staged(a, staged->seq);
 }
 
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
@@ -297,7 +321,7 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
     bool ok = mqtt_read_answer(r, &answer) && mqtt_has_part(&answer, answer.has_message);
     if (!a->dropped && ok)
         release(a, &answer.message);
-    else if (!ok && answer.error.err_code == ERR_NO_MESSAGE)
+    else if (!ok && answer.error.err_code == MQTT_JS_NO_MESSAGE)
         a->reason = MQTT_NO_SUCH_ID;
     else if (!ok)
         failed(a, &answer.error);

@@ -1,325 +1,535 @@
-/* Retained messages: which there are, and sending them to who subscribes. */
-#include "mqtt/job.h"
+#include "mqtt/retained.h"
 
+#include "mqtt/retained_tree.h"
 #include <midge/ack.h>
 #include <midge/headers.h>
-#include <midge/json.h>
-#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PREFIX         "$MQTT.rmsgs."
-#define ERR_NO_MESSAGE 10037
+#define CACHE_MAX      ((size_t)128 << 20)
+#define CHECK_INTERVAL MQTT_SECOND
+#define LOAD_STALL     (2 * MQTT_SECOND)
+#define STREAM         "$MQTT_rmsgs"
 
-/* ---- which there are ---- */
+enum { QOS_MALFORMED = 3 }; /* such a message is never sent, but counted like the stream counts it */
 
-static struct mqtt_retained **bucket_of(struct mqtt_account *a, slice subject)
+struct mqtt_retained {
+    struct delivery_service service; /* first; receives the consumer's messages */
+    struct mqtt_account *account;
+    pthread_mutex_t lock; /* guards the rest */
+    struct mqtt_node *root;
+    size_t bytes;          /* of headers and payloads */
+    size_t count;          /* of messages */
+    size_t storing;        /* publishes that JetStream has not confirmed */
+    uint64_t last_seq;     /* the highest that the consumer has delivered */
+    uint64_t deliveries;   /* by the consumer so far */
+    uint64_t stored_seq;   /* the highest that was confirmed to a publisher on this server */
+    uint64_t lagging_at;   /* 1 + last_seq at the last check, if the stream was ahead then; else 0 */
+    uint64_t reloaded_for; /* the stream's last sequence when a check last caused a reload */
+    int64_t checked_at, progress_at;
+    int64_t first_expiry; /* ms of Unix time; 0: no message expires */
+    uint32_t generation;  /* counts the loads */
+    bool loading, suspect;
+    struct sub *sub;
+    char consumer[MQTT_NAME];
+};
+
+/* ---- changes; the lock is held ---- */
+
+static void set_message(struct mqtt_retained *r, struct mqtt_node *n, struct mqtt_message *m)
 {
-    uint32_t n = 2166136261u;
-    for (size_t i = 0; i < subject.len; i++)
-        n = (n ^ subject.ptr[i]) * 16777619u;
-    return &a->kept[(n ^ n >> 16) % MQTT_BUCKETS];
-}
-
-static slice subject_of(const struct mqtt_retained *k)
-{
-    return slice_make(k->subject, k->len);
-}
-
-void mqtt_retained_free(struct mqtt_retained *k)
-{
-    free(k->source);
-    free(k);
-}
-
-static void set_source(struct mqtt_retained *k, slice source)
-{
-    free(k->source);
-    k->source = source.len == 0 ? NULL : strndup((const char *)source.ptr, source.len);
-}
-
-void mqtt_retained_note(struct mqtt_account *a, slice subject, bool there, slice source)
-{
-    pthread_mutex_lock(&a->lock);
-    struct mqtt_retained **at = bucket_of(a, subject), *k;
-    while (*at != NULL && !slice_eq(subject_of(*at), subject))
-        at = &(*at)->next;
-    k = *at;
-    if (k != NULL && !there) {
-        *at = k->next;
-        mqtt_retained_free(k);
-        a->kept_count--;
-    } else if (k == NULL && there && (k = calloc(1, sizeof *k + subject.len)) != NULL) {
-        k->len = (uint32_t)subject.len;
-        memcpy(k->subject, slice_ptr(subject), subject.len);
-        *at = k;
-        a->kept_count++;
+    if (n->message != NULL) {
+        uint64_t seq = n->message->seq;
+        n->message->replaced = m == NULL || seq == 0 || m->seq != seq; /* else it was only reloaded */
+        r->bytes -= mqtt_message_size(n->message);
+        r->count--;
+        mqtt_message_drop(n->message);
     }
-    if (k != NULL && there)
-        set_source(k, source);
-    pthread_mutex_unlock(&a->lock);
-}
-
-static void note_message(struct mqtt_account *a, const struct message *m)
-{
-    slice subject = message_shown(m), origin, source = SLICE_EMPTY;
-    if (subject.len < sizeof PREFIX || memcmp(subject.ptr, PREFIX, sizeof PREFIX - 1) != 0)
+    n->message = m;
+    if (m == NULL)
         return;
-    if (memchr(subject.ptr, 0x7f, subject.len) != NULL) { /* no filter can ask for it */
-        log_wrn(a->host->clients->log,
-                "Skipping retained message for subject \"%.*s\": unsupported character 0x7f",
-                LOG_SLICE(slice_from(subject, sizeof PREFIX - 1)));
+    r->bytes += mqtt_message_size(m);
+    r->count++;
+    int64_t expiry = mqtt_expiry_of(m->hdr);
+    if (expiry != 0 && (r->first_expiry == 0 || expiry < r->first_expiry))
+        r->first_expiry = expiry;
+}
+
+/* Drops the payload of a stored message when the cache is full. Takes the reference. */
+static struct mqtt_message *within_cache(const struct mqtt_retained *r, struct mqtt_message *m)
+{
+    struct mqtt_message *small =
+        m == NULL || r->bytes <= CACHE_MAX ? NULL : mqtt_message_new(m->subject, m->hdr, SLICE_EMPTY, m->qos);
+    if (small == NULL)
+        return m;
+    small->partial = true;
+    small->seq = m->seq;
+    mqtt_message_drop(m);
+    return small;
+}
+
+/* Applies what the consumer delivered, unless this server knows something newer. Takes the reference. */
+static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, struct mqtt_message *m)
+{
+    if (n->storing > 0) {
+        mqtt_message_drop(n->deferred);
+        n->deferred = m;
+        n->deferred_seq = seq;
         return;
     }
-    if (codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, a->host->node))
-        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RSource"), &source);
-    mqtt_retained_note(a, slice_from(subject, sizeof PREFIX - 1), m->data.len > 0, source);
-}
-
-/* [any loop] The consumer of the account shows each of them, from all servers. */
-enum delivery_verdict mqtt_retained_take(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                         struct message *m)
-{
-    struct mqtt_account *a =
-        (struct mqtt_account *)(void *)((char *)s - offsetof(struct mqtt_account, retained));
-    struct codec_ack_reply ack;
-    (void)d;
-    (void)from;
-    note_message(a, m);
-    if (codec_ack_reply_read(m->reply, &ack) && ack.pending == 0)
-        atomic_store(&a->kept_known, true);
-    return DELIVERY_YES;
-}
-
-bool mqtt_retained_wait(const struct mqtt_account *a)
-{
-    return atomic_load(&a->kept_wanted) && !atomic_load(&a->kept_known);
-}
-
-/* ---- after a reload ---- */
-
-static bool may_stay(const struct accounts *t, const struct mqtt_retained *k)
-{
-    const struct user *u = k->source == NULL ? NULL : accounts_user(t, slice_str(k->source), false);
-    return k->source == NULL || (u != NULL && permissions_publish(u->permissions, NULL, subject_of(k)));
-}
-
-/* One that has to go, off the index; NULL: there is none. */
-static struct mqtt_retained *take_unwanted(struct mqtt_account *a, const struct accounts *t, size_t *bucket)
-{
-    struct mqtt_retained *found = NULL;
-    pthread_mutex_lock(&a->lock);
-    for (; *bucket < MQTT_BUCKETS && found == NULL; ++*bucket) {
-        struct mqtt_retained **at = &a->kept[*bucket];
-        while (*at != NULL && may_stay(t, *at))
-            at = &(*at)->next;
-        found = *at;
-        if (found == NULL)
-            continue;
-        *at = found->next;
-        a->kept_count--;
-        --*bucket; /* there may be another */
+    if (seq < n->seq && n->generation == r->generation) {
+        mqtt_message_drop(m);
+        return;
     }
-    pthread_mutex_unlock(&a->lock);
-    return found;
+    if (m != NULL && n->message != NULL && n->message->seq == seq && r->bytes <= CACHE_MAX &&
+        slice_eq(n->message->payload, m->payload))
+        mqtt_message_drop(m); /* sessions hold the present copy, and must see when it is replaced */
+    else
+        set_message(r, n, within_cache(r, m));
+    n->seq = seq;
+    n->generation = r->generation;
+    n->in_use = false;
+    mqtt_tree_prune(n);
 }
 
-static void check_account(struct mqtt_account *a, const struct accounts *t, struct net_loop *l)
+struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload)
+{
+    struct mqtt_message *m = mqtt_message_of_retained(subject, hdr, payload);
+    pthread_mutex_lock(&r->lock);
+    struct mqtt_node *n = mqtt_tree_make(r->root, subject);
+    if (n != NULL) {
+        set_message(r, n, m);
+        n->in_use = true; /* until the consumer delivers it, so that older deliveries are recognized */
+        n->storing++;
+        r->storing++;
+    }
+    pthread_mutex_unlock(&r->lock);
+    if (n == NULL)
+        mqtt_message_drop(m);
+    return n;
+}
+
+void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq)
+{
+    pthread_mutex_lock(&r->lock);
+    r->suspect = r->suspect || seq == 0;
+    r->stored_seq = seq > r->stored_seq ? seq : r->stored_seq;
+    r->storing--;
+    if (seq > n->seq || n->generation != r->generation)
+        n->seq = seq;
+    n->generation = r->generation;
+    if (--n->storing == 0 && n->message != NULL)
+        n->message->seq = n->seq;
+    if (n->storing == 0 && n->deferred_seq != 0) {
+        struct mqtt_message *m = n->deferred;
+        seq = n->deferred_seq;
+        n->deferred = NULL;
+        n->deferred_seq = 0;
+        apply(r, n, seq, m);
+    }
+    pthread_mutex_unlock(&r->lock);
+}
+
+/* ---- removing many ---- */
+
+struct nodes {
+    struct mqtt_node **items;
+    size_t count;
+};
+
+/* Removes the messages that `unwanted` selects, and returns them in *removed. The lock is held. */
+static void remove_if(struct mqtt_retained *r, bool (*unwanted)(const void *ctx, const struct mqtt_node *n),
+                      const void *ctx, struct mqtt_matches *removed)
+{
+    struct nodes found = {.items = calloc(r->count + 1, sizeof(struct mqtt_node *))};
+    *removed = (struct mqtt_matches){.items = calloc(r->count + 1, sizeof(struct mqtt_message *))};
+    if (found.items == NULL || removed->items == NULL) {
+        r->suspect = true;
+        free(found.items);
+        return;
+    }
+    for (struct mqtt_node *n = r->root; (n = mqtt_tree_next(n)) != NULL;) {
+        if (n->message != NULL && n->storing == 0 && unwanted(ctx, n))
+            found.items[found.count++] = n;
+    }
+    for (size_t i = 0; i < found.count; i++) {
+        struct mqtt_node *n = found.items[i];
+        removed->items[removed->count++] = mqtt_message_ref(n->message);
+        set_message(r, n, NULL);
+        n->in_use = false;
+        mqtt_tree_prune(n); /* stops at the other nodes of the list, which still have their messages */
+    }
+    free(found.items);
+}
+
+static void drop_all(struct mqtt_matches *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        mqtt_message_drop(list->items[i]);
+    free(list->items);
+}
+
+static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
+{
+    char body[MQTT_NAME];
+    mqtt_tell(a, l, SLICE_LIT("$JS.API.STREAM.MSG.DELETE." STREAM), SLICE_EMPTY, mqtt_delete_body(seq, body));
+}
+
+static bool has_expired(const void *now_ms, const struct mqtt_node *n)
+{
+    return mqtt_has_expired(n->message->hdr, *(const int64_t *)now_ms);
+}
+
+void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
+{
+    struct mqtt_retained *r = a->retained;
+    struct mqtt_matches removed = {.count = 0};
+    int64_t now_ms = env_wall_ns(l->env) / 1000000;
+    pthread_mutex_lock(&r->lock);
+    if (r->first_expiry != 0 && r->first_expiry <= now_ms) {
+        remove_if(r, has_expired, &now_ms, &removed);
+        r->first_expiry = 0;
+        for (struct mqtt_node *n = r->root; (n = mqtt_tree_next(n)) != NULL;) {
+            int64_t expiry = n->message == NULL ? 0 : mqtt_expiry_of(n->message->hdr);
+            if (expiry != 0 && (r->first_expiry == 0 || expiry < r->first_expiry))
+                r->first_expiry = expiry;
+        }
+    }
+    pthread_mutex_unlock(&r->lock);
+    for (size_t i = 0; i < removed.count; i++)
+        delete_seq(a, l, removed.items[i]->seq);
+    drop_all(&removed);
+}
+
+static bool is_from_here(const struct mqtt_host *h, slice hdr)
+{
+    slice origin;
+    return codec_headers_get(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, h->node);
+}
+
+/* The user who published the message on this server is gone, or may not publish it any more. */
+static bool lost_permission(const void *host, const struct mqtt_node *n)
+{
+    const struct mqtt_host *h = host;
+    slice source;
+    if (!is_from_here(h, n->message->hdr) ||
+        !codec_headers_get(n->message->hdr, SLICE_LIT("Nmqtt-RSource"), &source))
+        return false;
+    const struct user *u = accounts_user(accounts_now(&h->clients->accounts), source, false);
+    return u == NULL || !permissions_publish(u->permissions, NULL, n->message->subject);
+}
+
+static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
 {
     char hdr[2 * MQTT_NAME];
-    struct mqtt_retained *k;
-    size_t bucket = 0;
+    struct mqtt_matches removed;
     int n =
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-RFlags:-1\r\nNmqtt-ROrigin:%s\r\n\r\n", a->host->node);
-    while ((k = take_unwanted(a, t, &bucket)) != NULL) {
+    pthread_mutex_lock(&a->retained->lock);
+    remove_if(a->retained, lost_permission, a->host, &removed);
+    pthread_mutex_unlock(&a->retained->lock);
+    for (size_t i = 0; i < removed.count; i++) {
         struct codec_out to = {.grow = delivery_text_grow};
-        codec_out_put(&to, SLICE_LIT(PREFIX));
-        codec_out_put(&to, subject_of(k));
+        codec_out_put(&to, SLICE_LIT(MQTT_RETAINED_PREFIX));
+        codec_out_put(&to, removed.items[i]->subject);
         if (codec_out_ok(&to))
             mqtt_tell(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
         free(to.ptr);
-        mqtt_retained_free(k);
     }
+    drop_all(&removed);
 }
 
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l)
 {
-    const struct accounts *t = accounts_now(&h->clients->accounts);
-    if (l->index != 0 || !accounts_has_users(t))
+    if (l->index != 0 || !accounts_has_users(accounts_now(&h->clients->accounts)))
         return;
-    pthread_mutex_lock(&h->lock); /* the list only grows */
-    struct mqtt_account *a = h->accounts;
-    pthread_mutex_unlock(&h->lock);
-    for (; a != NULL; a = a->next)
-        check_account(a, t, l);
+    for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
+        remove_forbidden(a, l);
 }
 
-/* ---- sending them ---- */
+/* ---- following the stream ---- */
 
-static bool add_found(struct mqtt_job *j, size_t *cap, slice subject, size_t wish)
+static bool was_not_loaded(const void *retained, const struct mqtt_node *n)
 {
-    if (j->found_count == *cap) {
-        size_t more = *cap == 0 ? 16 : 2 * *cap;
-        struct mqtt_found *found = realloc(j->found, more * sizeof *found);
-        if (found == NULL)
-            return false;
-        j->found = found;
-        *cap = more;
+    return n->generation != ((const struct mqtt_retained *)retained)->generation;
+}
+
+/* The consumer has caught up: what it did not deliver is not in the stream any more. The lock is held. */
+static void end_load(struct mqtt_retained *r)
+{
+    struct mqtt_matches removed;
+    r->loading = false;
+    remove_if(r, was_not_loaded, r, &removed);
+    if (removed.count > 0)
+        log_wrn(r->account->host->clients->log,
+                "%zu retained messages were deleted from the stream, for example: failed to load retained "
+                "message for subject \"%.*s\": no message found (10037)",
+                removed.count, LOG_SLICE(removed.items[0]->subject));
+    drop_all(&removed);
+}
+
+/* A removal marker has reached the consumers, so the server that wrote it deletes it. */
+struct marker {
+    struct net_task task; /* first */
+    struct mqtt_account *account;
+    uint64_t seq;
+};
+
+static void delete_marker(struct net_task *task, struct net_loop *l)
+{
+    struct marker *k = MQTT_OWNER(task, struct marker, task);
+    delete_seq(k->account, l, k->seq);
+    free(k);
+}
+
+static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const struct message *m,
+                                   uint64_t seq)
+{
+    struct mqtt_message *copy = NULL;
+    if (memchr(subject.ptr, 0x7f, subject.len) != NULL) { /* no topic has this subject */
+        log_wrn(a->host->clients->log,
+                "Skipping retained message for subject \"%.*s\": unsupported character 0x7f",
+                LOG_SLICE(subject));
+    } else {
+        copy = mqtt_message_of_retained(subject, m->hdr, m->data);
     }
-    char *copy = malloc(subject.len + 1);
-    if (copy == NULL)
+    if (copy == NULL && m->data.len > 0)
+        copy = mqtt_message_new(subject, SLICE_EMPTY, SLICE_EMPTY, QOS_MALFORMED);
+    if (copy != NULL)
+        copy->seq = seq;
+    return copy;
+}
+
+static enum delivery_verdict take(struct delivery_service *s, struct delivery *d, struct origin *from,
+                                  struct message *m)
+{
+    struct mqtt_retained *r = MQTT_OWNER(s, struct mqtt_retained, service);
+    struct codec_ack_reply ack;
+    (void)from;
+    if (!codec_ack_reply_read(m->reply, &ack) || message_shown(m).len < sizeof MQTT_RETAINED_PREFIX ||
+        !slice_starts(message_shown(m), SLICE_LIT(MQTT_RETAINED_PREFIX)))
+        return DELIVERY_NO;
+    slice subject = slice_from(message_shown(m), sizeof MQTT_RETAINED_PREFIX - 1);
+    struct mqtt_message *copy = decode(r->account, subject, m, ack.stream_seq);
+    pthread_mutex_lock(&r->lock);
+    struct mqtt_node *n = slice_eq_str(ack.consumer, r->consumer) ? mqtt_tree_make(r->root, subject) : NULL;
+    if (n != NULL) {
+        apply(r, n, ack.stream_seq, copy);
+        r->suspect = r->suspect || ack.consumer_seq > r->deliveries + 1; /* a route has lost some */
+        r->deliveries = ack.consumer_seq;
+        r->last_seq = ack.stream_seq;
+        r->progress_at = d->loop->now;
+        if (r->loading && ack.pending == 0)
+            end_load(r);
+    }
+    pthread_mutex_unlock(&r->lock);
+    if (n == NULL)
+        mqtt_message_drop(copy);
+    struct marker *k = m->data.len == 0 && is_from_here(r->account->host, m->hdr) ? malloc(sizeof *k) : NULL;
+    if (k != NULL) {
+        *k = (struct marker){.task = {.fn = delete_marker}, .account = r->account, .seq = ack.stream_seq};
+        net_post(d->loop, &k->task);
+    }
+    return DELIVERY_YES;
+}
+
+struct load {
+    struct mqtt_account *account;
+    uint32_t generation;
+    void (*done)(struct mqtt_account *a, const char *error);
+};
+
+static void end_request(const struct load *load, bool ok, const struct mqtt_js_answer *answer)
+{
+    struct mqtt_retained *r = load->account->retained;
+    char error[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
+    pthread_mutex_lock(&r->lock);
+    if (!ok) {
+        r->loading = false;
+        r->suspect = true;
+    } else if (r->loading && r->generation == load->generation && answer->num_pending == 0 &&
+               answer->delivered.consumer_seq == 0) {
+        end_load(r);
+    }
+    pthread_mutex_unlock(&r->lock);
+    snprintf(error, sizeof error, "create retained messages consumer for account \"%.*s\": %s",
+             LOG_SLICE(load->account->account->name), mqtt_error_text(&answer->error, why));
+    if (load->done != NULL)
+        load->done(load->account, ok ? NULL : error);
+    else if (!ok)
+        log_wrn(load->account->host->clients->log, "Unable to %s", error);
+}
+
+static void on_consumer(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_js_answer answer;
+    mqtt_read_answer(reply, &answer);
+    end_request(ctx, mqtt_has_part(&answer, answer.has_config), &answer);
+    free(answer.memory);
+    free(ctx);
+}
+
+/* Moves the subscription to the new consumer and deletes the old one, at first that of an old Go server. */
+static bool switch_consumer(struct load *load, struct net_loop *l, const char *token)
+{
+    struct mqtt_account *a = load->account;
+    struct mqtt_retained *r = a->retained;
+    char deliver[MQTT_NAME], subject[2 * MQTT_NAME];
+    snprintf(deliver, sizeof deliver, "$MQTT.sub.%s", token);
+    struct sub *sub = mqtt_subscribe(a, &l->reader, slice_str(deliver), &r->service);
+    if (sub == NULL)
         return false;
-    memcpy(copy, slice_ptr(subject), subject.len);
-    j->found[j->found_count++] = (struct mqtt_found){.subject = slice_make(copy, subject.len), .wish = wish};
+    pthread_mutex_lock(&r->lock);
+    struct sub *old = r->sub;
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE." STREAM ".%s", r->consumer);
+    snprintf(r->consumer, sizeof r->consumer, STREAM "_%s", token);
+    r->sub = sub;
+    r->loading = true;
+    r->suspect = false;
+    r->progress_at = l->now;
+    r->deliveries = r->last_seq = r->stored_seq = r->lagging_at = 0;
+    load->generation = ++r->generation;
+    pthread_mutex_unlock(&r->lock);
+    if (old != NULL)
+        sublist_remove(a->account->sublist, &l->reader, old);
+    mqtt_tell(a, l, slice_str(subject), SLICE_EMPTY, SLICE_EMPTY);
     return true;
 }
 
-/* Those that a pattern matches. The account's lock is held. */
-static void find(struct mqtt_job *j, size_t *cap, slice pattern, size_t wish)
+void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
+                        void (*done)(struct mqtt_account *a, const char *error))
 {
-    struct mqtt_account *a = mqtt_of(j->client)->account;
-    for (size_t i = 0; i < MQTT_BUCKETS && a->kept_count > 0; i++) {
-        for (const struct mqtt_retained *k = a->kept[i]; k != NULL; k = k->next) {
-            if (codec_subject_matches(pattern, subject_of(k)) && !add_found(j, cap, subject_of(k), wish))
-                return;
-        }
-    }
-}
-
-void mqtt_retained_find(struct mqtt_job *j)
-{
-    struct mqtt_account *a = mqtt_of(j->client)->account;
-    size_t cap = 0;
-    pthread_mutex_lock(&a->lock);
-    for (size_t i = 0; i < j->count; i++) {
-        const struct mqtt_wish *w = &j->wishes[i];
-        slice parent = mqtt_parent_of(w->subject);
-        if (w->code > 2 || !w->retained)
-            continue;
-        if (parent.len > 0)
-            find(j, &cap, parent, i);
-        find(j, &cap, w->subject, i);
-    }
-    pthread_mutex_unlock(&a->lock);
-}
-
-void mqtt_retained_ask(struct mqtt_job *j)
-{
-    struct codec_out body = {.grow = delivery_text_grow}, subject = {.grow = delivery_text_grow};
-    codec_out_put(&subject, SLICE_LIT(PREFIX));
-    codec_out_put(&subject, j->found[j->i].subject);
-    const struct mqtt_question q = {.kind = "ML",
-                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"),
-                                    .body = mqtt_last_on(codec_out_slice(&subject), &body)};
-    mqtt_job_ask(j, &q);
-    free(body.ptr);
-    free(subject.ptr);
-}
-
-/* As servers before 2.10 store them: JSON, without headers. */
-struct old_retained {
-    slice msg;
-    int64_t flags;
-};
-static const struct codec_json_field old_fields[] = {
-    CODEC_JSON_FIELD(struct old_retained, msg, "msg", CODEC_JSON_T_BYTES, 0),
-    CODEC_JSON_FIELD(struct old_retained, flags, "flags", CODEC_JSON_T_INT, 0),
-};
-static const struct codec_json_table old_table =
-    CODEC_JSON_TABLE("server.mqttRetainedMsg", struct old_retained, old_fields);
-
-/* The flags of an old one, whose payload goes to *payload, in memory that the caller frees. */
-static int64_t read_old(slice *payload, void **memory)
-{
-    struct old_retained old = {.flags = -1};
-    size_t room = payload->len + 1024;
-    struct codec_json_error error;
-    *memory = malloc(room);
-    struct codec_arena arena = codec_arena_on(*memory, *memory == NULL ? 0 : room);
-    const struct codec_json_options options = {.arena = &arena};
-    if (!codec_json_read(&old_table, &old, *payload, &options, &error))
-        return -1;
-    *payload = old.msg;
-    return old.flags;
-}
-
-/* The flags of its PUBLISH; below 0: this is no retained message. */
-static int flags_of(slice hdrs, slice *payload, void **memory)
-{
-    slice value;
-    int64_t flags = -1;
-    if (!codec_headers_get(hdrs, SLICE_LIT("Nmqtt-RFlags"), &value)) {
-        flags = read_old(payload, memory);
-    } else if (value.len == 1) {
-        uint8_t b = value.ptr[0];
-        flags = b >= '0' && b <= '9' ? b - '0' : b >= 'a' && b <= 'e' ? b - 'a' + 10 : -1;
-    }
-    return flags < 0 || flags > 14 || (flags >> 1 & 3) == 3 ? -1 : (int)flags;
-}
-
-/* An id for it, when there is one; else it goes with QoS 0. The session's lock is held. */
-static uint16_t take_id(struct mqtt_session *s, int qos)
-{
-    uint16_t id = qos == 0 || s->publishes >= s->max_pending ? 0 : mqtt_next_id(s);
-    struct mqtt_pending *p = id == 0 ? NULL : mqtt_pending_add(s, id, SLICE_EMPTY);
-    if (p == NULL)
-        return 0;
-    p->qos = (uint8_t)qos;
-    s->publishes++;
-    return id;
-}
-
-static void send_one(struct mqtt_job *j, const struct mqtt_found *f, int qos, slice payload)
-{
-    struct client *c = j->client;
-    struct mqtt_session *s = mqtt_of(c)->session;
-    pthread_mutex_lock(&s->lock);
-    uint16_t id = take_id(s, qos);
-    const struct mqtt_out out = {.subject = f->subject,
-                                 .payload = payload,
-                                 .hdr = j->answer.message.hdrs,
-                                 .stored = true,
-                                 .options = j->wishes[f->wish].options,
-                                 .flags = (uint8_t)(1 | (id != 0 ? qos << 1 : 0)),
-                                 .id = id};
-    outbox_lock(&c->conn.out);
-    bool fits = c->conn.out.state != OUTBOX_OPEN || mqtt_put_publish(c, &out, NULL, &c->conn.loop->touched);
-    outbox_unlock(&c->conn.out);
-    if (!fits && id != 0)
-        mqtt_pending_remove(s, mqtt_pending_find(s, id));
-    pthread_mutex_unlock(&s->lock);
-}
-
-/* Somebody has deleted it in the stream: it is not looked for again. */
-static void on_missing(struct mqtt_job *j, const struct mqtt_found *f)
-{
-    char why[MQTT_ERROR_MAX];
-    log_wrn(j->client->host->log, "failed to load retained message for subject \"%.*s\": %s",
-            LOG_SLICE(f->subject), mqtt_error_text(&j->answer.error, why));
-    if (j->answer.error.err_code == ERR_NO_MESSAGE)
-        mqtt_retained_note(mqtt_of(j->client)->account, f->subject, false, SLICE_EMPTY);
-}
-
-void mqtt_retained_send(struct mqtt_job *j)
-{
-    const struct client *c = j->client;
-    const struct mqtt_found *f = &j->found[j->i];
-    const struct mqtt_wish *w = &j->wishes[f->wish];
-    if (!mqtt_has_part(&j->answer, j->answer.has_message)) {
-        on_missing(j, f);
+    const struct load wanted = {.account = a, .done = done};
+    const struct mqtt_js_answer failure = {.error = {.description = SLICE_LIT("out of memory")}};
+    char body[512], token[MQTT_TOKEN + 1];
+    mqtt_token(a->host, token);
+    snprintf(body, sizeof body,
+             "{\"stream_name\":\"$MQTT_rmsgs\",\"config\":{\"name\":\"$MQTT_rmsgs_%s\","
+             "\"deliver_policy\":\"all\",\"ack_policy\":\"none\",\"filter_subject\":\"$MQTT.rmsgs.\\u003e\","
+             "\"replay_policy\":\"instant\",\"deliver_subject\":\"$MQTT.sub.%s\","
+             "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
+             token, token);
+    const struct mqtt_question q = {
+        .kind = "CC", .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM), .body = slice_str(body)};
+    struct load *load = malloc(sizeof *load);
+    if (load != NULL)
+        *load = wanted;
+    if (load != NULL && switch_consumer(load, l, token) && mqtt_ask(a, l, &q, on_consumer, load))
         return;
+    free(load);
+    end_request(&wanted, false, &failure);
+}
+
+bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now)
+{
+    pthread_mutex_lock(&r->lock);
+    bool loading = r->loading && now - r->progress_at < LOAD_STALL;
+    pthread_mutex_unlock(&r->lock);
+    return loading;
+}
+
+/* ---- checking against the stream ---- */
+
+bool mqtt_retained_wants_check(struct mqtt_retained *r, int64_t now)
+{
+    pthread_mutex_lock(&r->lock);
+    bool wanted = (r->count > 0 || r->suspect || !r->account->host->alone) &&
+                  (r->checked_at == 0 || now - r->checked_at >= CHECK_INTERVAL);
+    if (wanted)
+        r->checked_at = now;
+    pthread_mutex_unlock(&r->lock);
+    return wanted;
+}
+
+/* The counts are comparable only while the index has seen everything that the stream has. The lock is held.
+ */
+static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_answer *info)
+{
+    uint64_t last = info->state.last_seq;
+    bool level = last == r->last_seq || (last == r->reloaded_for && r->last_seq < last);
+    bool lagging = !level && last > r->last_seq, stuck = lagging && r->lagging_at == r->last_seq + 1;
+    bool emptied = info->state.messages == 0 && last >= r->last_seq;
+    r->lagging_at = lagging ? r->last_seq + 1 : 0;
+    if (r->suspect || stuck)
+        return true;
+    return (level || emptied) && r->storing == 0 && r->stored_seq <= last && info->state.messages < r->count;
+}
+
+void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_answer *info)
+{
+    struct mqtt_retained *r = a->retained;
+    if (mqtt_retained_loading(r, l->now))
+        return;
+    pthread_mutex_lock(&r->lock);
+    bool reload = disagrees(r, info);
+    if (reload)
+        r->reloaded_for = info->state.last_seq;
+    pthread_mutex_unlock(&r->lock);
+    if (reload)
+        mqtt_retained_load(a, l, NULL);
+}
+
+/* ---- lookups ---- */
+
+static void add_match(void *ctx, struct mqtt_node *n)
+{
+    struct mqtt_matches *out = ctx;
+    if (n->message->qos == QOS_MALFORMED)
+        return;
+    if (out->count == out->cap) {
+        size_t cap = out->cap == 0 ? 4 : 2 * out->cap;
+        struct mqtt_message **items = realloc(out->items, cap * sizeof(struct mqtt_message *));
+        out->failed = out->failed || items == NULL;
+        if (items == NULL)
+            return;
+        out->items = items;
+        out->cap = cap;
     }
-    slice payload = j->answer.message.data;
-    void *memory = NULL;
-    int flags = flags_of(j->answer.message.hdrs, &payload, &memory), qos = flags < 0 ? 0 : flags >> 1 & 3;
-    bool late = mqtt_has_expired(j->answer.message.hdrs, env_wall_ns(c->host->env) / 1000000);
-    if (qos > w->code)
-        qos = w->code;
-    if (qos == 2 && mqtt_settings_now(mqtt_of(c)->host).reject_qos2_publish)
-        client_log(j->client, LOG_WRN,
-                   "Rejecting retained message with QoS2 for subscription \"%.*s\", as configured",
-                   LOG_SLICE(w->subject));
-    else if (flags >= 0 && !late && client_may_receive(c, f->subject, SLICE_EMPTY))
-        send_one(j, f, qos, payload);
-    free(memory);
+    out->items[out->count++] = mqtt_message_ref(n->message);
+}
+
+static int by_subject(const void *a, const void *b)
+{
+    return slice_cmp((*(struct mqtt_message *const *)a)->subject,
+                     (*(struct mqtt_message *const *)b)->subject);
+}
+
+void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matches *out)
+{
+    *out = (struct mqtt_matches){.count = 0};
+    pthread_mutex_lock(&r->lock);
+    mqtt_tree_match(r->root, mqtt_parent_of(filter), add_match, out);
+    mqtt_tree_match(r->root, filter, add_match, out);
+    out->total = r->count;
+    out->last_seq = r->last_seq > r->stored_seq ? r->last_seq : r->stored_seq;
+    pthread_mutex_unlock(&r->lock);
+    if (out->count > 1)
+        qsort(out->items, out->count, sizeof(struct mqtt_message *), by_subject);
+}
+
+/* ---- lifetime ---- */
+
+struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a)
+{
+    struct mqtt_retained *r = calloc(1, sizeof *r);
+    if (r == NULL || (r->root = calloc(1, sizeof *r->root)) == NULL) {
+        free(r);
+        return NULL;
+    }
+    r->service.take = take;
+    r->account = a;
+    r->root->children.seed = a->host->seed;
+    snprintf(r->consumer, sizeof r->consumer, STREAM "_%s", a->host->node);
+    pthread_mutex_init(&r->lock, NULL);
+    return r;
+}
+
+void mqtt_retained_free(struct mqtt_retained *r)
+{
+    if (r == NULL)
+        return;
+    mqtt_tree_clear(r->root);
+    pthread_mutex_destroy(&r->lock);
+    free(r->root);
+    free(r);
 }

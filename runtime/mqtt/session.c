@@ -1,21 +1,32 @@
-#include "mqtt/mqtt_i.h"
+/* A session's claim, its steps, its saves and its close. */
+#include "mqtt/session.h"
 
-#include <midge/json.h>
+#include "mqtt/reaper.h"
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- life ---- */
+#define REAPER_RETRY MQTT_SECOND
 
-struct mqtt_session *mqtt_session_new(struct mqtt_account *a, slice client_id)
+/* ---- lifetime ---- */
+
+struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id)
 {
-    struct mqtt_session *s = calloc(1, sizeof *s + client_id.len + 1);
+    struct mqtt_session *s = calloc(1, sizeof *s + id.len + 1);
     if (s == NULL)
         return NULL;
     atomic_init(&s->refs, 1);
-    pthread_mutex_init(&s->lock, NULL);
     s->account = a;
-    memcpy(s->id, slice_ptr(client_id), client_id.len);
-    mqtt_hash(client_id, s->hash);
+    s->loop = l;
+    s->client = c;
+    s->filters.seed = s->queue.by_id.seed = s->queue.by_source.seed = a->host->seed;
+    memcpy(s->id, slice_ptr(id), id.len);
+    mqtt_hash(id, s->hash);
+    if (c != NULL)
+        net_conn_hold(&c->conn);
+    else
+        atomic_fetch_add(&a->reaping, 1);
+    atomic_fetch_add(&a->host->open_sessions, 1);
     return s;
 }
 
@@ -25,380 +36,335 @@ struct mqtt_session *mqtt_session_ref(struct mqtt_session *s)
     return s;
 }
 
-static void forget_pending(struct mqtt_session *s)
-{
-    for (uint32_t i = 0; s->pending != NULL && i <= s->pending_mask; i++)
-        free(s->pending[i]);
-    free(s->pending);
-    s->pending = NULL;
-    s->pending_mask = s->pending_count = s->publishes = 0;
-}
-
-static void free_filters(struct mqtt_session *s)
-{
-    while (s->filters != NULL) {
-        struct mqtt_filter *next = s->filters->next;
-        free(s->filters);
-        s->filters = next;
-    }
-}
-
-static void destroy_feed(struct mqtt_feed *f)
-{
-    struct mqtt_session *s = f->session;
-    free(f->config);
-    free(f);
-    mqtt_session_drop(s);
-}
-
-void mqtt_session_end(struct mqtt_session *s)
-{
-    while (s->feeds != NULL) {
-        struct mqtt_feed *f = s->feeds;
-        s->feeds = f->next;
-        destroy_feed(f);
-    }
-    mqtt_session_drop(s);
-}
-
 void mqtt_session_drop(struct mqtt_session *s)
 {
-    if (s == NULL || atomic_fetch_sub_explicit(&s->refs, 1, memory_order_acq_rel) != 1)
-        return;
-    forget_pending(s);
-    free_filters(s);
-    pthread_mutex_destroy(&s->lock);
-    free(s);
+    if (atomic_fetch_sub_explicit(&s->refs, 1, memory_order_acq_rel) == 1)
+        free(s);
 }
 
-static void free_dead(struct epoch_node *node)
+void mqtt_session_unload(struct mqtt_session *s)
 {
-    destroy_feed((struct mqtt_feed *)(void *)((char *)node - offsetof(struct mqtt_feed, dead)));
-}
-
-void mqtt_feed_free(struct mqtt_session *s, struct mqtt_feed *f, struct epoch_reader *r)
-{
-    pthread_mutex_lock(&s->lock);
-    struct mqtt_feed **at = &s->feeds;
-    while (*at != f)
-        at = &(*at)->next;
-    *at = f->next;
-    s->total_pending -= f->max_pending;
-    for (uint32_t i = 0; s->pending != NULL && i <= s->pending_mask;) {
-        struct mqtt_pending *p = s->pending[i];
-        if (p != NULL && p->feed == f && p->state == MQTT_PENDING_ACK)
-            mqtt_pending_remove(s, p); /* another may stand here now */
-        else
-            i++;
-    }
-    for (uint32_t i = 0; s->pending != NULL && i <= s->pending_mask; i++) {
-        if (s->pending[i] != NULL && s->pending[i]->feed == f)
-            s->pending[i]->feed = NULL;
-    }
-    pthread_mutex_unlock(&s->lock);
-    epoch_retire(r, &f->dead, free_dead);
-}
-
-void mqtt_session_reset(struct mqtt_session *s, struct epoch_reader *r)
-{
-    while (s->feeds != NULL)
-        mqtt_feed_free(s, s->feeds, r);
-    pthread_mutex_lock(&s->lock);
-    forget_pending(s);
-    free_filters(s);
-    s->last_id = 0;
-    s->total_pending = 0;
-    pthread_mutex_unlock(&s->lock);
+    mqtt_queue_clear(s);
+    mqtt_filters_clear(s, false);
+    s->life = (struct mqtt_life){.clean = false};
     s->seq = 0;
+    s->present = s->adopted = s->uncertain = s->abandoned = false;
 }
 
-struct mqtt_filter *mqtt_filter_find(const struct mqtt_session *s, slice subject)
+static void on_woken(void *ctx)
 {
-    struct mqtt_filter *f = s->filters;
-    while (f != NULL && !slice_eq(slice_make(f->subject, f->len), subject))
-        f = f->next;
-    return f;
+    mqtt_session_settle(ctx);
 }
 
-struct mqtt_feed *mqtt_feed_find(const struct mqtt_session *s, slice id)
+enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict)
 {
-    struct mqtt_feed *f = s->feeds;
-    while (f != NULL && (f->pubrel || !slice_eq_str(id, f->id)))
-        f = f->next;
-    return f;
+    struct mqtt_account *a = s->account;
+    pthread_mutex_lock(&a->lock);
+    const struct mqtt_session *open = mqtt_table_find(&a->sessions, slice_str(s->hash));
+    bool other_id = open != NULL && strcmp(open->id, s->id) != 0;
+    s->claimed = open == NULL;
+    if (s->claimed)
+        mqtt_table_add(&a->sessions, &s->link, slice_str(s->hash));
+    pthread_mutex_unlock(&a->lock);
+    if (s->claimed || other_id)
+        return s->claimed ? MQTT_CLAIMED : MQTT_CLAIM_OTHER_ID;
+    s->waiter = (struct mqtt_waiter){.loop = s->loop, .fn = on_woken, .ctx = s};
+    if (evict && mqtt_signal(a, slice_str(s->hash), MQTT_SIGNAL_TAKEOVER, 0, &s->waiter))
+        mqtt_session_hold(s);
+    return MQTT_CLAIM_BUSY;
 }
 
-bool mqtt_feed_is_of(const struct mqtt_feed *f, slice subject)
+static void release_claim(struct mqtt_session *s)
 {
-    slice id = slice_str(f->id), parent = mqtt_parent_of(subject);
-    return !f->pubrel && (slice_eq(id, subject) || (parent.len > 0 && id.len == parent.len + 4 &&
-                                                    slice_eq(slice_first(id, parent.len), parent) &&
-                                                    slice_eq_str(slice_from(id, parent.len), " fwc")));
-}
-
-void mqtt_feed_follow(const struct mqtt_session *s, struct mqtt_feed *f)
-{
-    for (const struct mqtt_filter *filter = s->filters; filter != NULL; filter = filter->next) {
-        if (!mqtt_feed_is_of(f, slice_make(filter->subject, filter->len)))
-            continue;
-        f->qos = filter->qos;
-        f->options = filter->options;
+    pthread_mutex_lock(&s->account->lock);
+    mqtt_table_remove(&s->account->sessions, &s->link);
+    struct mqtt_waiter *w = s->waiters;
+    s->waiters = NULL;
+    pthread_mutex_unlock(&s->account->lock);
+    for (struct mqtt_waiter *next; w != NULL; w = next) {
+        next = w->next;
+        mqtt_wake(w);
     }
+}
+
+void mqtt_session_finish(struct mqtt_session *s)
+{
+    assert(s->awaited == 0 && !s->finished);
+    s->finished = s->closed = true;
+    net_disarm(s->loop, &s->timer);
+    mqtt_session_unload(s);
+    free(s->batch);
+    if (s->claimed)
+        release_claim(s);
+    if (s->client != NULL)
+        net_conn_unhold(&s->client->conn);
+    else
+        atomic_fetch_sub(&s->account->reaping, 1);
+    s->client = NULL;
+    atomic_fetch_sub(&s->account->host->open_sessions, 1);
+    mqtt_session_drop(s);
+}
+
+/* ---- steps ---- */
+
+static void run(struct net_task *task, struct net_loop *l)
+{
+    struct mqtt_session *s = MQTT_OWNER(task, struct mqtt_session, task);
+    (void)l;
+    /* Steps that await nothing follow each other at once, so that a stopping loop can finish the session. */
+    while (s->awaited == 0 && s->next != NULL && s->timer.slot == 0) {
+        mqtt_step *step = s->next;
+        s->next = NULL;
+        step(s);
+    }
+    s->scheduled = false;
+    if (s->active && !s->closed)
+        mqtt_queue_pump(s);
+    mqtt_session_drop(s);
+}
+
+void mqtt_session_wake(struct mqtt_session *s)
+{
+    if (s->scheduled)
+        return;
+    s->scheduled = true;
+    s->task.fn = run;
+    net_soon(s->loop, &mqtt_session_ref(s)->task);
+}
+
+static void set_next(struct mqtt_session *s, mqtt_step *step)
+{
+    s->next = step;
+    mqtt_session_wake(s);
+}
+
+void mqtt_session_then(struct mqtt_session *s, mqtt_step *step)
+{
+    if (!s->closed)
+        set_next(s, step);
+}
+
+static void on_timer(void *ctx)
+{
+    mqtt_session_wake(ctx);
+}
+
+void mqtt_session_after(struct mqtt_session *s, int64_t delay, mqtt_step *step)
+{
+    if (s->closed)
+        return;
+    s->next = step;
+    if (!net_arm(s->loop, &s->timer, s->loop->now + delay, on_timer, s))
+        mqtt_fail(s->client, "out of memory");
+}
+
+void mqtt_session_hold(struct mqtt_session *s)
+{
+    s->awaited++;
+}
+
+void mqtt_session_settle(struct mqtt_session *s)
+{
+    assert(s->awaited > 0);
+    s->awaited--;
+    mqtt_session_wake(s);
+}
+
+struct request {
+    struct mqtt_session *session;
+    mqtt_session_answer *fn;
+    void *ctx;
+};
+
+static void answer_request(const struct request *r, const struct mqtt_reply *reply)
+{
+    struct mqtt_js_answer answer;
+    mqtt_read_answer(reply, &answer);
+    r->fn(r->session, r->ctx, &answer);
+    free(answer.memory);
+    mqtt_session_settle(r->session);
+}
+
+static void on_reply(void *ctx, const struct mqtt_reply *reply)
+{
+    answer_request(ctx, reply);
+    free(ctx);
+}
+
+void mqtt_session_ask(struct mqtt_session *s, const struct mqtt_question *q, mqtt_session_answer *fn,
+                      void *ctx)
+{
+    const struct request wanted = {.session = s, .fn = fn, .ctx = ctx};
+    struct request *r = q->subject.len == 0 ? NULL : malloc(sizeof *r);
+    mqtt_session_hold(s);
+    if (r != NULL) {
+        *r = wanted;
+        if (mqtt_ask(s->account, s->loop, q, on_reply, r))
+            return;
+    }
+    free(r);
+    answer_request(&wanted,
+                   &(struct mqtt_reply){.failed = s->loop->stopping ? "server shutdown" : "out of memory"});
 }
 
 /* ---- the record ---- */
 
-struct entry {
-    slice key;
-    const struct mqtt_filter *filter;
-    const struct mqtt_feed *feed;
-};
-
-static int by_key(const void *a, const void *b)
+slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME])
 {
-    return slice_cmp(((const struct entry *)a)->key, ((const struct entry *)b)->key);
+    snprintf(out, (size_t)3 * MQTT_NAME, "$MQTT.sess.%s%s", a->token, last);
+    return slice_str(out);
 }
 
-static void put_entries(struct codec_json_writer *w, const char *name, struct entry *list, size_t count)
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_answer *fn)
 {
-    if (count == 0)
+    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
+    struct codec_out body = codec_out_on(room, sizeof room);
+    const struct mqtt_question q = {
+        .kind = "ML",
+        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+        .body = mqtt_last_on(mqtt_record_subject(s->account, s->hash, subject), &body)};
+    mqtt_session_ask(s, &q, fn, NULL);
+}
+
+static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *error, bool required)
+{
+    char id[MQTT_FAULT_MAX], why[MQTT_ERROR_MAX];
+    bool conflict =
+        error->err_code == MQTT_JS_WRONG_SEQUENCE || error->err_code == MQTT_JS_SEQUENCE_IN_FLIGHT;
+    if (!required && !conflict)
         return;
-    qsort(list, count, sizeof *list, by_key);
-    codec_json_key(w, slice_str(name));
-    codec_json_object(w);
-    for (size_t i = 0; i < count; i++) {
-        codec_json_key(w, list[i].key);
-        if (list[i].filter != NULL)
-            codec_json_int(w, list[i].filter->qos);
-        else
-            codec_json_raw(w, slice_str(list[i].feed->config));
-    }
-    codec_json_object_end(w);
+    s->abandoned = true;
+    if (s->client == NULL || (conflict && !s->bound && s->tries > 0))
+        return; /* the reaper or the login starts again */
+    mqtt_quoted(id, "", slice_str(s->id));
+    mqtt_error_text(error, why);
+    if (s->closed)
+        client_log(s->client, conflict ? LOG_DBG : LOG_WRN, "unable to persist session %s: %s", id, why);
+    mqtt_fail(s->client, "%sunable to persist session %s (seq=%llu): %s",
+              s->active ? "" : "unable to connect: ", id, (unsigned long long)s->seq, why);
 }
 
-/* What MQTT 5 says of filters. The Go server passes over it. */
-static void put_options(struct codec_json_writer *w, const struct entry *list, size_t count)
+static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_answer *answer)
 {
-    bool any = false;
-    for (size_t i = 0; i < count; i++) {
-        if (list[i].filter->options == 0)
-            continue;
-        if (!any) {
-            codec_json_key(w, SLICE_LIT("options"));
-            codec_json_object(w);
-        }
-        any = true;
-        codec_json_key(w, list[i].key);
-        codec_json_int(w, list[i].filter->options);
+    s->saving = false;
+    if (mqtt_has_part(answer, answer->seq > 0)) {
+        s->seq = answer->seq;
+        s->saved = s->saving_changes;
+        s->bound = true;
+        mqtt_session_check_rival(s);
+    } else {
+        on_save_failed(s, &answer->error, required != NULL);
     }
-    if (any)
-        codec_json_object_end(w);
+    if (s->save_again)
+        mqtt_session_save(s, false);
 }
 
-/* All of them, sorted, in one array; NULL when out of memory. */
-static struct entry *gather(const struct mqtt_session *s, size_t *filters, size_t *feeds)
+void mqtt_session_save(struct mqtt_session *s, bool required)
 {
-    size_t n = 0, m = 0;
-    for (const struct mqtt_filter *f = s->filters; f != NULL; f = f->next)
-        n++;
-    for (const struct mqtt_feed *f = s->feeds; f != NULL; f = f->next)
-        m++;
-    struct entry *all = calloc(n + m + 1, sizeof *all), *at = all;
-    if (all == NULL)
-        return NULL;
-    for (const struct mqtt_filter *f = s->filters; f != NULL; f = f->next)
-        *at++ = (struct entry){.key = slice_make(f->subject, f->len), .filter = f};
-    *filters = n;
-    for (const struct mqtt_feed *f = s->feeds; f != NULL; f = f->next) {
-        if (!f->pubrel)
-            *at++ = (struct entry){.key = slice_str(f->id), .feed = f};
+    char subject[3 * MQTT_NAME], hdr[96] = "";
+    s->save_required = s->save_required || required;
+    s->save_again = s->saving;
+    if (s->saving || s->abandoned)
+        return;
+    required = s->save_required;
+    s->saving = true;
+    s->save_required = false;
+    s->saving_changes = s->changes;
+    if (s->seq != 0)
+        snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
+                 (unsigned long long)s->seq);
+    struct codec_out body = {.grow = delivery_text_grow};
+    struct mqtt_question q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
+    if (mqtt_record_write(s, &body)) { /* a request without a subject fails */
+        q.subject = mqtt_record_subject(s->account, s->hash, subject);
+        q.body = codec_out_slice(&body);
     }
-    *feeds = (size_t)(at - all) - n;
-    return all;
+    mqtt_session_ask(s, &q, on_saved, required ? s : NULL);
+    free(body.ptr);
 }
 
-void mqtt_session_write(const struct mqtt_session *s, struct codec_out *out)
+/* ---- the end ---- */
+
+static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
 {
-    struct codec_json_writer w = codec_json_writer_on(out);
-    size_t filters = 0, feeds = 0;
-    struct entry *all = gather(s, &filters, &feeds);
+    int64_t code = answer->error.err_code;
+    (void)ctx;
+    if (answer->has_error && code != MQTT_JS_NO_MESSAGE && code != MQTT_JS_NO_SEQUENCE &&
+        code != MQTT_JS_NO_STREAM)
+        s->abandoned = true;
+}
+
+static void purge_staged(struct mqtt_session *s)
+{
+    struct codec_out filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&body);
+    struct mqtt_question q = {.kind = "SG"};
+    mqtt_put_stage_prefix(s, &filter);
+    codec_out_byte(&filter, '*');
     codec_json_object(&w);
-    codec_json_put_string(&w, "origin", slice_str(s->account->host->node));
-    codec_json_put_string(&w, "id", slice_str(s->id));
-    if (s->clean)
-        codec_json_put_bool(&w, "clean", true);
-    if (s->expiry > 0)
-        codec_json_put_int(&w, "expiry", s->expiry);
-    if (all != NULL) {
-        put_entries(&w, "subs", all, filters);
-        put_entries(&w, "cons", all + filters, feeds);
-        put_options(&w, all, filters);
-    }
-    for (const struct mqtt_feed *f = s->feeds; f != NULL; f = f->next) {
-        if (f->pubrel) {
-            codec_json_key(&w, SLICE_LIT("pubrel"));
-            codec_json_raw(&w, slice_str(f->config));
-        }
-    }
+    codec_json_put_string(&w, "filter", codec_out_ok(&filter) ? codec_out_slice(&filter) : SLICE_EMPTY);
     codec_json_object_end(&w);
-    free(all);
-}
-
-struct record {
-    slice id, subs, cons, pubrel, options;
-    bool clean;
-    int64_t expiry;
-};
-
-#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, kind, 0)
-static const struct codec_json_field record_fields[] = {
-    ROW(struct record, id, "id", CODEC_JSON_T_STRING),
-    ROW(struct record, clean, "clean", CODEC_JSON_T_BOOL),
-    ROW(struct record, subs, "subs", CODEC_JSON_T_RAW),
-    ROW(struct record, cons, "cons", CODEC_JSON_T_RAW),
-    ROW(struct record, pubrel, "pubrel", CODEC_JSON_T_RAW),
-    ROW(struct record, options, "options", CODEC_JSON_T_RAW),
-    ROW(struct record, expiry, "expiry", CODEC_JSON_T_INT),
-};
-static const struct codec_json_table record_table =
-    CODEC_JSON_TABLE("server.mqttPersistedSession", struct record, record_fields);
-
-struct consumer {
-    slice durable, deliver;
-    int64_t max_pending;
-};
-static const struct codec_json_field consumer_fields[] = {
-    ROW(struct consumer, durable, "durable_name", CODEC_JSON_T_STRING),
-    ROW(struct consumer, deliver, "deliver_subject", CODEC_JSON_T_STRING),
-    ROW(struct consumer, max_pending, "max_ack_pending", CODEC_JSON_T_INT),
-};
-static const struct codec_json_table consumer_table =
-    CODEC_JSON_TABLE("server.ConsumerConfig", struct consumer, consumer_fields);
-
-static bool add_filter(struct mqtt_session *s, slice subject, int64_t qos)
-{
-    struct mqtt_filter *f = malloc(sizeof *f + subject.len);
-    if (f == NULL || qos < 0 || qos > 2) {
-        free(f);
-        return false;
+    if (codec_out_ok(&filter) && codec_out_ok(&body)) {
+        q.subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in");
+        q.body = codec_out_slice(&body);
     }
-    *f = (struct mqtt_filter){.next = s->filters, .qos = (uint8_t)qos, .len = (uint32_t)subject.len};
-    memcpy(f->subject, slice_ptr(subject), subject.len);
-    s->filters = f;
-    return true;
+    mqtt_session_ask(s, &q, on_removed, NULL);
+    free(filter.ptr);
+    free(body.ptr);
 }
 
-static bool add_feed(struct mqtt_session *s, slice id, slice json, bool pubrel)
+void mqtt_session_empty(struct mqtt_session *s)
 {
-    uint8_t room[1024];
-    struct consumer c = {.max_pending = 0};
-    struct codec_arena arena = codec_arena_on(room, sizeof room);
-    const struct codec_json_options options = {.arena = &arena};
-    struct codec_json_error error;
-    if (slice_eq_str(json, "null"))
-        return true;
-    if (!codec_json_read(&consumer_table, &c, json, &options, &error) || c.durable.len >= MQTT_NAME ||
-        c.deliver.len >= MQTT_NAME || c.max_pending < 0 || c.max_pending > MQTT_PENDING_TOTAL)
-        return false;
-    struct mqtt_feed *f = calloc(1, sizeof *f + id.len + 1);
-    char *config = f == NULL ? NULL : strndup((const char *)json.ptr, json.len);
-    if (config == NULL) {
-        free(f);
-        return false;
+    mqtt_queue_clear(s);
+    mqtt_filters_clear(s, true);
+    if (s->has_staged)
+        purge_staged(s);
+    s->has_staged = s->adopted = s->uncertain = false;
+}
+
+static void end_close(struct mqtt_session *s)
+{
+    bool in_doubt =
+        s->abandoned ? s->life.clean || s->life.expiry > 0 : !s->bound && s->client != NULL && s->claimed;
+    if (in_doubt)
+        mqtt_reaper_watch(s->account->reaper, s->hash, REAPER_RETRY);
+    else if (s->bound && !s->life.clean && s->life.expiry > 0)
+        mqtt_reaper_watch(s->account->reaper, s->hash,
+                          s->life.left + s->life.expiry - env_wall_ns(s->loop->env));
+    mqtt_session_finish(s);
+}
+
+static void delete_record(struct mqtt_session *s)
+{
+    char body[MQTT_NAME];
+    const struct mqtt_question q = {.kind = "MD",
+                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
+                                    .body = mqtt_delete_body(s->seq, body)};
+    if (!s->abandoned)
+        mqtt_session_ask(s, &q, on_removed, NULL);
+    set_next(s, end_close);
+}
+
+static void begin_close(struct mqtt_session *s)
+{
+    bool owned = s->bound && !s->abandoned;
+    mqtt_queue_close(s);
+    if (owned && s->life.clean) {
+        mqtt_session_empty(s);
+        set_next(s, delete_record);
+        return;
     }
-    f->service.take = mqtt_feed_take;
-    f->session = mqtt_session_ref(s);
-    f->pubrel = pubrel;
-    f->config = config;
-    f->max_pending = (uint32_t)c.max_pending;
-    snprintf(f->durable, sizeof f->durable, "%.*s", LOG_SLICE(c.durable));
-    snprintf(f->deliver, sizeof f->deliver, "%.*s", LOG_SLICE(c.deliver));
-    memcpy(f->id, slice_ptr(id), id.len);
-    f->reserved = !pubrel && mqtt_is_reserved(id);
-    f->next = s->feeds;
-    s->feeds = f;
-    s->total_pending += f->max_pending;
-    return true;
+    if (s->life.left == 0)
+        s->life.left = env_wall_ns(s->loop->env);
+    if (owned && s->client != NULL && (s->changes != s->saved || s->life.expiry > 0))
+        mqtt_session_save(s, true);
+    set_next(s, end_close);
 }
 
-/* Each member of an object. */
-static bool read_members(struct mqtt_session *s, slice json,
-                         bool (*add)(struct mqtt_session *s, slice key, struct codec_json *p))
+void mqtt_session_close(struct mqtt_session *s)
 {
-    struct codec_json *p = malloc(sizeof *p);
-    struct codec_json_token tok;
-    if (p == NULL)
-        return false;
-    codec_json_init(p, json);
-    bool ok = codec_json_next(p, &tok) == CODEC_JSON_OBJECT;
-    while (ok && codec_json_next(p, &tok) == CODEC_JSON_KEY) {
-        size_t n = codec_json_decode(&tok, NULL);
-        uint8_t *key = malloc(n + 1);
-        ok = key != NULL;
-        if (ok) {
-            codec_json_decode(&tok, key);
-            ok = add(s, slice_make(key, n), p);
-        }
-        free(key);
-    }
-    free(p);
-    return ok;
-}
-
-static bool read_sub(struct mqtt_session *s, slice key, struct codec_json *p)
-{
-    struct codec_json_token tok;
-    int64_t qos;
-    return codec_json_next(p, &tok) == CODEC_JSON_NUMBER && codec_json_int64(&tok, &qos) &&
-           add_filter(s, key, qos);
-}
-
-static bool read_options(struct mqtt_session *s, slice key, struct codec_json *p)
-{
-    struct codec_json_token tok;
-    int64_t options;
-    struct mqtt_filter *f = mqtt_filter_find(s, key);
-    if (codec_json_next(p, &tok) != CODEC_JSON_NUMBER || !codec_json_int64(&tok, &options) || options < 0 ||
-        options > MQTT_OPTIONS_ALL)
-        return false;
-    if (f != NULL)
-        f->options = (uint32_t)options;
-    return true;
-}
-
-static bool read_consumer(struct mqtt_session *s, slice key, struct codec_json *p)
-{
-    struct codec_json_token tok;
-    slice raw;
-    enum codec_json_event first = codec_json_next(p, &tok);
-    return codec_json_skip(p, first, &tok, &raw) && add_feed(s, key, raw, false);
-}
-
-static bool given(slice json)
-{
-    return json.len > 0 && !slice_eq_str(json, "null");
-}
-
-const char *mqtt_session_read(struct mqtt_session *s, slice json)
-{
-    size_t room = 3 * json.len + 1024;
-    void *memory = malloc(room);
-    struct codec_arena arena = codec_arena_on(memory, memory == NULL ? 0 : room);
-    const struct codec_json_options options = {.arena = &arena};
-    struct codec_json_error error;
-    struct record r = {.clean = false};
-    const char *wrong = NULL;
-    if (!codec_json_read(&record_table, &r, json, &options, &error))
-        wrong = "it is no JSON of a session";
-    else if (!slice_eq_str(r.id, s->id))
-        wrong = MQTT_OTHER_ID;
-    else if ((given(r.subs) && !read_members(s, r.subs, read_sub)) ||
-             (given(r.options) && !read_members(s, r.options, read_options)) ||
-             (given(r.cons) && !read_members(s, r.cons, read_consumer)) ||
-             (given(r.pubrel) && !add_feed(s, SLICE_EMPTY, r.pubrel, true)))
-        wrong = "it has something that is no subscription";
-    s->clean = r.clean;
-    s->expiry = r.expiry > 0 ? r.expiry : 0;
-    free(memory);
-    return wrong;
+    s->closed = true;
+    net_disarm(s->loop, &s->timer);
+    mqtt_each_feed(s, mqtt_feed_mute);
+    set_next(s, begin_close);
 }

@@ -1,5 +1,5 @@
 /* A message of MQTT to everybody, and what is kept of it: for sessions, and for who subscribes later. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/retained.h"
 #include "mqtt/sparkplug.h"
 
 #include <stdio.h>
@@ -61,14 +61,18 @@ static char *under(const char *prefix, slice subject, size_t *len)
 struct keeping {
     struct mqtt_account *account;
     struct net_loop *loop;
-    struct client *client; /* held; NULL: it has gone */
-    struct mqtt_ack *ack;  /* that waits for it; NULL: none */
-    bool removal;          /* the message was empty: it has told everybody, and can go */
+    struct client *client;  /* held; NULL: it has gone */
+    struct mqtt_ack *ack;   /* that waits for it; NULL: none */
+    struct mqtt_node *node; /* in the index; NULL: there was no memory for it */
     char subject[];
 };
 
-static void free_keeping(struct keeping *k)
+static void end_keeping(struct keeping *k, uint64_t seq)
 {
+    if (k->node != NULL)
+        mqtt_retained_stored(k->account->retained, k->node, seq);
+    if (k->ack != NULL)
+        mqtt_ack_settle(k->ack);
     if (k->client != NULL)
         net_conn_unhold(&k->client->conn);
     free(k);
@@ -78,23 +82,16 @@ static void on_kept(void *ctx, const struct mqtt_reply *r)
 {
     struct keeping *k = ctx;
     struct mqtt_js_answer answer;
-    char body[64], why[MQTT_ERROR_MAX];
+    char why[MQTT_ERROR_MAX];
     mqtt_read_answer(r, &answer);
     if (!mqtt_has_part(&answer, answer.seq > 0)) {
         log_err(k->account->host->clients->log,
                 "%s%sunable to store retained message for account \"%.*s\", subject \"%s\": %s",
                 k->client != NULL ? k->client->label : "", k->client != NULL ? " - " : "",
                 LOG_SLICE(k->account->account->name), k->subject, mqtt_error_text(&answer.error, why));
-    } else if (k->removal) {
-        int n =
-            snprintf(body, sizeof body, "{\"seq\":%llu,\"no_erase\":true}", (unsigned long long)answer.seq);
-        mqtt_tell(k->account, k->loop, SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_rmsgs"), SLICE_EMPTY,
-                  slice_make(body, (size_t)n));
     }
     free(answer.memory);
-    if (k->ack != NULL)
-        mqtt_ack_settle(k->ack);
-    free_keeping(k);
+    end_keeping(k, answer.has_error ? 0 : answer.seq);
 }
 
 static void ask_keep(const struct mqtt_speaker *s, const struct mqtt_question *q, struct mqtt_ack *a)
@@ -103,19 +100,16 @@ static void ask_keep(const struct mqtt_speaker *s, const struct mqtt_question *q
     struct keeping *k = malloc(sizeof *k + subject.len + 1);
     if (k == NULL)
         return;
-    *k = (struct keeping){
-        .account = s->account, .loop = s->loop, .client = s->client, .ack = a, .removal = q->body.len == 0};
+    *k = (struct keeping){.account = s->account, .loop = s->loop, .client = s->client, .ack = a};
+    k->node = mqtt_retained_publish(s->account->retained, subject, q->hdr, q->body);
     memcpy(k->subject, subject.ptr, subject.len);
     k->subject[subject.len] = '\0';
     if (s->client != NULL)
         net_conn_hold(&s->client->conn);
     if (a != NULL)
         mqtt_ack_wait(a);
-    if (mqtt_ask(s->account, s->loop, q, on_kept, k))
-        return;
-    if (a != NULL)
-        mqtt_ack_settle(a);
-    free_keeping(k);
+    if (!mqtt_ask(s->account, s->loop, q, on_kept, k))
+        end_keeping(k, 0);
 }
 
 /* The message that new subscribers will get; an empty payload takes it away. */
@@ -146,7 +140,6 @@ static void retain(const struct mqtt_speaker *s, const struct mqtt_publication *
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
         const struct mqtt_question q = {
             .kind = "MS", .subject = slice_make(to, len), .hdr = codec_out_slice(&hdr), .body = p->payload};
-        mqtt_retained_note(s->account, subject, p->payload.len > 0, s->user);
         ask_keep(s, &q, a);
     }
     free(to);

@@ -41,6 +41,10 @@ foreach(function delivery_mapped import_answer delivery_publish_inside shadows_f
     target_link_options(test_share_sim_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# MQTT sessions.
+midge_warnings_for(test_mqtt_sim.c)
+midge_test(test_mqtt_sim test_mqtt_sim.c)
+
 # JetStream on one server.
 midge_warnings_for(test_js_sim.c test_js_sim_bugs.c)
 midge_test(test_js_sim test_js_sim.c)

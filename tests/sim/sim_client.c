@@ -1,3 +1,4 @@
+#include "sim/sim_bytes.h"
 #include "sim/sim_town.h"
 
 #include <arpa/inet.h>
@@ -199,6 +200,22 @@ void sim_client_send(struct sim_client *c, const char *fmt, ...)
     va_end(args);
     c->out_len += (size_t)n;
     env_loop_wake(c->server->town->loop);
+}
+
+void sim_client_put(struct sim_client *c, slice bytes)
+{
+    for (size_t i = 0; i < bytes.len; i++)
+        sim_client_send(c, "%c", bytes.ptr[i]);
+}
+
+slice sim_client_received(const struct sim_client *c)
+{
+    return c->in == NULL ? SLICE_EMPTY : slice_make(c->in + c->in_at, c->in_len - c->in_at);
+}
+
+bool sim_client_is_closed(const struct sim_client *c)
+{
+    return c->closed;
 }
 
 struct wait {

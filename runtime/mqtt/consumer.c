@@ -1,0 +1,241 @@
+/* The requests that create, check, rewind and delete a feed's consumer.
+ *
+ * A shared subscription has one pull consumer for its whole group. Each member session has an empty message
+ * on $MQTT.sess.$share.<consumer>.<session>, and the last one to leave deletes the consumer. */
+#include "mqtt/session.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char *stream_of(const struct mqtt_feed *f)
+{
+    return f->kind == MQTT_FEED_PUBREL ? "$MQTT_out" : "$MQTT_msgs";
+}
+
+static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writer *w)
+{
+    struct codec_out subject = {.grow = delivery_text_grow};
+    bool pubrel = f->kind == MQTT_FEED_PUBREL;
+    codec_out_put(&subject, pubrel ? SLICE_LIT("$MQTT.out.pubrel.") : SLICE_LIT("$MQTT.msgs."));
+    codec_out_put(&subject, pubrel ? slice_str(f->session->hash) : mqtt_feed_subject(f));
+    /* No filter at all would select every message, so an allocation failure leaves one that is refused. */
+    codec_json_put_string(w, "filter_subject",
+                          codec_out_ok(&subject) ? codec_out_slice(&subject) : SLICE_LIT("."));
+    free(subject.ptr);
+}
+
+void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w)
+{
+    const struct mqtt_consumer *c = &f->consumer;
+    codec_json_object(w);
+    codec_json_put_string(w, "durable_name", slice_str(c->durable));
+    if (!brief) {
+        codec_json_put_string(w, "deliver_policy", SLICE_LIT("new"));
+        codec_json_put_string(w, "ack_policy", SLICE_LIT("explicit"));
+        codec_json_put_int(w, "ack_wait", c->ack_wait);
+        put_filter_subject(f, w);
+        codec_json_put_string(w, "replay_policy", SLICE_LIT("instant"));
+        codec_json_put_int(w, "max_ack_pending", c->max_pending);
+    }
+    if (!f->shared)
+        codec_json_put_string(w, "deliver_subject", slice_str(c->deliver));
+    if (c->inactive > 0)
+        codec_json_put_int(w, "inactive_threshold", c->inactive);
+    if (!brief)
+        codec_json_put_int(w, "num_replicas", 0);
+    if (f->shared) /* one pull request of each member, and one that a closed connection may have left */
+        codec_json_put_int(w, "max_waiting", 65536);
+    if (c->in_memory)
+        codec_json_put_bool(w, "mem_storage", true);
+    codec_json_object_end(w);
+}
+
+static void ask(struct mqtt_feed *f, const char *kind, const char *verb, slice body, mqtt_session_answer *fn)
+{
+    char subject[3 * MQTT_NAME];
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.%s.%s", verb, stream_of(f), f->consumer.durable);
+    const struct mqtt_question q = {.kind = kind, .subject = slice_str(subject), .body = body};
+    mqtt_session_ask(f->session, &q, fn, f);
+}
+
+static void fail(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
+{
+    struct mqtt_session *s = f->session;
+    char why[MQTT_ERROR_MAX];
+    mqtt_error_text(&answer->error, why);
+    if (f->fresh && f->kind == MQTT_FEED_PUBREL)
+        client_log(s->client, LOG_ERR, "failed to initialize PUBREL processing: %s", why);
+    else if (f->fresh && f->filter != NULL)
+        client_log(s->client, LOG_ERR,
+                   "Unable to add JetStream consumer for subscription on \"%.*s\": err=%s",
+                   LOG_SLICE(f->filter->link.key), why);
+    else if (!s->closed)
+        log_limited_key(s->client->host->log, LOG_WRN, SLICE_LIT("mqtt consumer"),
+                        "%s - Unable to resume JetStream consumer \"%s\", will retry: %s", s->client->label,
+                        f->consumer.durable, why);
+    mqtt_feed_requested(f, false);
+}
+
+/* ---- creating, checking and rewinding ---- */
+
+static void take_info(struct mqtt_feed *f, const struct mqtt_js_answer *info)
+{
+    const struct mqtt_session *s = f->session;
+    if (f->state == MQTT_FEED_CREATE && info->delivered.consumer_seq == 0 && info->num_ack_pending == 0 &&
+        (f->cursor == 0 || f->was_lost))
+        f->cursor = f->accepted = info->delivered.stream_seq;
+    f->was_lost = false;
+    if (s->uncertain && !s->active)
+        f->maybe_sent = info->delivered.stream_seq;
+    f->next_delivery = info->delivered.consumer_seq + 1;
+    /* A connected feed is checked after a gap, when deliveries may be under way: it is always rewound. */
+    bool rewind = !f->shared && (info->num_ack_pending > 0 || f->listener != NULL);
+    f->state = rewind ? MQTT_FEED_REWIND : MQTT_FEED_READY;
+    if (f->listener != NULL)
+        f->next_delivery = 1;
+    if (!f->shared && !f->fresh && !f->suspended && (f->kind != MQTT_FEED_PUBREL || s->adopted))
+        mqtt_queue_set_backlog(f, info->num_pending + info->num_ack_pending > 0);
+}
+
+static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    struct mqtt_feed *f = ctx;
+    if (f->state == MQTT_FEED_CHECK && answer->error.err_code == MQTT_JS_NO_CONSUMER) {
+        client_log(s->client, LOG_WRN, "JetStream consumer \"%s\" of the session is gone; creating it again",
+                   f->consumer.durable);
+        f->state = MQTT_FEED_CREATE;
+        f->was_lost = true;
+    } else if (!mqtt_has_part(answer, answer->has_config)) {
+        fail(f, answer);
+        return;
+    } else if (f->state != MQTT_FEED_DELETE) {
+        take_info(f, answer);
+    }
+    mqtt_feed_requested(f, true);
+}
+
+static void create(struct mqtt_feed *f)
+{
+    struct codec_out body = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&body);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "stream_name", slice_str(stream_of(f)));
+    codec_json_key(&w, SLICE_LIT("config"));
+    mqtt_feed_write_config(f, false, &w);
+    codec_json_put_string(&w, "action", SLICE_EMPTY);
+    codec_json_object_end(&w);
+    ask(f, "CC", "DURABLE.CREATE", codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_info);
+    free(body.ptr);
+}
+
+static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    struct mqtt_feed *f = ctx;
+    (void)s;
+    if (f->state == MQTT_FEED_REWIND)
+        f->state = answer->has_error ? MQTT_FEED_CHECK : MQTT_FEED_READY;
+    if (answer->has_error)
+        fail(f, answer);
+    else
+        mqtt_feed_requested(f, true);
+}
+
+/* ---- deleting ---- */
+
+static void end_delete(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
+{
+    struct mqtt_session *s = f->session;
+    char why[MQTT_ERROR_MAX];
+    int64_t code = answer->error.err_code;
+    if (answer->has_error && code != MQTT_JS_NO_CONSUMER && code != MQTT_JS_NO_STREAM) {
+        s->abandoned = true;
+        if (!s->loop->stopping)
+            log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
+                            "Unable to delete JetStream consumer \"%s\" of an MQTT session: %s",
+                            f->consumer.durable, mqtt_error_text(&answer->error, why));
+    }
+    f->state = MQTT_FEED_DELETED;
+    mqtt_feed_requested(f, true);
+}
+
+static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    (void)s;
+    end_delete(ctx, answer);
+}
+
+/* ---- the members of a group ---- */
+
+static slice member_subject(const struct mqtt_feed *f, const char *session, char out[3 * MQTT_NAME])
+{
+    char last[2 * MQTT_NAME];
+    snprintf(last, sizeof last, "$share.%s.%s", f->consumer.durable, session);
+    return mqtt_record_subject(f->session->account, last, out);
+}
+
+static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    struct mqtt_feed *f = ctx;
+    (void)s;
+    if (!mqtt_has_part(answer, answer->seq > 0))
+        fail(f, answer);
+    else if (f->state == MQTT_FEED_CREATE)
+        create(f);
+    else
+        mqtt_feed_requested(f, true);
+}
+
+static void join(struct mqtt_feed *f)
+{
+    char subject[3 * MQTT_NAME];
+    const struct mqtt_question q = {.kind = "MS", .subject = member_subject(f, f->session->hash, subject)};
+    mqtt_session_ask(f->session, &q, on_joined, f);
+}
+
+static void on_other_member(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    (void)s;
+    if (answer->error.err_code == MQTT_JS_NO_MESSAGE)
+        ask(ctx, "CD", "DELETE", SLICE_EMPTY, on_deleted);
+    else
+        end_delete(ctx, answer);
+}
+
+static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
+    struct codec_out body = codec_out_on(room, sizeof room);
+    const struct mqtt_question q = {.kind = "ML",
+                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+                                    .body = mqtt_last_on(member_subject(ctx, "*", subject), &body)};
+    if (answer->has_error)
+        end_delete(ctx, answer);
+    else
+        mqtt_session_ask(s, &q, on_other_member, ctx);
+}
+
+static void leave(struct mqtt_feed *f)
+{
+    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
+    member_subject(f, f->session->hash, subject);
+    snprintf(body, sizeof body, "{\"filter\":\"%s\"}", subject);
+    const struct mqtt_question q = {
+        .kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"), .body = slice_str(body)};
+    mqtt_session_ask(f->session, &q, on_left, f);
+}
+
+void mqtt_consumer_request(struct mqtt_feed *f)
+{
+    if (f->state == MQTT_FEED_CHECK) {
+        ask(f, "CI", "INFO", SLICE_EMPTY, on_info);
+    } else if (f->state == MQTT_FEED_REWIND) {
+        f->next_delivery = 1;
+        ask(f, "CR", "RESET", SLICE_EMPTY, on_rewound);
+    } else if (f->state == MQTT_FEED_CREATE) {
+        (f->shared ? join : create)(f);
+    } else if (f->shared) {
+        leave(f);
+    } else {
+        ask(f, "CD", "DELETE", SLICE_EMPTY, on_deleted);
+    }
+}

@@ -1,0 +1,186 @@
+/* A session's filters. Each is a NATS subscription of the connection, for messages of QoS 0, and with QoS 1
+ * or 2 also a feed. A filter that ends in "#" has a second one of each for its parent. */
+#include "mqtt/session.h"
+
+#include <stdlib.h>
+
+enum { FILTER_BYTES = 24 }; /* of the record, beside the subject */
+
+/* ---- the connection's subscriptions ---- */
+
+slice mqtt_parent_id(slice key, struct codec_out *out)
+{
+    codec_out_put(out, mqtt_parent_of(key));
+    codec_out_put(out, SLICE_LIT(" fwc"));
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
+}
+
+static void unsubscribe(struct client *c, slice sid)
+{
+    struct sub *sub = sid_map_find(&c->subs, sid);
+    if (sub != NULL)
+        client_drop_sub(c, sub);
+}
+
+void mqtt_unlisten(struct client *c, slice key)
+{
+    struct codec_out sid = {.grow = delivery_text_grow};
+    if (c->conn.closing)
+        return;
+    unsubscribe(c, key);
+    if (mqtt_parent_of(key).len > 0 && mqtt_parent_id(key, &sid).len > 0)
+        unsubscribe(c, codec_out_slice(&sid));
+    free(sid.ptr);
+}
+
+/* A user who may subscribe to "home.>" but not to "home" gets the filter "home/#" without its parent. */
+static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_t options)
+{
+    struct codec_out sid = {.grow = delivery_text_grow};
+    slice subject = key, group = mqtt_take_group(&subject), parent = mqtt_parent_of(subject);
+    if (parent.len == 0 || !client_may_subscribe(c, parent, group))
+        return true;
+    bool ok = mqtt_parent_id(key, &sid).len > 0 &&
+              client_add_sub(c, parent, group, codec_out_slice(&sid), DELIVERY_MQTT, flags, options) != NULL;
+    free(sid.ptr);
+    return ok;
+}
+
+bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options)
+{
+    slice subject = key, group = mqtt_take_group(&subject);
+    uint8_t flags = (uint8_t)((qos > 0 || group.len > 0 ? MQTT_SUB_STORED : 0) |
+                              (mqtt_is_reserved(subject) ? MQTT_SUB_RESERVED : 0));
+    if (c->conn.closing)
+        return false;
+    const struct sub *before = sid_map_find(&c->subs, key);
+    if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
+        before->max == options)
+        return true;
+    mqtt_unlisten(c, key);
+    if (client_add_sub(c, subject, group, key, DELIVERY_MQTT, flags, options) != NULL &&
+        listen_to_parent(c, key, flags, options))
+        return true;
+    mqtt_unlisten(c, key);
+    return false;
+}
+
+/* ---- filters and their feeds ---- */
+
+struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key)
+{
+    struct mqtt_filter *f = calloc(1, sizeof *f + key.len);
+    if (f == NULL)
+        return NULL;
+    memcpy(f->bytes, slice_ptr(key), key.len);
+    f->subject = slice_make(f->bytes, key.len);
+    mqtt_table_add(&s->filters, &f->link, f->subject);
+    f->group = mqtt_take_group(&f->subject);
+    s->filter_bytes += key.len + FILTER_BYTES;
+    return f;
+}
+
+static void free_filter(struct mqtt_session *s, struct mqtt_filter *f, void (*end)(struct mqtt_feed *))
+{
+    for (size_t i = 0; i < 2; i++) {
+        if (f->feeds[i] != NULL)
+            end(f->feeds[i]);
+    }
+    s->filter_bytes -= f->link.key.len + FILTER_BYTES;
+    free(f->retained_from);
+    free(f);
+}
+
+void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    mqtt_unlisten(s->client, f->link.key);
+    mqtt_queue_forget_filter(s, f);
+    mqtt_table_remove(&s->filters, &f->link);
+    free_filter(s, f, mqtt_feed_delete);
+    s->changes++;
+}
+
+void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers)
+{
+    void (*end)(struct mqtt_feed *) = delete_consumers ? mqtt_feed_delete : mqtt_feed_close;
+    for (struct mqtt_link *item = mqtt_table_take_all(&s->filters), *next; item != NULL; item = next) {
+        next = item->next;
+        free_filter(s, MQTT_OWNER(item, struct mqtt_filter, link), end);
+    }
+    if (s->pubrel != NULL)
+        end(s->pubrel);
+    while (s->strays != NULL)
+        end(s->strays);
+}
+
+bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    bool stored = f->qos > 0 || f->group.len > 0;
+    if (f->qos == 2 && s->pubrel == NULL && mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL) == NULL)
+        return false;
+    for (size_t i = 0; i < 2; i++) {
+        bool wanted = stored && (i == 0 || mqtt_parent_of(f->subject).len > 0);
+        if (!wanted && f->feeds[i] != NULL)
+            mqtt_feed_delete(f->feeds[i]);
+        else if (wanted && f->feeds[i] == NULL &&
+                 mqtt_feed_new(s, i == 0 ? MQTT_FEED_FILTER : MQTT_FEED_PARENT, f, NULL) == NULL)
+            return false;
+    }
+    return true;
+}
+
+void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))
+{
+    if (s->pubrel != NULL)
+        fn(s->pubrel);
+    for (struct mqtt_filter *f = mqtt_table_after(&s->filters, NULL); f != NULL;
+         f = mqtt_table_after(&s->filters, &f->link)) {
+        for (size_t i = 0; i < 2; i++) {
+            if (f->feeds[i] != NULL)
+                fn(f->feeds[i]);
+        }
+    }
+}
+
+/* ---- permissions ---- */
+
+static bool is_allowed(const struct mqtt_feed *f)
+{
+    const struct client *c = f->session->client;
+    return f->filter == NULL || (client_may_subscribe(c, f->filter->subject, f->filter->group) &&
+                                 client_may_subscribe(c, mqtt_feed_subject(f), f->filter->group));
+}
+
+static void suspend_if_forbidden(struct mqtt_feed *f)
+{
+    if (f->suspended || is_allowed(f))
+        return;
+    f->suspended = true;
+    mqtt_feed_mute(f);
+    mqtt_queue_suspend(f);
+}
+
+static void resume_if_allowed(struct mqtt_feed *f)
+{
+    if (!f->suspended || !is_allowed(f))
+        return;
+    f->suspended = false;
+    if (f->state != MQTT_FEED_CREATE)
+        f->state = f->shared ? MQTT_FEED_CREATE : MQTT_FEED_CHECK;
+    mqtt_queue_suspend(f);
+}
+
+void mqtt_filter_authorize(struct mqtt_filter *f)
+{
+    for (size_t i = 0; i < 2; i++) {
+        if (f->feeds[i] != NULL) {
+            suspend_if_forbidden(f->feeds[i]);
+            resume_if_allowed(f->feeds[i]);
+        }
+    }
+}
+
+void mqtt_filters_authorize(struct mqtt_session *s)
+{
+    mqtt_each_feed(s, suspend_if_forbidden);
+}

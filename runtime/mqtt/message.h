@@ -1,0 +1,37 @@
+/* message.h: a copy of a stored or retained message, shared by reference count. Any thread. */
+#ifndef MQTT_MESSAGE_H
+#define MQTT_MESSAGE_H
+
+#include <midge/slice.h>
+#include <stdatomic.h>
+
+/* Immutable once it is shared, apart from the atomic members. */
+struct mqtt_message {
+    atomic_uint refs;
+    atomic_bool replaced; /* retained: its topic has a newer message, or none */
+    _Atomic uint64_t seq; /* retained: in the stream; 0 until JetStream has confirmed it */
+    uint8_t qos;          /* as published */
+    bool partial;         /* the payload was left out to save memory: load it by sequence */
+    slice subject;        /* without the prefix of the stream */
+    slice hdr, payload;
+    uint8_t bytes[];
+};
+
+/* Returns a copy with one reference, or NULL on allocation failure. */
+struct mqtt_message *mqtt_message_new(slice subject, slice hdr, slice payload, uint8_t qos);
+struct mqtt_message *mqtt_message_ref(struct mqtt_message *m);
+void mqtt_message_drop(struct mqtt_message *m); /* NULL is allowed */
+
+static inline size_t mqtt_message_size(const struct mqtt_message *m)
+{
+    return m->hdr.len + m->payload.len;
+}
+
+/* Returns the QoS with which MQTT published a message with these headers; 0 for other publishers. */
+uint8_t mqtt_published_qos(slice hdr);
+
+/* Decodes a message of the retained stream, also in the JSON form of Go servers before 2.10. Returns NULL
+ * when it is malformed or a removal marker, and on allocation failure. */
+struct mqtt_message *mqtt_message_of_retained(slice subject, slice hdr, slice data);
+
+#endif

@@ -1,0 +1,647 @@
+/* The entries of a session's delivery queue: how they arrive, change state and leave. See queue_i.h. */
+#include "mqtt/queue_i.h"
+
+#include <assert.h>
+#include <midge/headers.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The packet ids of QoS 1 are saved once a message has been unacknowledged for this long, and for longer with
+ * a large record. A client that acknowledges promptly therefore causes no writes. */
+#define CHECKPOINT_DELAY       (MQTT_SECOND / 10)
+#define CHECKPOINT_NS_PER_BYTE 4000
+
+/* ---- lists and the heap ---- */
+
+static void append(struct mqtt_entries *list, struct mqtt_entry *e)
+{
+    e->prev = list->last;
+    e->next = NULL;
+    e->sent_at = 0;
+    *(list->last != NULL ? &list->last->next : &list->first) = e;
+    list->last = e;
+    list->unsent = list->unsent != NULL ? list->unsent : e;
+    list->count++;
+    list->unsent_count++;
+}
+
+static void unlink_entry(struct mqtt_entries *list, struct mqtt_entry *e)
+{
+    *(e->prev != NULL ? &e->prev->next : &list->first) = e->next;
+    *(e->next != NULL ? &e->next->prev : &list->last) = e->prev;
+    list->unsent = list->unsent == e ? e->next : list->unsent;
+    list->count--;
+    list->unsent_count -= e->sent_at == 0;
+}
+
+void mqtt_entries_sent(struct mqtt_entries *list, int64_t now)
+{
+    list->unsent->sent_at = now > 0 ? now : 1;
+    list->unsent = list->unsent->next;
+    list->unsent_count--;
+}
+
+static void sift_down(struct mqtt_queue *q, size_t at)
+{
+    struct mqtt_entry *e = q->heap[at];
+    for (size_t child; (child = 2 * at + 1) < q->heap_count; at = child) {
+        child += child + 1 < q->heap_count && q->heap[child + 1]->source.seq < q->heap[child]->source.seq;
+        if (e->source.seq <= q->heap[child]->source.seq)
+            break;
+        q->heap[at] = q->heap[child];
+    }
+    q->heap[at] = e;
+}
+
+static bool heap_push(struct mqtt_queue *q, struct mqtt_entry *e)
+{
+    if (q->heap_count == q->heap_cap) {
+        size_t cap = q->heap_cap == 0 ? 8 : 2 * q->heap_cap;
+        struct mqtt_entry **heap = realloc(q->heap, cap * sizeof(struct mqtt_entry *));
+        if (heap == NULL)
+            return false;
+        q->heap = heap;
+        q->heap_cap = cap;
+    }
+    size_t at = q->heap_count++;
+    for (; at > 0 && q->heap[(at - 1) / 2]->source.seq > e->source.seq; at = (at - 1) / 2)
+        q->heap[at] = q->heap[(at - 1) / 2];
+    q->heap[at] = e;
+    return true;
+}
+
+static void count_behind(struct mqtt_feed *f)
+{
+    bool behind = f->backlog && f->waiting == 0;
+    f->session->queue.behind += (uint32_t)behind - (uint32_t)f->behind;
+    f->behind = behind;
+}
+
+void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog)
+{
+    f->backlog = backlog;
+    count_behind(f);
+}
+
+static struct mqtt_entries *list_of(struct mqtt_queue *q, const struct mqtt_entry *e)
+{
+    switch ((enum mqtt_entry_state)e->state) {
+    case MQTT_ENTRY_WAITING:
+        return &q->retained;
+    case MQTT_ENTRY_PUBLISH:
+        return &q->publishes;
+    case MQTT_ENTRY_RELEASED:
+        return &q->releases;
+    case MQTT_ENTRY_PARKED:
+        break;
+    }
+    return &q->parked;
+}
+
+/* Takes the entry out of its list, or off the top of the heap, which moves its feed's cursor. */
+static void take_out(struct mqtt_queue *q, struct mqtt_entry *e)
+{
+    if (e->state != MQTT_ENTRY_WAITING || e->retained) {
+        if (e->state == MQTT_ENTRY_WAITING)
+            e->filter->retained_waiting--;
+        unlink_entry(list_of(q, e), e);
+        return;
+    }
+    assert(q->heap[0] == e);
+    q->heap[0] = q->heap[--q->heap_count];
+    if (q->heap_count > 0)
+        sift_down(q, 0);
+    e->source.feed->cursor = e->source.seq;
+    e->source.feed->waiting--;
+    count_behind(e->source.feed);
+}
+
+static void move(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_entry_state state)
+{
+    take_out(&s->queue, e);
+    e->state = (uint8_t)state;
+    e->change = ++s->changes;
+    append(list_of(&s->queue, e), e);
+}
+
+/* ---- entries ---- */
+
+static struct mqtt_entry *find_id(const struct mqtt_queue *q, uint16_t id)
+{
+    return mqtt_table_find(&q->by_id, slice_make(&id, sizeof id));
+}
+
+static void set_id(struct mqtt_queue *q, struct mqtt_entry *e, uint16_t id)
+{
+    e->id = id;
+    mqtt_table_add(&q->by_id, &e->by_id, slice_make(&e->id, sizeof e->id));
+}
+
+uint16_t mqtt_queue_next_id(struct mqtt_queue *q)
+{
+    if (q->by_id.count == UINT16_MAX)
+        return 0;
+    do
+        q->last_id++;
+    while (q->last_id == 0 || find_id(q, q->last_id) != NULL);
+    return q->last_id;
+}
+
+static void clear_source(struct mqtt_queue *q, struct mqtt_entry *e)
+{
+    if (e->source.feed != NULL)
+        mqtt_table_remove(&q->by_source, &e->by_source);
+    e->source.feed = NULL;
+}
+
+static slice source_key(const struct mqtt_entry *e)
+{
+    return slice_make(&e->source, sizeof e->source);
+}
+
+void mqtt_entry_set_message(struct mqtt_queue *q, struct mqtt_entry *e, struct mqtt_message *m)
+{
+    if (!e->retained && e->message != NULL)
+        atomic_fetch_sub_explicit(&q->bytes, mqtt_message_size(e->message), memory_order_relaxed);
+    if (!e->retained && m != NULL)
+        atomic_fetch_add_explicit(&q->bytes, mqtt_message_size(m), memory_order_relaxed);
+    mqtt_message_drop(e->message);
+    e->message = m;
+}
+
+void mqtt_entry_free(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    if (s->queue.loading == e)
+        s->queue.loading = NULL;
+    mqtt_entry_set_message(&s->queue, e, NULL);
+    free(e->ack);
+    free(e);
+}
+
+/* Frees an entry that is in the tables but in no list. */
+static void destroy(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    clear_source(&s->queue, e);
+    if (e->id != 0)
+        mqtt_table_remove(&s->queue.by_id, &e->by_id);
+    mqtt_entry_free(s, e);
+}
+
+/* An empty body acknowledges the message. */
+static void tell_consumer(struct mqtt_session *s, const struct mqtt_entry *e, slice body)
+{
+    if (e->ack != NULL)
+        mqtt_tell(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, body);
+}
+
+static void acknowledge(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    tell_consumer(s, e, SLICE_EMPTY);
+    free(e->ack);
+    e->ack = NULL;
+}
+
+/* ---- checkpoints ---- */
+
+static int64_t checkpoint_delay(const struct mqtt_session *s)
+{
+    return CHECKPOINT_DELAY + (int64_t)s->filter_bytes * CHECKPOINT_NS_PER_BYTE;
+}
+
+static void on_checkpoint(void *ctx);
+
+static void plan_checkpoint(struct mqtt_session *s)
+{
+    if (!s->life.clean && !s->closed && s->queue.save_timer.slot == 0)
+        net_arm(s->loop, &s->queue.save_timer, s->loop->now + checkpoint_delay(s), on_checkpoint, s);
+}
+
+static void on_checkpoint(void *ctx)
+{
+    struct mqtt_session *s = ctx;
+    bool due = s->queue.outdated > s->saving_changes, unsaved = false;
+    for (const struct mqtt_entry *e = s->queue.publishes.last; e != NULL && e->change > s->saving_changes;
+         e = e->prev) {
+        unsaved = unsaved || !mqtt_entry_is_shared(e);
+        due = due || (!mqtt_entry_is_shared(e) && e->sent_at != 0 &&
+                      s->loop->now - e->sent_at >= checkpoint_delay(s) / 2);
+    }
+    if (due && !s->closed)
+        mqtt_session_save(s, false);
+    else if (unsaved)
+        plan_checkpoint(s);
+}
+
+/* ---- changes of state ---- */
+
+void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id)
+{
+    move(s, e, MQTT_ENTRY_PUBLISH);
+    set_id(&s->queue, e, id);
+    if (e->qos == 2)
+        s->queue.must_save = e->change;
+    else
+        plan_checkpoint(s);
+}
+
+void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    s->changes++;
+    if (e->id != 0 && e->change <= s->saving_changes && !mqtt_entry_is_shared(e)) {
+        s->queue.outdated = s->changes;
+        plan_checkpoint(s);
+    }
+    take_out(&s->queue, e);
+    acknowledge(s, e);
+    destroy(s, e);
+    mqtt_session_wake(s);
+}
+
+static void release(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    move(s, e, MQTT_ENTRY_RELEASED);
+    acknowledge(s, e);
+    clear_source(&s->queue, e);
+    mqtt_entry_set_message(&s->queue, e, NULL);
+    if (s->queue.loading == e)
+        s->queue.loading = NULL;
+    e->filter = NULL;
+    e->retained = false;
+    s->queue.must_save = e->change;
+    mqtt_session_wake(s);
+}
+
+void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    if (e->qos != 2 || !e->dup || e->id == 0) {
+        mqtt_entry_finish(s, e);
+        return;
+    }
+    release(s, e);
+    e->restored = true;
+}
+
+/* ---- the client's acknowledgements ---- */
+
+/* A client may acknowledge what it got over its last connection before that is sent again. */
+static struct mqtt_entry *find_sent(const struct mqtt_session *s, uint16_t id, enum mqtt_entry_state state)
+{
+    struct mqtt_entry *e = find_id(&s->queue, id);
+    return e != NULL && e->state == state && (e->sent_at != 0 || e->restored) ? e : NULL;
+}
+
+void mqtt_queue_puback(struct mqtt_session *s, uint16_t id)
+{
+    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_PUBLISH);
+    if (e != NULL)
+        mqtt_entry_finish(s, e);
+}
+
+void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id)
+{
+    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_RELEASED);
+    if (e != NULL)
+        mqtt_entry_finish(s, e);
+}
+
+static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    (void)ctx;
+    if (!mqtt_has_part(answer, answer->seq > 0))
+        mqtt_fail(s->client, "unable to store PUBREL: %s", mqtt_error_text(&answer->error, why));
+}
+
+/* The Go server looks for open PUBRELs in $MQTT_out, so they are stored there too. */
+static void store_pubrel(struct mqtt_session *s, uint16_t id)
+{
+    char subject[MQTT_NAME], hdr[MQTT_NAME];
+    snprintf(subject, sizeof subject, "$MQTT.out.pubrel.%s", s->hash);
+    snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-PubRel:%u\r\n\r\n", id);
+    const struct mqtt_question q = {.kind = "MS", .subject = slice_str(subject), .hdr = slice_str(hdr)};
+    mqtt_session_ask(s, &q, on_pubrel_stored, NULL);
+}
+
+void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
+{
+    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_PUBLISH);
+    const struct mqtt_entry *known = find_id(&s->queue, id);
+    if (reason >= MQTT_UNSPECIFIED) { /* the client refuses the message */
+        mqtt_queue_puback(s, id);
+    } else if (e != NULL && e->qos == 2) {
+        release(s, e);
+        e->restored = s->pubrel == NULL || s->pubrel->listener == NULL;
+        if (!e->restored)
+            store_pubrel(s, id);
+    } else if (known == NULL || known->sent_at != 0) {
+        mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, known != NULL ? MQTT_OK : MQTT_NO_SUCH_ID);
+    }
+}
+
+/* ---- deliveries of consumers ---- */
+
+/* MQTT 3.1.1 gets a packet again after ack_wait. MQTT 5 forbids that on the same connection. */
+static bool is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_feed *f)
+{
+    return !mqtt_is_v5(s->client) && e->sent_at != 0 && s->loop->now - e->sent_at >= f->consumer.ack_wait / 2;
+}
+
+static void take_ack_subject(struct mqtt_entry *known, struct mqtt_entry *delivery)
+{
+    free(known->ack);
+    known->ack = delivery->ack;
+    delivery->ack = NULL;
+}
+
+static uint16_t pubrel_id(const struct mqtt_message *m)
+{
+    slice value;
+    unsigned id = 0;
+    if (m == NULL || !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-PubRel"), &value))
+        return 0;
+    for (size_t i = 0; i < value.len && id <= UINT16_MAX; i++)
+        id = id * 10 + (unsigned)(value.ptr[i] - '0');
+    return id <= UINT16_MAX ? (uint16_t)id : 0;
+}
+
+static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
+{
+    struct mqtt_feed *f = e->source.feed;
+    uint16_t id = pubrel_id(e->message);
+    struct mqtt_entry *known = find_id(&s->queue, id);
+    bool is_new = e->source.seq > f->accepted;
+    if (is_new)
+        f->cursor = f->accepted = e->source.seq;
+    e->source.feed = NULL;
+    if (known == NULL && id != 0 && is_new && s->adopted) { /* the record of a Go server does not list it */
+        mqtt_entry_set_message(&s->queue, e, NULL);
+        e->state = MQTT_ENTRY_RELEASED;
+        e->qos = 2;
+        s->queue.must_save = e->change = ++s->changes;
+        set_id(&s->queue, e, id);
+        append(&s->queue.releases, e);
+        return;
+    }
+    if (known != NULL && known->state == MQTT_ENTRY_RELEASED) {
+        if (is_new)
+            acknowledge(s, known); /* an earlier copy */
+        take_ack_subject(known, e);
+        if (delivered > 1 && is_overdue(s, known, f))
+            mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, MQTT_OK);
+    }
+    acknowledge(s, e);
+    mqtt_entry_free(s, e);
+}
+
+static void accept_again(struct mqtt_session *s, struct mqtt_entry *known, struct mqtt_entry *e,
+                         uint64_t delivered)
+{
+    take_ack_subject(known, e);
+    if (e->message == NULL)
+        return;
+    if (known->sent_at == 0 && known->message == NULL)
+        mqtt_entry_set_message(&s->queue, known, mqtt_message_ref(e->message));
+    else if (delivered > 1 && known->state == MQTT_ENTRY_PUBLISH && is_overdue(s, known, e->source.feed))
+        mqtt_entry_resend(s, known, e->message);
+}
+
+/* Tells a group's consumer that the session still has its messages, so that no other member gets them. */
+static void on_hold_timer(void *ctx)
+{
+    struct mqtt_session *s = ctx;
+    struct mqtt_queue *q = &s->queue;
+    int64_t wait = 0;
+    for (struct mqtt_link *item = mqtt_table_after(&q->by_source, NULL); item != NULL && !s->closed;
+         item = mqtt_table_after(&q->by_source, item)) {
+        const struct mqtt_entry *e = MQTT_OWNER(item, struct mqtt_entry, by_source);
+        if (!mqtt_entry_is_shared(e))
+            continue;
+        tell_consumer(s, e, SLICE_LIT("+WPI"));
+        wait = e->source.feed->consumer.ack_wait;
+    }
+    if (wait > 0)
+        net_arm(s->loop, &q->hold_timer, s->loop->now + wait / 2, on_hold_timer, s);
+}
+
+static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
+{
+    struct mqtt_queue *q = &s->queue;
+    struct mqtt_feed *f = e->source.feed;
+    if (!heap_push(q, e)) {
+        mqtt_entry_free(s, e);
+        mqtt_fail(s->client, "out of memory");
+        return;
+    }
+    mqtt_table_add(&q->by_source, &e->by_source, source_key(e));
+    e->filter = f->filter;
+    e->dup = f->shared ? delivered > 1 : e->source.seq <= f->maybe_sent;
+    f->accepted = e->source.seq;
+    f->waiting++;
+    count_behind(f);
+    if (f->shared && q->hold_timer.slot == 0)
+        net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer.ack_wait / 2, on_hold_timer, s);
+}
+
+void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
+{
+    const struct mqtt_feed *f = e->source.feed;
+    struct mqtt_link *known = mqtt_table_find(&s->queue.by_source, source_key(e));
+    mqtt_session_wake(s);
+    if (f->kind == MQTT_FEED_PUBREL) {
+        accept_pubrel(s, e, delivered);
+    } else if (known == NULL && (f->shared || e->source.seq > f->accepted)) {
+        accept_new(s, e, delivered);
+    } else {
+        if (known != NULL)
+            accept_again(s, MQTT_OWNER(known, struct mqtt_entry, by_source), e, delivered);
+        acknowledge(s, e); /* if it is not known, it is complete */
+        mqtt_entry_free(s, e);
+    }
+}
+
+/* ---- retained messages and the record ---- */
+
+bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
+{
+    struct mqtt_entry *e = calloc(1, sizeof *e);
+    if (e == NULL)
+        return false;
+    e->retained = true;
+    e->filter = f;
+    e->source.seq = f->retained_seq;
+    e->message = mqtt_message_ref(m);
+    append(&s->queue.retained, e);
+    f->retained_waiting++;
+    return true;
+}
+
+bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, slice subject)
+{
+    struct mqtt_queue *q = &s->queue;
+    bool taken = find_id(q, saved->id) != NULL || mqtt_table_find(&q->by_source, source_key(saved)) != NULL;
+    struct mqtt_entry *e = saved->id == 0 || taken ? NULL : malloc(sizeof *e);
+    if (e == NULL)
+        return false;
+    *e = *saved;
+    e->restored = e->dup = true;
+    if (e->retained && (e->message = mqtt_message_new(subject, SLICE_EMPTY, SLICE_EMPTY, e->qos)) == NULL) {
+        free(e);
+        return false;
+    }
+    if (e->retained)
+        e->message->partial = true;
+    set_id(q, e, e->id);
+    append(list_of(q, e), e);
+    if (e->source.feed != NULL)
+        mqtt_table_add(&q->by_source, &e->by_source, source_key(e));
+    return true;
+}
+
+/* ---- feeds and filters that go ---- */
+
+/* Drops the feed's waiting entries. Its consumer delivers them again, to this session or another of the
+ * group. */
+static void drop_waiting(struct mqtt_feed *f)
+{
+    struct mqtt_session *s = f->session;
+    struct mqtt_queue *q = &s->queue;
+    size_t kept = 0;
+    f->accepted = f->cursor;
+    mqtt_queue_set_backlog(f, false);
+    if (f->waiting == 0)
+        return;
+    for (size_t i = 0; i < q->heap_count; i++) {
+        struct mqtt_entry *e = q->heap[i];
+        if (e->source.feed != f) {
+            q->heap[kept++] = e;
+            continue;
+        }
+        if (f->shared)
+            tell_consumer(s, e, SLICE_LIT("-NAK"));
+        destroy(s, e);
+    }
+    f->waiting = 0;
+    q->heap_count = kept;
+    for (size_t i = kept / 2; i > 0; i--)
+        sift_down(q, i - 1);
+}
+
+/* Calls `fn` for the entries of a list that come from the feed. `fn` may take the entry out. */
+static void each_of(struct mqtt_entries *list, struct mqtt_feed *f,
+                    void (*fn)(struct mqtt_session *, struct mqtt_entry *))
+{
+    for (struct mqtt_entry *e = list->first, *next; e != NULL; e = next) {
+        next = e->next;
+        if (e->source.feed == f)
+            fn(f->session, e);
+    }
+}
+
+static void give_back(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    tell_consumer(s, e, SLICE_LIT("-NAK"));
+    take_out(&s->queue, e);
+    destroy(s, e);
+}
+
+static void park(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    e->dup = e->restored = e->restored || e->sent_at != 0;
+    mqtt_entry_set_message(&s->queue, e, NULL);
+    move(s, e, MQTT_ENTRY_PARKED);
+}
+
+static void unpark(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    move(s, e, MQTT_ENTRY_PUBLISH);
+    s->queue.must_save = e->change;
+}
+
+void mqtt_queue_suspend(struct mqtt_feed *f)
+{
+    struct mqtt_queue *q = &f->session->queue;
+    drop_waiting(f);
+    if (f->suspended)
+        each_of(&q->publishes, f, f->shared ? give_back : park);
+    else
+        each_of(&q->parked, f, unpark);
+    mqtt_session_wake(f->session);
+}
+
+/* An exchange that has begun is completed after an UNSUBSCRIBE. Only QoS 1 of MQTT 3.1.1 can be forgotten,
+ * since such a client neither keeps state for it nor counts it. */
+static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    bool shared = mqtt_entry_is_shared(e);
+    if (e->state == MQTT_ENTRY_PARKED ||
+        (!shared && e->qos == 1 && s->client != NULL && !mqtt_is_v5(s->client))) {
+        take_out(&s->queue, e);
+        destroy(s, e);
+        return;
+    }
+    clear_source(&s->queue, e);
+    e->filter = NULL;
+    if (!shared) {
+        free(e->ack);
+        e->ack = NULL;
+    }
+}
+
+void mqtt_queue_forget_feed(struct mqtt_feed *f)
+{
+    drop_waiting(f);
+    each_of(&f->session->queue.publishes, f, orphan);
+    each_of(&f->session->queue.parked, f, orphan);
+}
+
+void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    for (struct mqtt_entry *e = s->queue.retained.first, *next; e != NULL && f->retained_waiting > 0;
+         e = next) {
+        next = e->next;
+        if (e->filter == f)
+            give_back(s, e);
+    }
+}
+
+void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    mqtt_queue_drop_retained(s, f);
+    for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
+        next = e->next;
+        if (e->filter == f && e->source.feed == NULL)
+            orphan(s, e);
+    }
+}
+
+void mqtt_queue_close(struct mqtt_session *s)
+{
+    for (struct mqtt_feed *f = s->shared; f != NULL; f = f->next) {
+        each_of(&s->queue.publishes, f, give_back);
+        drop_waiting(f);
+    }
+}
+
+void mqtt_queue_clear(struct mqtt_session *s)
+{
+    struct mqtt_queue *q = &s->queue;
+    struct mqtt_entries *lists[] = {&q->retained, &q->publishes, &q->releases, &q->parked};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct mqtt_entry *e = lists[i]->first, *next; e != NULL; e = next) {
+            next = e->next;
+            destroy(s, e);
+        }
+        *lists[i] = (struct mqtt_entries){.first = NULL};
+    }
+    for (size_t i = 0; i < q->heap_count; i++) {
+        q->heap[i]->source.feed->waiting = 0;
+        destroy(s, q->heap[i]);
+    }
+    free(q->heap);
+    q->heap = NULL;
+    q->heap_count = q->heap_cap = 0;
+    q->last_id = 0;
+    net_disarm(s->loop, &q->wake_timer);
+    net_disarm(s->loop, &q->save_timer);
+    net_disarm(s->loop, &q->hold_timer);
+}

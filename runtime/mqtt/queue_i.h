@@ -1,0 +1,32 @@
+/* queue_i.h: what queue.c, which keeps the entries of a session's delivery queue, shares with send.c, which
+ * sends them. Owner thread: the session's loop.
+ *
+ *     retained (in order) --+
+ *                           +--> publishes --PUBREC--> releases
+ *     heap (by sequence) ---+        |PUBACK              |PUBCOMP
+ *
+ * An entry gets its packet id when it enters `publishes`, which it does as soon as the window has room. */
+#ifndef MQTT_QUEUE_I_H
+#define MQTT_QUEUE_I_H
+
+#include "mqtt/session.h"
+
+/* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. */
+void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id);
+/* The entry is complete or not wanted: acknowledges it to JetStream and frees it. A waiting one is the first.
+ */
+void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
+/* The message of the entry cannot be sent. If the client may have seen its QoS 2 packet id, that is released.
+ */
+void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
+/* Notes that the first unsent entry of the list is sent. */
+void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
+/* Sends an unacknowledged PUBLISH again, unless the outbox is full. */
+void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m);
+
+static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
+{
+    return e->source.feed != NULL && e->source.feed->shared;
+}
+
+#endif

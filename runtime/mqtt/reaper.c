@@ -1,0 +1,470 @@
+#include "mqtt/reaper.h"
+
+#include "mqtt/retained.h"
+#include "mqtt/session.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TICK        (2 * MQTT_SECOND)
+#define RETRY       (2 * MQTT_SECOND)
+#define PEER_DEAD   (20 * MQTT_SECOND) /* without a reply to a probe */
+#define PEER_FORGET (86400 * MQTT_SECOND)
+#define BUSY_DELAY  (MQTT_SECOND / 10)
+
+enum { BUSY_MAX = 32, PEERS_MAX = 1024 };
+
+struct delayed_will {
+    struct mqtt_will *will; /* NULL: there is none */
+    int64_t due;            /* monotonic */
+    struct mqtt_life life;  /* of the session when its connection closed */
+    char *user;
+    bool configured; /* the user is one of the configuration */
+};
+
+/* A session whose record must be read at a certain time. */
+struct watch {
+    struct mqtt_link link; /* first */
+    struct mqtt_reaper *reaper;
+    struct net_timer timer;
+    struct delayed_will delayed;
+    bool reading, again; /* again: the record has changed during the read */
+    char hash[MQTT_HASH + 1];
+};
+
+/* Another server that has had connections whose sessions can end. */
+struct peer {
+    struct mqtt_link link; /* first */
+    struct mqtt_reaper *reaper;
+    int64_t heard_at;
+    bool probing, dead;
+    char node[MQTT_HASH + 1];
+};
+
+struct mqtt_reaper {
+    struct mqtt_account *account;
+    struct net_loop *loop;
+    struct net_task start;
+    struct net_timer tick;
+    struct mqtt_table watches, peers;
+    atomic_uint wills;   /* that wait */
+    atomic_bool changed; /* there may be records after `scanned` */
+    uint64_t scanned;    /* the sequence of the last record that the scan has read */
+    unsigned busy;       /* watches that are being read */
+    bool scanning, rescan, stopped;
+};
+
+static int64_t wall_now(const struct mqtt_reaper *r)
+{
+    return env_wall_ns(r->loop->env);
+}
+
+/* ---- delayed wills ---- */
+
+static void drop_will(struct mqtt_reaper *r, struct delayed_will *d)
+{
+    if (d->will != NULL)
+        atomic_fetch_sub(&r->wills, 1);
+    free(d->will);
+    free(d->user);
+    *d = (struct delayed_will){.will = NULL};
+}
+
+/* A reload may have removed the user or its permission since the connection closed. */
+static bool is_still_allowed(const struct mqtt_reaper *r, const struct delayed_will *d)
+{
+    if (!d->configured)
+        return true;
+    const struct user *u =
+        accounts_user(accounts_now(&r->account->host->clients->accounts), slice_str(d->user), false);
+    return u != NULL && permissions_publish(u->permissions, NULL, d->will->subject);
+}
+
+static void publish_will(struct watch *w)
+{
+    struct mqtt_reaper *r = w->reaper;
+    struct origin from = {.from = FROM_CLIENT};
+    const struct mqtt_speaker speaker = {.account = r->account,
+                                         .loop = r->loop,
+                                         .from = &from,
+                                         .user = slice_str(w->delayed.user),
+                                         .session = w->hash};
+    if (w->delayed.will != NULL && is_still_allowed(r, &w->delayed))
+        mqtt_will_publish(&speaker, w->delayed.will);
+    drop_will(r, &w->delayed);
+}
+
+/* `life` is NULL when the session has no record any more. */
+static void decide_will(struct watch *w, const struct mqtt_life *life)
+{
+    const struct mqtt_life *then = &w->delayed.life;
+    if (w->delayed.will == NULL)
+        return;
+    bool ended = life == NULL || (life->created != 0 && life->created != then->created);
+    if (!ended && life->connected != then->connected)
+        drop_will(w->reaper, &w->delayed); /* the client has come back */
+    else if (ended || w->reaper->loop->now >= w->delayed.due)
+        publish_will(w);
+}
+
+/* ---- watches ---- */
+
+static void inspect(void *ctx);
+
+static struct watch *watch_of(struct mqtt_reaper *r, slice hash)
+{
+    struct watch *w = mqtt_table_find(&r->watches, hash);
+    if (w != NULL || r->stopped || hash.len != MQTT_HASH || (w = calloc(1, sizeof *w)) == NULL)
+        return w;
+    w->reaper = r;
+    memcpy(w->hash, hash.ptr, MQTT_HASH);
+    mqtt_table_add(&r->watches, &w->link, slice_str(w->hash));
+    return w;
+}
+
+/* Makes sure that the record is read after `delay` at the latest. */
+static void schedule(struct watch *w, int64_t delay)
+{
+    struct net_loop *l = w->reaper->loop;
+    int64_t at = l->now + (delay > 0 ? delay : 0);
+    if (!w->reaper->stopped && (w->timer.slot == 0 || at < w->timer.at))
+        net_arm(l, &w->timer, at, inspect, w);
+}
+
+static void end_inspection(struct watch *w)
+{
+    struct mqtt_reaper *r = w->reaper;
+    r->busy--;
+    w->reading = false;
+    if (w->again)
+        schedule(w, 0);
+    if (w->delayed.will != NULL)
+        schedule(w, w->delayed.due - r->loop->now);
+    if (w->timer.slot != 0 || w->delayed.will != NULL)
+        return;
+    mqtt_table_remove(&r->watches, &w->link);
+    free(w);
+}
+
+static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
+{
+    struct peer *p = mqtt_table_find(&r->peers, slice_str(node));
+    if (p != NULL || r->peers.count >= PEERS_MAX || (p = calloc(1, sizeof *p)) == NULL)
+        return p;
+    p->reaper = r;
+    p->heard_at = r->loop->now;
+    snprintf(p->node, sizeof p->node, "%s", node);
+    mqtt_table_add(&r->peers, &p->link, slice_str(p->node));
+    return p;
+}
+
+#define NEVER INT64_MAX
+
+/* Returns in how many ns the record needs the reaper, unless this server turns out to have the session open.
+ */
+static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_life *life)
+{
+    const struct mqtt_host *h = r->account->host;
+    if (!life->clean && life->expiry == 0)
+        return NEVER;
+    if (life->left != 0)
+        return life->clean ? 0 : life->left + life->expiry - wall_now(r);
+    if (h->alone || strcmp(life->origin, h->node) == 0)
+        return 0;
+    const struct peer *p =
+        life->created == 0 ? NULL : peer_of(r, life->origin); /* Go servers answer no probe */
+    return p != NULL && p->dead ? 0 : NEVER;
+}
+
+/* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
+ */
+static void reap(struct watch *w, slice id, const struct mqtt_js_message *record)
+{
+    struct mqtt_reaper *r = w->reaper;
+    struct mqtt_session *s = mqtt_session_new(r->account, r->loop, NULL, id);
+    if (s == NULL) {
+        schedule(w, RETRY);
+        return;
+    }
+    /* An open session watches itself when it closes; the write below fails if it has closed since the read.
+     */
+    if (mqtt_session_claim(s, false) == MQTT_CLAIMED && mqtt_record_read(s, record->data) == NULL) {
+        s->seq = record->seq;
+        s->has_staged = true;
+        s->life.created = s->life.created != 0 ? s->life.created : wall_now(r);
+        s->life.left = mqtt_life_left(&s->life, r->account->host, wall_now(r));
+        s->life.clean = s->life.clean || s->life.left + s->life.expiry <= wall_now(r);
+        if (s->life.clean)
+            publish_will(w);
+        mqtt_session_save(s, true);
+    }
+    mqtt_session_close(s);
+}
+
+static void on_record(void *ctx, const struct mqtt_reply *reply)
+{
+    struct watch *w = ctx;
+    struct mqtt_js_answer answer;
+    struct mqtt_life life;
+    mqtt_read_answer(reply, &answer);
+    char *id =
+        mqtt_has_part(&answer, answer.has_message) ? mqtt_record_life(answer.message.data, &life) : NULL;
+    bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
+                  answer.error.err_code != MQTT_JS_NO_STREAM;
+    if (failed)
+        schedule(w, RETRY);
+    if (!w->again || w->reaper->loop->now >= w->delayed.due)
+        decide_will(w, failed ? &w->delayed.life : id == NULL ? NULL : &life);
+    int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &life);
+    if (delay <= 0)
+        reap(w, slice_str(id), &answer.message);
+    else if (delay != NEVER)
+        schedule(w, delay);
+    free(id);
+    free(answer.memory);
+    end_inspection(w);
+}
+
+static void inspect(void *ctx)
+{
+    struct watch *w = ctx;
+    struct mqtt_reaper *r = w->reaper;
+    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
+    struct codec_out body = codec_out_on(room, sizeof room);
+    w->again = w->reading;
+    if (w->reading)
+        return;
+    if (w->delayed.will == NULL && r->busy + atomic_load(&r->account->reaping) >= BUSY_MAX) {
+        schedule(w, BUSY_DELAY + (int64_t)(w->link.hash % (uint64_t)MQTT_SECOND));
+        return;
+    }
+    const struct mqtt_question q = {
+        .kind = "ML",
+        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+        .body = mqtt_last_on(mqtt_record_subject(r->account, w->hash, subject), &body)};
+    w->reading = mqtt_ask(r->account, r->loop, &q, on_record, w);
+    if (w->reading)
+        r->busy++;
+    else
+        schedule(w, RETRY);
+}
+
+/* ---- the scan of all records ---- */
+
+static void scan_next(struct mqtt_reaper *r);
+
+static void consider(struct mqtt_reaper *r, const struct mqtt_js_message *record)
+{
+    struct mqtt_life life;
+    char *id = mqtt_record_life(record->data, &life);
+    int64_t delay = id == NULL || record->subject.len < MQTT_HASH ? NEVER : due_in(r, &life);
+    struct watch *w =
+        delay == NEVER ? NULL : watch_of(r, slice_from(record->subject, record->subject.len - MQTT_HASH));
+    if (w != NULL)
+        schedule(w, delay);
+    free(id);
+}
+
+static void on_scanned(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_reaper *r = ctx;
+    struct mqtt_js_answer answer;
+    mqtt_read_answer(reply, &answer);
+    r->scanning = false;
+    if (mqtt_has_part(&answer, answer.has_message && answer.message.seq > r->scanned)) {
+        r->scanned = answer.message.seq;
+        consider(r, &answer.message);
+        scan_next(r);
+    } else if (answer.error.err_code != MQTT_JS_NO_MESSAGE && answer.error.err_code != MQTT_JS_NO_STREAM) {
+        r->changed = true;
+    }
+    free(answer.memory);
+}
+
+static void scan_next(struct mqtt_reaper *r)
+{
+    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
+    mqtt_record_subject(r->account, "*", subject);
+    snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\"%s\"}", (unsigned long long)r->scanned + 1,
+             subject);
+    const struct mqtt_question q = {
+        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(body)};
+    r->scanning = !r->stopped && mqtt_ask(r->account, r->loop, &q, on_scanned, r);
+}
+
+/* ---- other servers ---- */
+
+static void on_probed(void *ctx, const struct mqtt_reply *reply)
+{
+    struct peer *p = ctx;
+    struct mqtt_reaper *r = p->reaper;
+    p->probing = false;
+    if (reply->failed == NULL) {
+        p->heard_at = r->loop->now;
+        p->dead = false;
+    } else if (!p->dead && r->loop->now - p->heard_at >= PEER_DEAD) {
+        p->dead = r->rescan = true;
+    } else if (r->loop->now - p->heard_at >= PEER_FORGET) {
+        mqtt_table_remove(&r->peers, &p->link);
+        free(p);
+    }
+}
+
+/* A server that returns after it was taken for dead is told to verify its sessions, which may have been
+ * ended. */
+static void probe_peers(struct mqtt_reaper *r)
+{
+    char subject[MQTT_NAME];
+    for (struct peer *p = mqtt_table_after(&r->peers, NULL); p != NULL;
+         p = mqtt_table_after(&r->peers, &p->link)) {
+        const struct mqtt_question q = {
+            .kind = "HR", .subject = mqtt_probe_subject(p->node, p->dead, subject), .timeout = TICK};
+        p->probing = p->probing || mqtt_ask(r->account, r->loop, &q, on_probed, p);
+    }
+}
+
+static void on_tick(void *ctx)
+{
+    struct mqtt_reaper *r = ctx;
+    if (!r->scanning && (atomic_exchange(&r->changed, false) || r->rescan)) {
+        r->scanned = r->rescan ? 0 : r->scanned;
+        r->rescan = false;
+        scan_next(r);
+    }
+    probe_peers(r);
+    mqtt_retained_expire(r->account, r->loop);
+    net_arm(r->loop, &r->tick, r->loop->now + TICK, on_tick, r);
+}
+
+/* ---- messages from other loops ---- */
+
+struct note {
+    struct net_task task;
+    struct mqtt_reaper *reaper;
+    struct delayed_will delayed;
+    int64_t delay;
+    bool only_with_will;
+    char hash[MQTT_HASH + 1];
+};
+
+static void run_note(struct net_task *task, struct net_loop *l)
+{
+    struct note *n = MQTT_OWNER(task, struct note, task);
+    struct mqtt_reaper *r = n->reaper;
+    slice hash = slice_str(n->hash);
+    struct watch *w = n->only_with_will ? mqtt_table_find(&r->watches, hash) : watch_of(r, hash);
+    (void)l;
+    if (w != NULL && !r->stopped && n->delayed.will != NULL) {
+        decide_will(w, &n->delayed.life); /* an earlier will of this client id */
+        drop_will(r, &w->delayed);
+        w->delayed = n->delayed;
+        w->again = w->reading;
+    } else {
+        drop_will(r, &n->delayed);
+    }
+    if (w != NULL && (!n->only_with_will || w->delayed.will != NULL))
+        schedule(w, n->delay);
+    free(n);
+}
+
+static bool post_note(struct mqtt_reaper *r, slice hash, const struct note *content)
+{
+    struct note *n = malloc(sizeof *n);
+    if (n == NULL)
+        return false;
+    *n = *content;
+    n->task.fn = run_note;
+    n->reaper = r;
+    snprintf(n->hash, sizeof n->hash, "%.*s", LOG_SLICE(hash));
+    if (n->delayed.will != NULL)
+        atomic_fetch_add(&r->wills, 1);
+    net_post(r->loop, &n->task);
+    return true;
+}
+
+void mqtt_reaper_watch(struct mqtt_reaper *r, const char *hash, int64_t delay)
+{
+    if (!post_note(r, slice_str(hash), &(struct note){.delay = delay}))
+        r->changed = true;
+}
+
+void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote)
+{
+    if (remote)
+        r->changed = true;
+    if (atomic_load(&r->wills) > 0)
+        post_note(r, hash, &(struct note){.only_with_will = true});
+}
+
+bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w)
+{
+    slice user = mqtt_speaker_of(s->client).user;
+    int64_t delay = w->delay * MQTT_SECOND;
+    const struct note n = {.delay = s->abandoned ? 0 : delay, /* another server has the session already */
+                           .delayed = {.will = w,
+                                       .due = s->loop->now + delay,
+                                       .life = s->life,
+                                       .user = strndup((const char *)slice_ptr(user), user.len),
+                                       .configured = accounts_user(accounts_now(&s->client->host->accounts),
+                                                                   user, false) != NULL}};
+    if (n.delayed.user != NULL && post_note(s->account->reaper, slice_str(s->hash), &n))
+        return true;
+    free(n.delayed.user);
+    return false;
+}
+
+/* ---- lifetime ---- */
+
+struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a)
+{
+    struct mqtt_reaper *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return NULL;
+    r->account = a;
+    r->loop = &a->host->clients->loops->loops[0];
+    r->watches.seed = r->peers.seed = a->host->seed;
+    return r;
+}
+
+static void run_start(struct net_task *task, struct net_loop *l)
+{
+    struct mqtt_reaper *r = MQTT_OWNER(task, struct mqtt_reaper, start);
+    r->stopped = r->stopped || l->stopping;
+    if (r->account->had_records)
+        r->changed = true;
+    if (!r->stopped)
+        on_tick(r);
+}
+
+void mqtt_reaper_start(struct mqtt_reaper *r)
+{
+    r->start.fn = run_start;
+    net_post(r->loop, &r->start);
+}
+
+void mqtt_reaper_stop(struct mqtt_reaper *r)
+{
+    r->stopped = true;
+    net_disarm(r->loop, &r->tick);
+    for (struct watch *w = mqtt_table_after(&r->watches, NULL); w != NULL;
+         w = mqtt_table_after(&r->watches, &w->link)) {
+        net_disarm(r->loop, &w->timer);
+        publish_will(w);
+    }
+}
+
+static void free_items(struct mqtt_table *t)
+{
+    for (struct mqtt_link *item = mqtt_table_take_all(t), *next; item != NULL; item = next) {
+        next = item->next;
+        free(item);
+    }
+}
+
+void mqtt_reaper_free(struct mqtt_reaper *r)
+{
+    if (r == NULL)
+        return;
+    free_items(&r->watches);
+    free_items(&r->peers);
+    free(r);
+}

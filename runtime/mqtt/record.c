@@ -1,0 +1,502 @@
+/* The session record in $MQTT_sess, as JSON.
+ *
+ * "origin", "id", "clean", "subs", "cons" and "pubrel" are the Go server's. It ignores the other members and
+ * drops them when it saves the record, so they never describe a connection that it has served since.
+ *
+ * | member | content |
+ * | expiry, created, connected, left | struct mqtt_life |
+ * | options | MQTT_OPTIONS_ALL of the filters that have any |
+ * | delivery.last_id | the packet id that was given out last |
+ * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
+ * | delivery.flight | four numbers for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the
+ * filter | | delivery.topics | the subjects of the retained messages among those, in their order | |
+ * delivery.retained | for each filter with retained messages left to send: where they go on | */
+#include "mqtt/queue_i.h"
+
+#include <midge/json.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    FLIGHT_QOS = 3,
+    FLIGHT_RELEASED = 4,
+    FLIGHT_RETAINED = 8,
+    FLIGHT_FEED = 16,   /* it comes from the filter's feed */
+    FLIGHT_PARENT = 32, /* ... from that of the parent */
+    FLIGHT_NUMBERS = 4,
+    FULL_CONFIGS_MAX = 64, /* with more consumers the record has only their names */
+};
+
+#define EACH_FILTER(s, f)                                                               \
+    for (struct mqtt_filter * (f) = mqtt_table_after(&(s)->filters, NULL); (f) != NULL; \
+         (f) = mqtt_table_after(&(s)->filters, &(f)->link))
+
+/* ---- writing ---- */
+
+/* An object that is left out when it gets no member. */
+struct members {
+    struct codec_json_writer *w;
+    const char *name;
+    bool open;
+};
+
+static void put_key(struct members *m, slice key)
+{
+    if (!m->open) {
+        codec_json_key(m->w, slice_str(m->name));
+        codec_json_object(m->w);
+    }
+    m->open = true;
+    codec_json_key(m->w, key);
+}
+
+static void end_members(const struct members *m)
+{
+    if (m->open)
+        codec_json_object_end(m->w);
+}
+
+static void write_filters(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    struct members subs = {.w = w, .name = "subs"}, options = {.w = w, .name = "options"};
+    uint32_t index = 0;
+    EACH_FILTER(s, f)
+    {
+        f->index = index++;
+        put_key(&subs, f->link.key);
+        codec_json_int(w, f->qos);
+    }
+    end_members(&subs);
+    EACH_FILTER(s, f)
+    {
+        if (f->options == 0)
+            continue;
+        put_key(&options, f->link.key);
+        codec_json_int(w, f->options);
+    }
+    end_members(&options);
+}
+
+/* A group's consumer is left out: the Go server would delete it with the session. */
+static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    struct members cons = {.w = w, .name = "cons"};
+    struct codec_out id = {.grow = delivery_text_grow};
+    bool ok = true;
+    EACH_FILTER(s, f)
+    {
+        for (size_t i = 0; i < 2 && f->group.len == 0; i++) {
+            if (f->feeds[i] == NULL)
+                continue;
+            id.len = 0;
+            slice key = i == 0 ? f->link.key : mqtt_parent_id(f->link.key, &id);
+            ok = ok && key.len > 0;
+            put_key(&cons, key);
+            mqtt_feed_write_config(f->feeds[i], s->feed_count > FULL_CONFIGS_MAX, w);
+        }
+    }
+    end_members(&cons);
+    free(id.ptr);
+    if (s->pubrel != NULL) {
+        codec_json_key(w, SLICE_LIT("pubrel"));
+        mqtt_feed_write_config(s->pubrel, false, w);
+    }
+    return ok;
+}
+
+static void write_flight(const struct mqtt_entries *list, struct codec_json_writer *w)
+{
+    for (const struct mqtt_entry *e = list->first; e != NULL; e = e->next) {
+        const struct mqtt_feed *feed = e->source.feed;
+        if (mqtt_entry_is_shared(e))
+            continue;
+        codec_json_int(w, e->id);
+        codec_json_int(w, e->qos | (e->state == MQTT_ENTRY_RELEASED ? FLIGHT_RELEASED : 0) |
+                              (e->retained ? FLIGHT_RETAINED : 0) | (feed != NULL ? FLIGHT_FEED : 0) |
+                              (feed != NULL && feed->kind == MQTT_FEED_PARENT ? FLIGHT_PARENT : 0));
+        codec_json_uint(w, e->source.seq);
+        codec_json_int(w, e->filter == NULL ? 0 : e->filter->index + 1);
+    }
+}
+
+static void put_rest(const struct mqtt_filter *f, slice from, struct codec_json_writer *w)
+{
+    codec_json_object(w);
+    codec_json_put_int(w, "filter", f->index);
+    codec_json_put_string(w, "from", from);
+    codec_json_put_uint(w, "seq", f->retained_seq);
+    codec_json_object_end(w);
+}
+
+static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    const struct mqtt_filter *last = NULL;
+    codec_json_key(w, SLICE_LIT("topics"));
+    codec_json_array(w);
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
+        if (e->retained)
+            codec_json_string(w, e->message->subject);
+    }
+    codec_json_array_end(w);
+    codec_json_key(w, SLICE_LIT("retained"));
+    codec_json_array(w);
+    for (const struct mqtt_entry *e = s->queue.retained.first; e != NULL; last = e->filter, e = e->next) {
+        if (e->filter != last && e->filter->qos > 0)
+            put_rest(e->filter, e->message->subject, w);
+    }
+    EACH_FILTER(s, f)
+    {
+        if (f->retained_from != NULL)
+            put_rest(f, slice_str(f->retained_from), w);
+    }
+    codec_json_array_end(w);
+}
+
+static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    codec_json_key(w, SLICE_LIT("delivery"));
+    codec_json_object(w);
+    codec_json_put_int(w, "last_id", s->queue.last_id);
+    codec_json_key(w, SLICE_LIT("cursors"));
+    codec_json_array(w);
+    codec_json_uint(w, s->pubrel == NULL ? 0 : s->pubrel->cursor);
+    EACH_FILTER(s, f)
+    {
+        for (size_t i = 0; i < 2; i++)
+            codec_json_uint(w, f->feeds[i] == NULL ? 0 : f->feeds[i]->cursor);
+    }
+    codec_json_array_end(w);
+    codec_json_key(w, SLICE_LIT("flight"));
+    codec_json_array(w);
+    write_flight(&s->queue.releases, w);
+    write_flight(&s->queue.parked, w);
+    write_flight(&s->queue.publishes, w);
+    codec_json_array_end(w);
+    write_retained(s, w);
+    codec_json_object_end(w);
+}
+
+static void put_unless_zero(struct codec_json_writer *w, const char *key, int64_t value)
+{
+    if (value != 0)
+        codec_json_put_int(w, key, value);
+}
+
+bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    bool delivers = s->feed_count > 0 || s->queue.by_id.count > 0;
+    /* The PUBRELs that a Go server left must be in the queue before the record claims to list all. */
+    bool complete = !s->adopted || (s->active && (s->pubrel == NULL || !s->pubrel->backlog));
+    codec_json_object(&w);
+    codec_json_put_string(&w, "origin", slice_str(s->account->host->node));
+    codec_json_put_string(&w, "id", slice_str(s->id));
+    if (s->life.clean)
+        codec_json_put_bool(&w, "clean", true);
+    if (delivers || s->life.clean || s->client == NULL || mqtt_is_v5(s->client)) {
+        put_unless_zero(&w, "expiry", s->life.expiry);
+        put_unless_zero(&w, "created", s->life.created);
+        put_unless_zero(&w, "connected", s->life.connected);
+        put_unless_zero(&w, "left", s->life.left);
+    }
+    write_filters(s, &w);
+    bool ok = write_consumers(s, &w);
+    if (delivers && !s->life.clean && (complete || s->queue.by_id.count > 0))
+        write_delivery(s, &w);
+    codec_json_object_end(&w);
+    return ok && codec_out_ok(out);
+}
+
+/* ---- reading ---- */
+
+struct rest {
+    uint64_t filter, seq;
+    slice from;
+};
+
+struct record {
+    slice origin, id, subs, cons, pubrel, options;
+    struct mqtt_life life;
+    struct delivery_state {
+        uint16_t last_id;
+        struct codec_json_ints cursors, flight;
+        struct codec_json_strings topics;
+        struct codec_json_array retained; /* of struct rest */
+    } delivery;
+    bool has_delivery;
+    void *memory;
+    /* While it is applied: the filters in the order of "subs". */
+    struct mqtt_session *session;
+    struct mqtt_filter **filters;
+    size_t filter_count;
+};
+
+struct consumer_config {
+    slice durable, deliver;
+    struct mqtt_consumer consumer;
+};
+
+#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_##kind, 0)
+
+static const struct codec_json_field rest_fields[] = {
+    ROW(struct rest, filter, "filter", UINT),
+    ROW(struct rest, seq, "seq", UINT),
+    ROW(struct rest, from, "from", STRING),
+};
+static const struct codec_json_table rest_table = CODEC_JSON_TABLE("retained", struct rest, rest_fields);
+
+static const struct codec_json_field delivery_fields[] = {
+    ROW(struct delivery_state, last_id, "last_id", UINT),
+    ROW(struct delivery_state, cursors, "cursors", INTS),
+    ROW(struct delivery_state, flight, "flight", INTS),
+    ROW(struct delivery_state, topics, "topics", STRINGS),
+    CODEC_JSON_FIELD_OBJECTS(struct delivery_state, retained, "retained", 0, &rest_table),
+};
+static const struct codec_json_table delivery_table =
+    CODEC_JSON_TABLE("delivery", struct delivery_state, delivery_fields);
+
+static const struct codec_json_field record_fields[] = {
+    ROW(struct record, origin, "origin", STRING),
+    ROW(struct record, id, "id", STRING),
+    ROW(struct record, life.clean, "clean", BOOL),
+    ROW(struct record, life.expiry, "expiry", INT),
+    ROW(struct record, life.created, "created", INT),
+    ROW(struct record, life.connected, "connected", INT),
+    ROW(struct record, life.left, "left", INT),
+    ROW(struct record, subs, "subs", RAW),
+    ROW(struct record, cons, "cons", RAW),
+    ROW(struct record, pubrel, "pubrel", RAW),
+    ROW(struct record, options, "options", RAW),
+    CODEC_JSON_FIELD_OBJECT(struct record, delivery, has_delivery, "delivery", 0, &delivery_table),
+};
+static const struct codec_json_table record_table =
+    CODEC_JSON_TABLE("server.mqttPersistedSession", struct record, record_fields);
+
+static const struct codec_json_field consumer_fields[] = {
+    ROW(struct consumer_config, durable, "durable_name", STRING),
+    ROW(struct consumer_config, deliver, "deliver_subject", STRING),
+    ROW(struct consumer_config, consumer.ack_wait, "ack_wait", INT),
+    ROW(struct consumer_config, consumer.max_pending, "max_ack_pending", INT),
+    ROW(struct consumer_config, consumer.inactive, "inactive_threshold", INT),
+    ROW(struct consumer_config, consumer.in_memory, "mem_storage", BOOL),
+};
+static const struct codec_json_table consumer_table =
+    CODEC_JSON_TABLE("server.ConsumerConfig", struct consumer_config, consumer_fields);
+
+static bool is_name(slice text)
+{
+    return text.len < MQTT_NAME && codec_subject_is_literal(text);
+}
+
+/* The caller frees r->memory in any case. */
+static bool parse(slice json, struct record *r)
+{
+    size_t room = 12 * json.len + 1024; /* a number of two bytes takes eight, and arrays grow by doubling */
+    struct codec_json_error error;
+    *r = (struct record){.memory = malloc(room)};
+    struct codec_arena arena = codec_arena_on(r->memory, r->memory == NULL ? 0 : room);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    struct mqtt_life *life = &r->life;
+    if (!codec_json_read(&record_table, r, json, &options, &error))
+        return false;
+    if (r->origin.len == MQTT_HASH && is_name(r->origin))
+        memcpy(life->origin, r->origin.ptr, MQTT_HASH);
+    else
+        life->created = 0; /* there is no server to ask about it */
+    life->expiry = life->expiry > 0 ? life->expiry : 0;
+    return life->expiry <= mqtt_expiry(UINT32_MAX - 1) && life->left >= 0 && life->left <= INT64_MAX / 2;
+}
+
+static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind, struct mqtt_filter *filter)
+{
+    const struct mqtt_settings settings = mqtt_settings_now(r->session->account->host);
+    struct consumer_config c = {
+        .consumer = {.ack_wait = settings.ack_wait, .max_pending = settings.max_ack_pending}};
+    uint8_t room[1024];
+    struct codec_arena arena = codec_arena_on(room, sizeof room);
+    const struct codec_json_options options = {.arena = &arena};
+    struct codec_json_error error;
+    if (json.len == 0 || slice_eq_str(json, "null"))
+        return true;
+    if (!codec_json_read(&consumer_table, &c, json, &options, &error) || !is_name(c.durable) ||
+        !is_name(c.deliver))
+        return false;
+    memcpy(c.consumer.durable, c.durable.ptr, c.durable.len);
+    memcpy(c.consumer.deliver, c.deliver.ptr, c.deliver.len);
+    return mqtt_feed_new(r->session, kind, filter, &c.consumer) != NULL;
+}
+
+/* `key` has two writable bytes after it, at least. */
+typedef bool member_reader(struct record *r, uint8_t *key, size_t len, slice value);
+
+static bool read_members(struct record *r, slice json, member_reader *read)
+{
+    struct codec_json p;
+    struct codec_json_token tok;
+    if (json.len == 0 || slice_eq_str(json, "null"))
+        return true;
+    uint8_t *key = malloc(3 * json.len + 2);
+    codec_json_init(&p, json);
+    bool ok = key != NULL && codec_json_next(&p, &tok) == CODEC_JSON_OBJECT;
+    while (ok && codec_json_next(&p, &tok) == CODEC_JSON_KEY) {
+        size_t len = codec_json_decode(&tok, key);
+        slice value;
+        enum codec_json_event first = codec_json_next(&p, &tok);
+        ok = codec_json_skip(&p, first, &tok, &value) && read(r, key, len, value);
+    }
+    free(key);
+    return ok;
+}
+
+static bool read_number(slice json, int64_t max, int64_t *n)
+{
+    struct codec_json p;
+    struct codec_json_token tok;
+    codec_json_init(&p, json);
+    return codec_json_next(&p, &tok) == CODEC_JSON_NUMBER && codec_json_int64(&tok, n) && *n >= 0 &&
+           *n <= max;
+}
+
+static bool read_sub(struct record *r, uint8_t *key, size_t len, slice value)
+{
+    int64_t qos;
+    if (len == 0 || !read_number(value, 2, &qos) ||
+        mqtt_table_find(&r->session->filters, slice_make(key, len)) != NULL)
+        return false;
+    struct mqtt_filter *f = mqtt_filter_add(r->session, slice_make(key, len));
+    if (f == NULL)
+        return false;
+    f->qos = (uint8_t)(f->group.len > 0 && qos == 2 ? 1 : qos);
+    r->filters[r->filter_count++] = f;
+    return true;
+}
+
+static bool read_options(struct record *r, uint8_t *key, size_t len, slice value)
+{
+    int64_t options;
+    struct mqtt_filter *f = mqtt_table_find(&r->session->filters, slice_make(key, len));
+    if (!read_number(value, MQTT_OPTIONS_ALL, &options))
+        return false;
+    if (f != NULL)
+        f->options = (uint32_t)options;
+    return true;
+}
+
+static bool read_cons(struct record *r, uint8_t *key, size_t len, slice value)
+{
+    bool parent = len > 4 && memcmp(key + len - 4, " fwc", 4) == 0;
+    if (parent) {
+        len -= 2;
+        key[len - 2] = '.';
+        key[len - 1] = '>';
+    }
+    struct mqtt_filter *f = mqtt_table_find(&r->session->filters, slice_make(key, len));
+    if (f == NULL || f->group.len > 0 || f->feeds[parent] != NULL)
+        return read_consumer(r, value, MQTT_FEED_STRAY, NULL);
+    return read_consumer(r, value, parent ? MQTT_FEED_PARENT : MQTT_FEED_FILTER, f);
+}
+
+static void set_cursor(struct mqtt_feed *f, int64_t cursor)
+{
+    if (f != NULL && !f->shared && cursor > 0)
+        f->cursor = f->accepted = (uint64_t)cursor;
+}
+
+static bool read_entry(struct record *r, const int64_t n[FLIGHT_NUMBERS], size_t *topics)
+{
+    int64_t flags = n[1];
+    bool released = flags & FLIGHT_RELEASED, retained = !released && (flags & FLIGHT_RETAINED);
+    if (n[0] < 1 || n[0] > UINT16_MAX || (flags & FLIGHT_QOS) % 3 == 0 || n[2] < 0 || n[3] < 0 ||
+        (uint64_t)n[3] > r->filter_count || (retained && *topics == r->delivery.topics.count))
+        return false;
+    struct mqtt_filter *f = n[3] == 0 || released ? NULL : r->filters[n[3] - 1];
+    struct mqtt_feed *feed =
+        f != NULL && !retained && (flags & FLIGHT_FEED) ? f->feeds[(flags & FLIGHT_PARENT) != 0] : NULL;
+    const struct mqtt_entry e = {.id = (uint16_t)n[0],
+                                 .qos = flags & FLIGHT_QOS,
+                                 .state = released ? MQTT_ENTRY_RELEASED : MQTT_ENTRY_PUBLISH,
+                                 .retained = retained,
+                                 .source = {.feed = feed, .seq = (uint64_t)n[2]},
+                                 .filter = f,
+                                 .options = f == NULL ? 0 : f->options};
+    return mqtt_queue_restore(r->session, &e, retained ? r->delivery.topics.items[(*topics)++] : SLICE_EMPTY);
+}
+
+static bool read_delivery(struct record *r)
+{
+    const struct delivery_state *d = &r->delivery;
+    size_t topics = 0;
+    if (d->cursors.count != 1 + 2 * r->filter_count || d->flight.count % FLIGHT_NUMBERS != 0)
+        return false;
+    r->session->queue.last_id = d->last_id;
+    set_cursor(r->session->pubrel, d->cursors.items[0]);
+    for (size_t i = 0; i < 2 * r->filter_count; i++)
+        set_cursor(r->filters[i / 2]->feeds[i % 2], d->cursors.items[1 + i]);
+    for (size_t i = 0; i < d->flight.count; i += FLIGHT_NUMBERS) {
+        if (!read_entry(r, &d->flight.items[i], &topics))
+            return false;
+    }
+    for (size_t i = 0; i < d->retained.count; i++) {
+        const struct rest *rest = (const struct rest *)d->retained.items + i;
+        struct mqtt_filter *f = rest->filter < r->filter_count ? r->filters[rest->filter] : NULL;
+        if (f == NULL || f->retained_from != NULL)
+            return false;
+        f->retained_seq = rest->seq;
+        f->retained_from = strndup((const char *)slice_ptr(rest->from), rest->from.len);
+        if (f->retained_from == NULL)
+            return false;
+    }
+    return true;
+}
+
+static bool apply(struct record *r, struct mqtt_session *s)
+{
+    s->life = r->life;
+    s->adopted = !r->has_delivery;
+    s->uncertain = r->life.left == 0;
+    r->session = s;
+    r->filters =
+        calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *)); /* a member takes more than four bytes */
+    bool ok = r->filters != NULL && read_members(r, r->subs, read_sub) &&
+              read_members(r, r->options, read_options) && read_members(r, r->cons, read_cons) &&
+              read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
+    for (size_t i = 0; ok && i < r->filter_count; i++) {
+        if (r->filters[i]->group.len > 0)
+            ok = mqtt_filter_adjust_feeds(s, r->filters[i]);
+    }
+    ok = ok && (!r->has_delivery || read_delivery(r));
+    free(r->filters);
+    return ok;
+}
+
+const char *mqtt_record_read(struct mqtt_session *s, slice json)
+{
+    struct record r;
+    const char *wrong = NULL;
+    if (!parse(json, &r))
+        wrong = "it is not the JSON of a session";
+    else if (!slice_eq_str(r.id, s->id))
+        wrong = MQTT_OTHER_ID;
+    else if (!apply(&r, s))
+        wrong = "its subscriptions or packet ids are malformed";
+    free(r.memory);
+    return wrong;
+}
+
+char *mqtt_record_life(slice json, struct mqtt_life *life)
+{
+    struct record r;
+    char *id = parse(json, &r) && r.id.len > 0 ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
+    *life = r.life;
+    free(r.memory);
+    return id;
+}
+
+int64_t mqtt_life_left(const struct mqtt_life *life, const struct mqtt_host *h, int64_t now)
+{
+    if (life->left != 0)
+        return life->left;
+    bool crashed_here = (h->alone || strcmp(life->origin, h->node) == 0) && life->connected < h->start;
+    return crashed_here ? h->start : now;
+}

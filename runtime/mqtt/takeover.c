@@ -1,0 +1,210 @@
+/* Takeover of a session by a new connection with the same client id, on this server or another.
+ *
+ * Between two midge servers the new one requests a handover, so that the old one saves the packet ids first.
+ * If that times out, or one of the two is a Go server, the old server sees the ack of the new record and
+ * closes. */
+#include "mqtt/reaper.h"
+#include "mqtt/session.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HANDOVER_TIMEOUT MQTT_SECOND
+#define PREFIX           "$MQTT.JSA."
+
+/* ---- signals to an open session ---- */
+
+struct signal {
+    struct net_task task;
+    struct mqtt_session *session; /* a reference */
+    enum mqtt_signal kind;
+    uint64_t seq;
+};
+
+static void evict(struct mqtt_session *s, bool remote)
+{
+    struct client *c = s->client;
+    char id[MQTT_FAULT_MAX];
+    if (c == NULL || s->closed)
+        return;
+    mqtt_quoted(id, "", slice_str(s->id));
+    if (remote)
+        log_wrn(c->host->log,
+                "%s - Closing because a remote connection has started with the same client ID: %s", c->label,
+                id);
+    else
+        log_wrn(c->host->log, "Replacing old client \"%s\" since both have the same client ID %s", c->label,
+                id);
+    client_close(c, CLOSE_DUPLICATE_CLIENT_ID);
+}
+
+void mqtt_session_check_rival(struct mqtt_session *s)
+{
+    if (!s->bound || s->rival_seq <= s->seq)
+        return;
+    s->abandoned = true;
+    evict(s, true);
+}
+
+static void run_signal(struct net_task *task, struct net_loop *l)
+{
+    struct signal *signal = MQTT_OWNER(task, struct signal, task);
+    struct mqtt_session *s = signal->session;
+    (void)l;
+    switch (signal->kind) {
+    case MQTT_SIGNAL_TAKEOVER:
+    case MQTT_SIGNAL_REMOTE_TAKEOVER:
+        evict(s, signal->kind == MQTT_SIGNAL_REMOTE_TAKEOVER);
+        break;
+    case MQTT_SIGNAL_RIVAL:
+        s->rival_seq = signal->seq > s->rival_seq ? signal->seq : s->rival_seq;
+        mqtt_session_check_rival(s);
+        break;
+    case MQTT_SIGNAL_VERIFY:
+        if (s->active && !s->closed && (s->life.clean || s->life.expiry > 0))
+            mqtt_session_save(s, true);
+        break;
+    case MQTT_SIGNAL_SHUTDOWN:
+        if (s->client != NULL && !s->closed)
+            client_close(s->client, CLOSE_SHUTDOWN);
+        break;
+    }
+    mqtt_session_drop(s);
+    free(signal);
+}
+
+/* The account's lock is held. */
+static bool post_signal(struct mqtt_session *s, enum mqtt_signal kind, uint64_t seq)
+{
+    struct signal *signal = malloc(sizeof *signal);
+    if (signal == NULL)
+        return false;
+    *signal =
+        (struct signal){.task = {.fn = run_signal}, .session = mqtt_session_ref(s), .kind = kind, .seq = seq};
+    net_post(s->loop, &signal->task);
+    return true;
+}
+
+bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
+                 struct mqtt_waiter *w)
+{
+    pthread_mutex_lock(&a->lock);
+    struct mqtt_session *s = mqtt_table_find(&a->sessions, hash);
+    bool posted = s != NULL && post_signal(s, signal, seq);
+    if (posted && w != NULL) { /* woken in the order of arrival, so that the newest connection wins */
+        struct mqtt_waiter **end = &s->waiters;
+        while (*end != NULL)
+            end = &(*end)->next;
+        w->next = NULL;
+        *end = w;
+    }
+    pthread_mutex_unlock(&a->lock);
+    return posted;
+}
+
+void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal)
+{
+    pthread_mutex_lock(&a->lock);
+    for (struct mqtt_session *s = mqtt_table_after(&a->sessions, NULL); s != NULL;
+         s = mqtt_table_after(&a->sessions, &s->link))
+        post_signal(s, signal, 0);
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.alive and .PR.verify ---- */
+
+static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    (void)ctx;
+    if (answer->has_error)
+        client_log(s->client, LOG_DBG, "Taking the session without a handover: %s",
+                   mqtt_error_text(&answer->error, why));
+}
+
+void mqtt_session_request_handover(struct mqtt_session *s)
+{
+    char subject[MQTT_NAME];
+    snprintf(subject, sizeof subject, PREFIX "%s.HO.%s", s->life.origin, s->hash);
+    const struct mqtt_question q = {.kind = "HR",
+                                    .subject = slice_str(subject),
+                                    .body = slice_str(s->account->token),
+                                    .timeout = HANDOVER_TIMEOUT};
+    mqtt_session_ask(s, &q, on_handover, NULL);
+}
+
+slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
+{
+    snprintf(out, MQTT_NAME, PREFIX "%s.PR.%s", node, verify ? "verify" : "alive");
+    return slice_str(out);
+}
+
+struct peer_reply {
+    struct mqtt_waiter waiter;
+    struct mqtt_account *account;
+    char subject[];
+};
+
+static void send_reply(void *ctx)
+{
+    struct peer_reply *r = ctx;
+    mqtt_tell(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY, SLICE_LIT("{}"));
+    free(r);
+}
+
+bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m)
+{
+    if (m->subject.len < sizeof PREFIX + MQTT_HASH + 3 || !slice_starts(m->reply, SLICE_LIT(PREFIX)))
+        return false;
+    slice request = slice_from(m->subject, sizeof PREFIX + MQTT_HASH);
+    bool handover = slice_starts(request, SLICE_LIT("HO."));
+    struct peer_reply *r =
+        handover || slice_starts(request, SLICE_LIT("PR.")) ? calloc(1, sizeof *r + m->reply.len + 1) : NULL;
+    if (r == NULL)
+        return false;
+    r->waiter = (struct mqtt_waiter){.loop = l, .fn = send_reply, .ctx = r};
+    r->account = a;
+    memcpy(r->subject, m->reply.ptr, m->reply.len);
+    if (slice_eq_str(request, "PR.verify"))
+        mqtt_signal_all(a, MQTT_SIGNAL_VERIFY);
+    if (!handover || !slice_eq_str(m->data, a->token) ||
+        !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter))
+        mqtt_wake(&r->waiter);
+    return true;
+}
+
+/* ---- the records that other servers store ---- */
+
+static bool is_our_domain(const struct mqtt_account *a, slice domain)
+{
+    size_t n = strlen(a->token);
+    return slice_eq(domain, slice_make(a->token, n > 0 ? n - 1 : 0)); /* without its dot */
+}
+
+/* [any loop] $MQTT.JSA.<node>.SP.<hash>.<token> */
+static enum delivery_verdict take_ack(struct delivery_service *s, struct delivery *d, struct origin *from,
+                                      struct message *m)
+{
+    struct mqtt_account *a = MQTT_OWNER(s, struct mqtt_account, rivals);
+    const struct mqtt_reply reply = {.data = m->data};
+    struct mqtt_js_answer answer;
+    (void)d;
+    (void)from;
+    slice node = slice_first(slice_from(m->subject, sizeof PREFIX - 1), MQTT_HASH);
+    slice hash =
+        slice_first(slice_from(m->subject, sizeof PREFIX - 1 + node.len + sizeof ".SP." - 1), MQTT_HASH);
+    if (slice_eq_str(node, a->host->node) || hash.len < MQTT_HASH)
+        return DELIVERY_YES;
+    if (mqtt_read_answer(&reply, &answer) && answer.seq > 0 && is_our_domain(a, answer.domain)) {
+        mqtt_signal(a, hash, MQTT_SIGNAL_RIVAL, answer.seq, NULL);
+        mqtt_reaper_note_record(a->reaper, hash, true);
+    }
+    free(answer.memory);
+    return DELIVERY_YES;
+}
+
+bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r)
+{
+    a->rivals.take = take_ack;
+    return mqtt_subscribe(a, r, SLICE_LIT(PREFIX "*.SP.*.*"), &a->rivals) != NULL;
+}
