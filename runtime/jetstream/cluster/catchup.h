@@ -21,6 +21,11 @@
 #define CATCHUP_WINDOW      (INT64_C(64) << 20) /* bytes on their way to one replica */
 #define CATCHUP_WINDOW_MSGS 262144u
 
+/* The first byte of a message that carries the feeder's state (store_encode_state). The feeder is ahead of
+ * the snapshot, so it sends gaps for messages that later entries removed. Without them a limit would spare
+ * older messages here that it evicted there; the state removes those, too. It precedes the last message. */
+#define CATCHUP_DELETES 0xd1
+
 /* How messages go to the other servers, in the system account. */
 struct catchup_link {
     void *ctx;
@@ -35,6 +40,7 @@ struct catchup_request {
     uint64_t first;
     uint64_t last;
     bool ranges;          /* it understands ENTRY_REMOVE_RANGE */
+    bool deletes;         /* it understands CATCHUP_DELETES; other servers ignore this member */
     uint64_t min_applied; /* only who has applied this index of the log has all that is asked for */
 };
 void catchup_put_request(struct byte_buf *, const struct catchup_request *);

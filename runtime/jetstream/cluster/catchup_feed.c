@@ -18,6 +18,9 @@ struct catchup_feed {
     uint64_t next;
     uint64_t last;
     bool ranges;
+    bool deletes;      /* the replica wants them */
+    bool sent_deletes; /* and the last sequence had a message then, or not: */
+    bool sent_with_last;
     bool failed;
     int64_t bytes; /* on their way */
     uint64_t msgs;
@@ -43,6 +46,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->last = r->last;
     f->ranges = r->ranges;
     f->heard = f->turned = now;
+    f->deletes = r->deletes;
     f->inbox_len = inbox.len;
     memcpy(f->inbox, slice_ptr(inbox), inbox.len);
     memcpy(f->peer, slice_ptr(r->peer), r->peer.len < CATCHUP_NAME ? r->peer.len : CATCHUP_NAME);
@@ -108,6 +112,26 @@ static bool send_gap(struct catchup_feed *f, uint64_t end)
     return true;
 }
 
+/* Sends CATCHUP_DELETES, unless that was done since the last sequence lost its message. Returns true if it
+ * has called the store. */
+static bool send_deletes(struct catchup_feed *f, bool has_last)
+{
+    uint8_t *state = NULL;
+    size_t len = 0;
+    if (!f->deletes || (f->sent_deletes && f->sent_with_last == has_last))
+        return false;
+    f->sent_deletes = true;
+    f->sent_with_last = has_last;
+    f->failed = store_encode_state(stream_store(f->stream), 0, &state, &len) != STORE_OK;
+    f->body.len = 0;
+    buf_u8(&f->body, CATCHUP_DELETES);
+    buf_slice(&f->body, slice_make(state, len));
+    free(state);
+    if (!f->failed && !f->body.failed)
+        send(f, false);
+    return true;
+}
+
 /* The next message, or what is missing before it. false: not now. */
 static bool send_next(struct catchup_feed *f)
 {
@@ -118,6 +142,8 @@ static bool send_next(struct catchup_feed *f)
         return false;
     }
     uint64_t seq = rc == STORE_OK && m.seq <= f->last ? m.seq : f->last + 1;
+    if (seq >= f->last && send_deletes(f, seq == f->last))
+        return true; /* `m` is no longer valid */
     if (seq > f->next)
         return send_gap(f, seq);
     const struct entry_message e = {

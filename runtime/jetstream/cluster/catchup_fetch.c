@@ -63,6 +63,7 @@ static void ask(struct catchup_fetch *f, slice sync, int64_t now)
                                       .first = last_of(f) + 1,
                                       .last = f->last,
                                       .ranges = true,
+                                      .deletes = true,
                                       .min_applied = f->min_applied};
     catchup_put_request(&body, &r);
     catchup_subject(f->link, "$JSC.R.", "", f->inbox);
@@ -96,11 +97,25 @@ void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
         ask(f, sync, now);
 }
 
+/* Removes what the feeder no longer has, without moving the last sequence. Returns NULL, or why it failed. */
+static const char *take_deletes(struct catchup_fetch *f, slice state)
+{
+    struct stream_state_head head;
+    slice blocks;
+    uint64_t end = last_of(f) + 1;
+    if (entry_read_state(state, &f->room, &head, &blocks) != ENTRY_OK)
+        return "bad catchup msg";
+    enum store_rc rc = stream_trim(f->stream, head.first < end ? head.first : end, blocks);
+    return rc == STORE_OK ? NULL : store_rc_text(rc);
+}
+
 /* One message, or a gap, behind what is there. NULL: it is stored. */
 static const char *store(struct catchup_fetch *f, slice body, int64_t now)
 {
     struct entry e;
     uint64_t last = last_of(f);
+    if (body.ptr[0] == CATCHUP_DELETES)
+        return take_deletes(f, slice_from(body, 1));
     enum entry_rc rc = entry_read(body, &f->room, &e);
     if (rc == ENTRY_NO_MEMORY)
         return "out of memory";

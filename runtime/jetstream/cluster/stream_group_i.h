@@ -148,8 +148,6 @@ void group_follow_configuration(struct stream_group *);
 void group_policy_restart(struct stream_group *);
 /* Proposes a policy entry if the configuration has changed or a message is due to expire. */
 void group_propose_policy(struct stream_group *, int64_t now);
-/* Proposes one that also makes `peer`, whose catch-up has ended, remove what the leader no longer has. */
-void group_propose_trim(struct stream_group *, slice peer, int64_t now);
 
 /* ---- stream_group_save.c */
 /* The state takes the place of the log, on disk when this returns. false: not now. */

@@ -91,12 +91,10 @@ bool group_peers_turn(struct stream_group *g, int64_t now)
         catchup_fetch_turn(&g->fetch, slice_str(g->sync), now);
     for (struct feed **at = &g->feeds; *at != NULL;) {
         more = false;
-        if (catchup_feed_turn((*at)->engine, now, &more)) {
+        if (catchup_feed_turn((*at)->engine, now, &more))
             at = &(*at)->next;
-        } else {
-            group_propose_trim(g, catchup_feed_peer((*at)->engine), now);
+        else
             drop_feed(at);
-        }
         any |= more;
     }
     return any;

@@ -1,16 +1,9 @@
 /* Policy entries: how a leader puts the stream's limits and the time into the log
- * (docs/internals/stream-apply.md). An entry's bytes are
- *
- *     version, policy record, time, peer, state
- *
- * where the policy record is also part of snapshots. `peer` and `state` are empty except after a catch-up. */
+ * (docs/internals/stream-apply.md). An entry's bytes are a version, the policy record, which is also part of
+ * snapshots, and the time. */
 #include "jetstream/cluster/stream_group_i.h"
 
-#include <stdlib.h>
-
 #define VERSION 1
-/* Bytes of a state in an entry. In base64 they stay below ENTRY_DOCUMENT_MAX. */
-#define STATE_MAX (700u << 10)
 
 /* ---- the policy record ---- */
 
@@ -53,27 +46,14 @@ enum store_rc group_policy_read(struct stream_group *g, struct byte_reader *r)
 
 /* ---- applying ---- */
 
-/* Removes what the leader no longer had when it finished this replica's catch-up. */
-static enum store_rc take_trim(struct stream_group *g, slice state)
-{
-    struct stream_state_head head;
-    slice blocks;
-    if (!stream_state_get_head(state, &head, &blocks, NULL, NULL) || head.first > group_state(g).last + 1)
-        return STORE_BAD_STATE;
-    return stream_trim(g->stream, head.first, head.deleted > 0 ? blocks : SLICE_EMPTY);
-}
-
 bool group_take_policy(struct stream_group *g, slice bytes)
 {
     struct byte_reader r = byte_reader_of(bytes);
     enum store_rc rc = take_u8(&r) == VERSION ? group_policy_read(g, &r) : STORE_BAD_STATE;
     int64_t time = take_sv(&r);
-    slice peer = take_bytes(&r, take_uv(&r)), state = take_bytes(&r, take_uv(&r));
     if (rc == STORE_OK)
         rc = r.bad ? STORE_BAD_STATE : stream_expire_at(g->stream, time);
     g->policy.expiring = rc == STORE_MORE;
-    if (rc == STORE_OK && slice_eq(peer, slice_make(g->self, CATCHUP_NAME)))
-        rc = take_trim(g, state);
     if (rc != STORE_OK && rc != STORE_MORE)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
     return rc != STORE_MORE;
@@ -114,16 +94,12 @@ static bool has_news(const struct stream_group *g, const struct stream_policy *c
            (configured->interest && g->policy.changed);
 }
 
-static bool propose(struct stream_group *g, slice peer, slice state, int64_t now)
+static bool propose(struct stream_group *g, int64_t now)
 {
     struct byte_buf bytes = {0};
     buf_u8(&bytes, VERSION);
     put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
     buf_sv(&bytes, now);
-    buf_uv(&bytes, peer.len);
-    buf_slice(&bytes, peer);
-    buf_uv(&bytes, state.len);
-    buf_slice(&bytes, state);
     const struct entry_remove e = {
         .asker = {.stream = stream_config(g->stream)->name}, .no_erase = true, .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
@@ -145,23 +121,8 @@ void group_propose_policy(struct stream_group *g, int64_t now)
         p->owed = true;
         p->changed = false;
     }
-    if (p->owed && propose(g, SLICE_EMPTY, SLICE_EMPTY, now))
+    if (p->owed && propose(g, now))
         p->owed = false;
-}
-
-void group_propose_trim(struct stream_group *g, slice peer, int64_t now)
-{
-    struct byte_buf head = {0};
-    uint8_t *state = NULL;
-    size_t len = 0;
-    if (!g->decides || !g->leads)
-        return;
-    if (store_encode_state(stream_store(g->stream), 0, &state, &len) != STORE_OK || len > STATE_MAX)
-        stream_state_put_head(&head, &(struct stream_state_head){.first = group_state(g).first});
-    if (!head.failed)
-        (void)propose(g, peer, head.len > 0 ? buf_view(&head) : slice_make(state, len), now);
-    buf_free(&head);
-    free(state);
 }
 
 /* ---- status ---- */
