@@ -117,6 +117,9 @@ void stream_group_informed(struct stream_group *, uint64_t meta_index, bool chan
 bool stream_group_awaits_meta(const struct stream_group *);
 /* Have the limits of the stream's configuration come back from the log, and been enforced? */
 bool stream_group_is_configured(const struct stream_group *);
+/* The index of the meta group's log through which the leader knows the consumers whose interest it decides
+ * by. UINT64_MAX if it decides by none. */
+uint64_t stream_group_interest_index(const struct stream_group *);
 /* Is this a follower that enforces no limits of its own, although the leader of `term` has proposed none? If
  * that lasts while the follower is current, the leader is a Go server or an earlier release, and the caller
  * calls stream_group_follow_configuration. */

@@ -144,6 +144,12 @@ bool stream_group_is_configured(const struct stream_group *g)
     return ordered == NULL || (stream_policy_equal(ordered, &configured) && !g->policy.expiring);
 }
 
+uint64_t stream_group_interest_index(const struct stream_group *g)
+{
+    const struct stream_policy *ordered = g->stream == NULL ? NULL : stream_ordered_policy(g->stream);
+    return ordered != NULL && ordered->interest ? g->policy.meta_index : UINT64_MAX;
+}
+
 bool stream_group_awaits_policy(const struct stream_group *g, uint64_t term)
 {
     return !g->leads && !g->alone && g->stream != NULL &&

@@ -240,11 +240,10 @@ static void fail(struct js_clustered *c, const struct js_failure *why)
     follow(c);
 }
 
-static void note_applied(struct js_clustered *c, uint64_t index)
+static void publish_index(struct js_clustered *c)
 {
-    c->applied = index;
     if (c->settled && !c->staging && !c->failed)
-        atomic_store(&c->ordered_index, index);
+        atomic_store(&c->ordered_index, c->applied);
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -254,6 +253,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     (void)term;
     if (c->ended)
         return;
+    c->applied = index;
     for (size_t i = 0; i < count; i++) {
         if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
             later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)entries[i].data.ptr));
@@ -263,7 +263,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
         }
         c->entries++;
     }
-    note_applied(c, index);
+    publish_index(c);
     js_group_applied(js_cluster_meta(c->node->cluster), index, index);
 }
 
@@ -273,9 +273,10 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
     struct js_failure why = {0};
     if (c->ended)
         return;
+    c->applied = index;
     if (!meta_engine_restore(c->table, data, &why))
         fail(c, &why);
-    note_applied(c, index);
+    publish_index(c);
     js_group_applied(js_cluster_meta(c->node->cluster), index, index);
 }
 
@@ -311,7 +312,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
         meta_engine_settle(c->table);
         c->settled = true;
         c->staging = false;
-        note_applied(c, c->applied);
+        publish_index(c);
         later(c, RAFT_NOTE_CAUGHT_UP, 0);
         later(c, RAFT_NOTE_LEADER, 0); /* it may have been elected meanwhile */
         break;

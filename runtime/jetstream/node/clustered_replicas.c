@@ -28,9 +28,10 @@ struct order {
     slice consumer_name;
     int64_t created;
     bool replicated;
-    bool founds;   /* the group's log begins with what is here */
-    bool anew;     /* what had its name has to go first, with all its files */
-    bool writable; /* the result of PROBE */
+    bool founds;         /* the group's log begins with what is here */
+    bool anew;           /* what had its name has to go first, with all its files */
+    bool writable;       /* the result of PROBE */
+    uint64_t meta_index; /* of the meta group's log, when it was given; 0: during a catch-up */
     struct replica_config replica;
     struct js_waiter *asked; /* NULL: nobody waits */
     struct arena *arena;
@@ -148,6 +149,8 @@ static void run_done(struct net_task *task, struct net_loop *l)
 static void finish(struct order *o)
 {
     o->stream->orders_done++;
+    if (o->meta_index > o->stream->orders_index)
+        o->stream->orders_index = o->meta_index;
     o->post.fn = run_done;
     net_post(o->node->home, &o->post);
 }
@@ -253,8 +256,9 @@ static void make_consumer(struct order *o)
     bool is_new = c == NULL;
     if (o->replicated) {
         o->replica.told = o->asked;
+        o->replica.meta_index = o->meta_index;
         if (r != NULL)
-            consumer_replica_update(r, &o->consumer, o->asked);
+            consumer_replica_update(r, &o->consumer, &o->replica);
         if (r != NULL ||
             consumer_replica_open(h, o->consumer_name, &o->consumer, o->created, &o->replica, &why)) {
             o->asked = NULL;
@@ -393,6 +397,7 @@ static struct order *new_order(struct js_node *n, struct js_account *a, enum ord
         return NULL;
     }
     o->kind = kind;
+    o->meta_index = n->clustered->staging ? 0 : n->clustered->applied;
     o->node = n;
     o->account = a;
     o->stream = h;

@@ -1,6 +1,7 @@
 #include "jetstream/node/config_watch.h"
 
 #include "jetstream/node/clustered.h"
+#include "jetstream/node/consumer_replica.h"
 #include "jetstream/stream/history.h"
 
 #include <stdio.h>
@@ -16,7 +17,7 @@
 static void inform(struct config_watch *w, struct hosted_stream *h, struct stream_group *g)
 {
     uint64_t index = atomic_load(&h->shard->node->clustered->ordered_index);
-    if (atomic_load(&h->orders_given) != h->orders_done)
+    if (atomic_load(&h->orders_given) != h->orders_done || index < h->orders_index)
         return;
     stream_group_informed(g, index, w->informed_orders != h->orders_done);
     w->informed_orders = h->orders_done;
@@ -30,9 +31,9 @@ void config_watch_before(struct config_watch *w, struct hosted_stream *h, struct
 }
 
 /* Returns the delay until the next check, or 0. */
-static int64_t poll_meta(struct config_watch *w, const struct stream_group *g)
+static int64_t poll_meta(struct config_watch *w, const struct hosted_stream *h, const struct stream_group *g)
 {
-    if (!stream_group_awaits_meta(g))
+    if (!stream_group_awaits_meta(g) && w->informed_orders == h->orders_done)
         w->poll_delay = 0;
     else
         w->poll_delay = w->poll_delay < POLL_MAX / 2 ? w->poll_delay + w->poll_delay / 4 + MS : POLL_MAX;
@@ -72,13 +73,25 @@ static void find_positions(struct hosted_stream *h, const struct stream_group *g
         hosted_stream_wake(h);
 }
 
+static void confirm_consumers(struct config_watch *w, const struct hosted_stream *h,
+                              const struct stream_group *g)
+{
+    uint64_t index = stream_group_interest_index(g);
+    if (index == w->interest_index)
+        return;
+    w->interest_index = index;
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+        consumer_replica_reply(r);
+}
+
 int64_t config_watch_after(struct config_watch *w, struct hosted_stream *h, struct stream_group *g,
                            struct raft_group *raft, int64_t now)
 {
     if (!stream_ready(h->engine))
         return STORE_TIME_NONE;
     find_positions(h, g);
-    int64_t as_leader = poll_meta(w, g), as_follower = watch_leader(w, h, g, raft);
+    confirm_consumers(w, h, g);
+    int64_t as_leader = poll_meta(w, h, g), as_follower = watch_leader(w, h, g, raft);
     return as_leader > 0 ? now + as_leader : as_follower > 0 ? now + as_follower : STORE_TIME_NONE;
 }
 

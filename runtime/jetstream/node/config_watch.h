@@ -13,6 +13,7 @@
 struct config_watch {
     uint64_t informed_orders; /* orders_done when the group was last informed */
     uint64_t tracked_orders;  /* the same for the sources, plus one; 0: they are not tracked yet */
+    uint64_t interest_index;  /* stream_group_interest_index, when consumers last heard of it */
     int64_t poll_delay;
     /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
      */

@@ -32,6 +32,7 @@ struct consumer_replica {
     enum consumer_end end; /* why it leads no longer */
     int64_t since;
     struct js_waiters told;
+    uint64_t meta_index; /* of its creation, or the last update that a client waits for */
     struct net_timer timer;
 
     char name[JS_NAME_MAX + 1];
@@ -71,6 +72,15 @@ struct consumer_group *consumer_replica_engine(const struct consumer_replica *r)
 
 /* ---- the lead ---- */
 
+/* A client may publish as soon as it has the reply, so the stream's leader has to know the consumer by then.
+ */
+void consumer_replica_reply(struct consumer_replica *r)
+{
+    if (r->told.count > 0 && !consumer_replica_is_elsewhere(r) &&
+        replica_knows_consumer(r->stream->replica, r->meta_index))
+        js_waiters_tell(&r->told);
+}
+
 static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *state)
 {
     struct js_failure why = {0};
@@ -87,7 +97,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
     group_advise(r->stream, r->name, r->group, GROUP_LED_HERE);
     if (is_new && r->told.count > 0)
         consumer_advise_action(c->engine, true, r->since);
-    js_waiters_tell(&r->told);
+    consumer_replica_reply(r);
     return true;
 }
 
@@ -327,6 +337,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return false;
     }
     js_waiters_add(&r->told, c->told);
+    r->meta_index = c->told != NULL ? c->meta_index : 0;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
     queue_turn(r);
@@ -369,19 +380,20 @@ static bool change(struct consumer_replica *r, const struct consumer_config *con
 }
 
 void consumer_replica_update(struct consumer_replica *r, const struct consumer_config *config,
-                             struct js_waiter *told)
+                             const struct replica_config *c)
 {
     struct js_failure why = {0};
     struct consumer_group_status s;
     if (!change(r, config, &why))
         on_trouble(r, why.text);
     consumer_group_status(r->engine, &s);
-    if (told != NULL && s.leads)
-        js_waiter_tell(told);
-    else if (js_group_is_led_elsewhere(r->group))
-        js_waiter_free(told); /* that one answers */
+    if (c->told != NULL)
+        r->meta_index = c->meta_index;
+    if (!s.leads && js_group_is_led_elsewhere(r->group))
+        js_waiter_free(c->told); /* that one answers */
     else
-        js_waiters_add(&r->told, told);
+        js_waiters_add(&r->told, c->told);
+    consumer_replica_reply(r);
 }
 
 static void free_replica(void *ctx, enum store_rc rc)

@@ -26,7 +26,9 @@ bool consumer_replica_is_elsewhere(const struct consumer_replica *);
 void consumer_replica_view(const struct consumer_replica *, struct codec_json_writer *, bool config);
 /* `told` is answered when it leads. */
 void consumer_replica_update(struct consumer_replica *, const struct consumer_config *,
-                             struct js_waiter *told);
+                             const struct replica_config *);
+/* Replies to the clients that wait for its creation or update, if it leads and replica_knows_consumer. */
+void consumer_replica_reply(struct consumer_replica *);
 /* It is alone again, and its group goes. false: it is lost until the next start, see the failure. */
 bool consumer_replica_release(struct consumer_replica *, struct js_failure *);
 bool consumer_replica_is_of(const struct consumer_replica *, slice group);

@@ -77,8 +77,9 @@ struct hosted_stream {
     /* Changes from the meta group: posted by meta's loop, and finished on the stream's (config_watch.c). */
     _Atomic uint64_t orders_given;
     uint64_t orders_done;
-    bool listed;          /* among the shard's */
-    struct net_task last; /* its memory goes */
+    uint64_t orders_index; /* the highest meta index among them */
+    bool listed;           /* among the shard's */
+    struct net_task last;  /* its memory goes */
     struct epoch_node dead;
     char name[JS_NAME_MAX + 1];
 };

@@ -385,6 +385,11 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         js_shard_arm(h->shard, &r->timer, at, on_time, r);
 }
 
+bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
+{
+    return r == NULL || meta_index <= stream_group_interest_index(r->engine);
+}
+
 void replica_tell(struct hosted_stream *h, struct js_waiter *a)
 {
     struct replica *r = h->replica;

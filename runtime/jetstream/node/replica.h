@@ -62,6 +62,7 @@ struct replica_config {
     slice sync;             /* $JSC.SYNC.<8> */
     size_t consumers;       /* so many were there before: with a retention that asks them they come first */
     slice state;            /* of a consumer that a backup has brought somewhere: consumer_seat_begin */
+    uint64_t meta_index;    /* of a consumer's creation or update, for replica_knows_consumer */
     struct js_waiter *told; /* who waits for it: answered when it is led here; the replica's from now on; or
                                NULL */
 };
@@ -95,6 +96,9 @@ struct stream_log replica_log(struct replica *);
 struct raft_group *replica_group(const struct replica *);
 /* May this server lead it? One that had to give up never does. */
 void replica_let_lead(struct replica *, bool on);
+/* Is it certain that the stream's leader keeps the messages of a consumer that was created or updated at that
+ * index of the meta group's log? When that changes, consumer_replica_reply is called. NULL: it is. */
+bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
 /* Another request about the stream is done when it is led: all who wait for that are told. */
 void replica_tell(struct hosted_stream *, struct js_waiter *);
 /* Its members, as `cluster` of the stream's info: an object. */

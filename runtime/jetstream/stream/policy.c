@@ -44,6 +44,7 @@ void stream_policy_write(const struct stream_policy *p, struct byte_buf *out)
 void stream_policy_read(struct byte_reader *r, struct stream_policy *p)
 {
     uint64_t flags = take_uv(r);
+    *p = (struct stream_policy){.rollups = false};
     p->limits.discard = (flags & DISCARD_NEW) != 0 ? STORE_DISCARD_NEW : STORE_DISCARD_OLD;
     p->limits.discard_new_per_subject = (flags & DISCARD_NEW_PER_SUBJECT) != 0;
     p->limits.allow_ttl = (flags & ALLOW_TTL) != 0;
@@ -71,6 +72,7 @@ static enum store_rc give_to_store(struct stream *s, const struct store_limits *
     enum store_rc rc = store_update(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK)
         s->policy.in_store = *limits;
+    s->policy.in_store.restored = false;
     return rc;
 }
 
@@ -113,19 +115,16 @@ enum store_rc stream_suspend_policy(struct stream *s)
     return give_to_store(s, &none);
 }
 
-/* A crash may have come between an append and the removals that it causes. An append enforces the limit of
- * its subject before max_msgs and max_bytes, so this does, too. */
+/* A crash may have come between an append and the removals that it causes: the store repeats them. */
 enum store_rc stream_resume_policy(struct stream *s)
 {
-    struct policy_state *p = &s->policy;
-    struct store_limits subjects_only = p->current.limits;
-    if (!p->suspended)
+    struct store_limits limits = s->policy.current.limits;
+    if (!s->policy.suspended)
         return STORE_OK;
-    p->suspended = false;
-    subjects_only.max_msgs = subjects_only.max_bytes = 0;
+    s->policy.suspended = false;
+    limits.restored = true;
     review_messages(s);
-    enum store_rc rc = give_to_store(s, &subjects_only);
-    return rc == STORE_OK ? give_to_store(s, &p->current.limits) : rc;
+    return give_to_store(s, &limits);
 }
 
 enum store_rc policy_configure(struct stream *s, const struct stream_config *next, slice meta, int64_t now)
