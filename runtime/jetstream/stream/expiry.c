@@ -62,6 +62,8 @@ static void handle_expired(struct stream *s, int64_t now)
         bool marker = take_u8(&r) != 0;
         slice subject = take_bytes(&r, take_u32(&r));
         struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = now};
+        /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
+        marker = marker && inflight_find(&s->inflight, subject) == NULL;
         if (!marker || !store_marker(s, subject, now))
             stream_submit(s, &gone, now);
     }

@@ -437,7 +437,11 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
     int64_t due;
     if (!schedule_table_due(s->schedules, &due) || !schedule_table_fire(s->schedules, now, &subject, &seq))
         return STORE_EOF;
-    enum store_rc rc = fire(s, seq, due, now);
+    /* Its message would follow a write in flight, and move or purge the schedule that replaces this one. */
+    bool replaced = inflight_find(&s->inflight, subject) != NULL;
+    if (replaced)
+        put_back(s, subject, seq, (now / NS_PER_S + 1) * NS_PER_S);
+    enum store_rc rc = replaced ? STORE_OK : fire(s, seq, due, now);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND || rc == STORE_EOF)
         return STORE_OK;
     /* With a log, or before a fetch, nothing was stored: the table, and so `subject`, is unchanged. */
