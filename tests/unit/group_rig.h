@@ -12,7 +12,8 @@ enum { REPLICAS = 3, LOG_MAX = 300, MAIL_MAX = 3000 };
 
 struct world;
 
-static bool group_one_by_one, group_tells_sources; /* of groups that are made from now on */
+/* Of groups that are made from now on. Without `group_decides` they behave as Go servers do. */
+static bool group_one_by_one, group_tells_sources, group_decides;
 
 struct replica {
     struct world *w;
@@ -139,6 +140,12 @@ static inline bool has_leader(void *ctx)
     return true;
 }
 
+static inline bool may_extend(void *ctx)
+{
+    (void)ctx;
+    return group_decides;
+}
+
 static inline void step_down(void *ctx)
 {
     ((struct replica *)ctx)->given_away++;
@@ -205,17 +212,20 @@ static inline void new_group(struct replica *r)
                  .removed = removed,
                  .trouble = trouble,
                  .has_leader = has_leader,
+                 .may_extend = may_extend,
                  .step_down = step_down,
                  .pause = pause_it,
                  .wake = wake},
         .link = {.ctx = r, .subscribe = hear, .send = tell, .random = random_bytes, .log = say},
         .self = "server01",
         .sync = SLICE_LIT(GROUP_SYNC),
+        .decides = group_decides,
         .one_by_one = group_one_by_one,
         .tells_sources = group_tells_sources,
         .outstanding = &r->w->outstanding};
     r->group = stream_group_new(&o);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r->group);
+    stream_group_informed(r->group, 1, false);
 }
 
 static inline void deliver(struct world *w)

@@ -3,7 +3,8 @@
  * snapshots, and the time. */
 #include "jetstream/cluster/stream_group_i.h"
 
-#define VERSION 1
+#define VERSION  1
+#define TIME_MAX (INT64_MAX / 8 * 7) /* leaves room for the store to add its intervals */
 
 /* ---- the policy record ---- */
 
@@ -52,7 +53,7 @@ bool group_take_policy(struct stream_group *g, slice bytes)
     enum store_rc rc = take_u8(&r) == VERSION ? group_policy_read(g, &r) : STORE_BAD_STATE;
     int64_t time = take_sv(&r);
     if (rc == STORE_OK)
-        rc = r.bad ? STORE_BAD_STATE : stream_expire_at(g->stream, time);
+        rc = r.bad || time < 0 || time > TIME_MAX ? STORE_BAD_STATE : stream_expire_at(g->stream, time);
     g->policy.expiring = rc == STORE_MORE;
     if (rc != STORE_OK && rc != STORE_MORE)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));

@@ -1,0 +1,377 @@
+/* A replica's messages are a function of its log: docs/internals/stream-apply.md. */
+#include "group_rig.h"
+
+#define SECOND   INT64_C(1000000000)
+#define SUBJECTS "\"subjects\":[\"s.*\"]"
+
+static struct world w;
+
+static void begin(const char *members, bool decides)
+{
+    group_decides = decides;
+    start(&w, members);
+    commit(&w);
+}
+
+static void store_one(int leader, const char *subject, const char *hdr)
+{
+    put(&w, leader, subject, hdr, "x");
+    commit(&w);
+}
+
+static void pass(int64_t seconds)
+{
+    for (int k = 0; k < REPLICAS; k++)
+        w.replicas[k].rig.now += seconds * SECOND;
+    turns(&w);
+}
+
+/* The change at that index of the meta group's log reaches one replica. */
+static void configure(int k, const char *members, uint64_t meta_index)
+{
+    rig_update(&w.replicas[k].rig, members);
+    stream_group_informed(w.replicas[k].group, meta_index, true);
+}
+
+/* Commits what was proposed, without the last replica. */
+static void commit_to_two(void)
+{
+    turns(&w);
+    give(&w, &w.replicas[0], w.committed, w.proposed);
+    give(&w, &w.replicas[1], w.committed, w.proposed);
+    w.committed = w.proposed;
+    turns(&w);
+}
+
+/* The last replica gets the leader's snapshot in place of the entries that it has missed. */
+static void install_snapshot(void)
+{
+    struct replica *from = &w.replicas[0];
+    stream_group_rest(from->group, from->rig.now);
+    stream_group_state(w.replicas[2].group, from->state_index, buf_view(&from->state));
+}
+
+static void propose_removal(uint64_t seq)
+{
+    CU_ASSERT(stream_group_remove(w.replicas[0].group, &(struct entry_remove){.seq = seq, .no_erase = true}));
+}
+
+static const char *get(int k, const char *seq)
+{
+    return rig_ask(&w.replicas[k].rig, &(const struct step){"?get", seq, NULL, NULL});
+}
+
+/* ---- restarts ---- */
+
+static void a_restart_decides_nothing_again(void)
+{
+    for (int decides = 0; decides < 2; decides++) {
+        begin(SUBJECTS ",\"max_msgs_per_subject\":1", decides);
+        store_one(0, "s.a", NULL);
+        store_one(0, "s.b", NULL);
+        store_one(0, "s.c", NULL);
+        for (int k = 0; k < REPLICAS; k++)
+            configure(k,
+                      SUBJECTS
+                      ",\"max_msgs_per_subject\":1,\"subject_transform\":{\"src\":\"s.*\",\"dest\":\"t\"}",
+                      2);
+        restart(&w, 1);
+        IS(&w.replicas[1], "3 1 3");
+        CU_ASSERT_EQUAL(stream_losses(w.replicas[1].rig.stream), 0); /* which would rewind its consumers */
+        store_one(0, "s.a", NULL);
+        equal(&w);
+        stop(&w);
+    }
+}
+
+static void replayed_removals_spare_later_messages(void)
+{
+    const struct entry_purge purge = {.has_request = true,
+                                      .request = {.below = 9, .filter = SLICE_LIT("s.b")}};
+    begin(SUBJECTS, true);
+    store_one(0, "s.a", NULL);
+    propose_removal(2);
+    CU_ASSERT(stream_group_purge(w.replicas[0].group, &purge));
+    store_one(0, "s.a", NULL);
+    store_one(0, "s.b", NULL);
+    restart(&w, 1);
+    IS(&w.replicas[1], "3 1 3");
+    stop(&w);
+}
+
+/* The crash came between the append of a rollup and the removals that it causes. */
+static void a_restart_finishes_the_last_message(void)
+{
+    struct entry_room room = {0};
+    struct entry e;
+    uint64_t seq;
+    begin(SUBJECTS ",\"allow_rollup_hdrs\":true", true);
+    store_one(0, "s.a", NULL);
+    put(&w, 0, "s.a", "Nats-Rollup: sub\n", "x");
+    commit_to_two();
+    CU_ASSERT_EQUAL_FATAL(entry_read(buf_view(&w.log[w.proposed - 1].data), &room, &e), ENTRY_OK);
+    const struct store_append a = {
+        .ts = e.message.ts, .subject = e.message.subject, .hdr = e.message.hdr, .data = e.message.data};
+    CU_ASSERT_EQUAL(store_append(stream_store(w.replicas[2].rig.stream), &a, a.ts, &seq), STORE_OK);
+    restart(&w, 2);
+    IS(&w.replicas[2], "1 2 2");
+    entry_room_free(&room);
+    stop(&w);
+}
+
+static void a_store_that_contradicts_the_log_is_truncated(void)
+{
+    const struct store_append stray = {.ts = 1, .subject = SLICE_LIT("s.stray")};
+    uint64_t seq;
+    begin(SUBJECTS, true);
+    store_one(0, "s.a", NULL);
+    put(&w, 0, "s.a", NULL, "x");
+    commit_to_two();
+    for (int i = 0; i < 2; i++)
+        CU_ASSERT_EQUAL(store_append(stream_store(w.replicas[2].rig.stream), &stray, 1, &seq), STORE_OK);
+    restart(&w, 2);
+    IS(&w.replicas[2], "2 1 2");
+    equal(&w);
+    stop(&w);
+}
+
+/* More messages than one step of the scan reads. */
+static void a_scan_for_schedules_is_no_failure(void)
+{
+    static struct stream_rig r;
+    rig_start(&r, SUBJECTS ",\"allow_msg_schedules\":true", "memory");
+    for (int i = 0; i < 5000; i++)
+        rig_publish(&r, "s.a", NULL, "");
+    CU_ASSERT_EQUAL(stream_cut(r.stream, 4999, r.now), STORE_OK);
+    SAYS(rig_publish(&r, "s.a", NULL, ""), "\"seq\":5000}");
+    rig_stop(&r);
+}
+
+/* ---- limits and time ---- */
+
+static void limits_come_from_the_log(void)
+{
+    begin(SUBJECTS ",\"max_msgs\":2", true);
+    configure(0, SUBJECTS ",\"max_msgs\":4", 5);
+    commit(&w);
+    for (int i = 0; i < 5; i++)
+        store_one(0, "s.a", NULL);
+    IS(&w.replicas[1], "4 2 5");
+    choose(&w, 1, 2); /* which still has the old configuration */
+    commit(&w);
+    CU_ASSERT(stream_group_awaits_meta(w.replicas[1].group));
+    restart(&w, 2);
+    IS(&w.replicas[2], "4 2 5");
+    configure(2, SUBJECTS ",\"max_msgs\":1", 6);
+    IS(&w.replicas[2], "4 2 5");
+    configure(1, SUBJECTS ",\"max_msgs\":1", 6);
+    CU_ASSERT_FALSE(stream_group_is_configured(w.replicas[1].group));
+    commit(&w);
+    CU_ASSERT(stream_group_is_configured(w.replicas[1].group));
+    IS(&w.replicas[0], "1 5 5");
+    equal(&w);
+    stop(&w);
+}
+
+static void a_leader_without_decisions_means_local_limits(void)
+{
+    struct byte_buf b = {0};
+    begin(SUBJECTS, true);
+    store_one(0, "s.a", NULL);
+    store_one(0, "s.a", NULL);
+    configure(1, SUBJECTS ",\"max_msgs\":1", 2);
+    configure(2, SUBJECTS ",\"max_msgs\":1", 2);
+    CU_ASSERT(stream_group_awaits_policy(w.replicas[1].group, 2) &&
+              !stream_group_awaits_policy(w.replicas[1].group, 1));
+    stream_group_follow_configuration(w.replicas[1].group); /* the leader of term 2 has been silent */
+    IS(&w.replicas[1], "1 2 2");
+    IS(&w.replicas[2], "2 1 2");
+    entry_put_message(&b, &(struct entry_message){.lseq = 2, .ts = 1, .subject = SLICE_LIT("s.a")}, NULL,
+                      false);
+    inject(&w, &b);
+    IS(&w.replicas[2], "1 3 3");
+    buf_free(&b);
+    stop(&w);
+}
+
+static void a_late_follower_keeps_the_lasting_value(void)
+{
+    for (int decides = 0; decides < 2; decides++) {
+        begin(SUBJECTS ",\"allow_msg_ttl\":true,\"max_msgs_per_subject\":2", decides);
+        store_one(0, "s.a", NULL);
+        size_t missed = w.committed;
+        for (int i = 0; i < 2; i++) {
+            put(&w, 0, "s.a", "Nats-TTL: 1\n", "x");
+            commit_to_two();
+            pass(2);
+            commit_to_two();
+        }
+        give(&w, &w.replicas[2], missed, w.committed);
+        turns(&w);
+        IS(&w.replicas[2], "1 1 3");
+        equal(&w);
+        stop(&w);
+    }
+}
+
+static void a_leader_that_lags_keeps_what_it_knows_no_consumer_for(void)
+{
+    begin(SUBJECTS ",\"retention\":\"interest\"", true);
+    store_one(0, "s.a", NULL);
+    IS(&w.replicas[2], "0 2 1");
+    stream_group_informed(w.replicas[0].group, 7, true);
+    commit(&w);
+    CU_ASSERT_EQUAL(stream_group_interest_index(w.replicas[2].group), 7);
+    choose(&w, 1, 2);
+    store_one(1, "s.a", NULL);
+    IS(&w.replicas[2], "1 2 2");
+    stream_group_informed(w.replicas[1].group, 7, false); /* and there is none */
+    commit(&w);
+    IS(&w.replicas[2], "0 3 2");
+    stop(&w);
+}
+
+/* Go servers and earlier releases see the removal of sequence 0. */
+static void policy_entries_are_removals_of_nothing(void)
+{
+    struct byte_buf b = {0};
+    begin(SUBJECTS, true);
+    slice entry = buf_view(&w.log[0].data);
+    CU_ASSERT(slice_starts(entry, SLICE_LIT("\6{\"stream\":\"S\",\"seq\":0,\"no_erase\":true,")));
+    entry_put_remove(&b, &(struct entry_remove){.policy = SLICE_LIT("\1\1")});
+    inject(&w, &b);
+    SAYS(w.replicas[1].trouble, "broken");
+    buf_free(&b);
+    stop(&w);
+}
+
+/* ---- what is in flight ---- */
+
+static void the_leader_checks_the_expected_id(void)
+{
+    struct stream_rig *leader = &w.replicas[0].rig;
+    begin(SUBJECTS, true);
+    put(&w, 0, "s.a", "Nats-Msg-Id: a\n", "x");
+    put(&w, 0, "s.a", "Nats-Msg-Id: b\nNats-Expected-Last-Msg-Id: a\n", "x");
+    put(&w, 0, "s.a", "Nats-Expected-Last-Msg-Id: a\n", "x");
+    SAYS(leader->answer, "wrong last msg ID: b");
+    propose_removal(2);
+    commit(&w);
+    stream_group_rest(w.replicas[1].group, leader->now);
+    restart(&w, 1);
+    choose(&w, 1, 2);
+    store_one(1, "s.a", "Nats-Expected-Last-Msg-Id: b\n");
+    SAYS(w.replicas[1].rig.answer, "\"seq\":3}");
+    equal(&w);
+    stop(&w);
+}
+
+/* Under a Go leader, whose snapshots do not have it. */
+static void a_replica_that_lost_the_id_keeps_the_numbering(void)
+{
+    begin(SUBJECTS, false);
+    store_one(0, "s.a", "Nats-Msg-Id: a\n");
+    propose_removal(1);
+    commit(&w);
+    stream_group_rest(w.replicas[1].group, w.replicas[1].rig.now);
+    restart(&w, 1);
+    store_one(0, "s.a", "Nats-Expected-Last-Msg-Id: a\n");
+    IS(&w.replicas[1], "1 2 2");
+    stop(&w);
+}
+
+static void a_marker_spares_a_new_value(void)
+{
+    begin(SUBJECTS ",\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,\"max_msgs_per_subject\":1,"
+                   "\"subject_delete_marker_ttl\":60000000000",
+          true);
+    store_one(0, "s.a", "Nats-TTL: 1\n");
+    put(&w, 0, "s.a", NULL, "new");
+    pass(2);
+    commit(&w);
+    CU_ASSERT_STRING_EQUAL(get(2, "2"), "s.a||new");
+    stop(&w);
+}
+
+static void a_firing_schedule_spares_its_replacement(void)
+{
+    begin(SUBJECTS ",\"allow_msg_schedules\":true,\"allow_rollup_hdrs\":true", true);
+    store_one(0, "s.a", "Nats-Schedule: @at 2001-01-01T00:00:00Z\nNats-Schedule-Target: s.b\n");
+    IS(&w.replicas[2], "1 1 1");
+    put(&w, 0, "s.a", "Nats-Schedule: @at 2200-01-01T00:00:00Z\nNats-Schedule-Target: s.b\n", "later");
+    pass(2);
+    commit(&w);
+    pass(2);
+    commit(&w);
+    IS(&w.replicas[2], "1 2 2");
+    stop(&w);
+}
+
+/* ---- snapshots ---- */
+
+static void a_snapshot_remembers_messages_that_are_gone(void)
+{
+    const slice source = SLICE_LIT("O > >");
+    const struct stream_entry sourced = {
+        .kind = STREAM_STORE,
+        .sourced = true,
+        .ts = STORE_TIME_NONE,
+        .message = {.subject = SLICE_LIT("o"),
+                    .hdr = SLICE_LIT("NATS/1.0\r\nNats-Stream-Source: O 7 > > o id\r\n\r\n")}};
+    uint64_t position = 0;
+    slice identity;
+    begin(SUBJECTS ",\"sources\":[{\"name\":\"O\"}]", true);
+    for (int k = 0; k < REPLICAS; k++)
+        CU_ASSERT_EQUAL(stream_track_sources(w.replicas[k].rig.stream, &source, 1), STORE_OK);
+    CU_ASSERT_EQUAL(stream_take(w.replicas[0].rig.stream, &sourced, w.replicas[0].rig.now), STREAM_APPLIED);
+    put(&w, 0, "s.a", "Nats-Msg-Id: a\n", "x");
+    propose_removal(1);
+    propose_removal(2);
+    commit_to_two();
+    install_snapshot();
+    choose(&w, 2, 2);
+    CU_ASSERT(stream_source_position(w.replicas[2].rig.stream, source, &position, &identity));
+    CU_ASSERT(position == 7 && slice_eq_str(identity, "id"));
+    put(&w, 2, "s.a", "Nats-Msg-Id: a\n", "x");
+    SAYS(w.replicas[2].rig.answer, "\"seq\":2,\"duplicate\": true");
+    stop(&w);
+}
+
+/* The leader no longer has the message that, with a later one, pushed out the oldest. */
+static void a_catch_up_revives_no_old_value(void)
+{
+    begin(SUBJECTS ",\"max_msgs_per_subject\":2", true);
+    store_one(0, "s.a", NULL);
+    put(&w, 0, "s.a", NULL, "x");
+    commit_to_two();
+    stream_group_rest(w.replicas[0].group, w.replicas[0].rig.now);
+    size_t after_snapshot = w.committed;
+    put(&w, 0, "s.a", NULL, "x");
+    propose_removal(2);
+    commit_to_two();
+    stream_group_state(w.replicas[2].group, w.replicas[0].state_index, buf_view(&w.replicas[0].state));
+    give(&w, &w.replicas[2], after_snapshot, w.committed);
+    turns(&w);
+    IS(&w.replicas[2], "1 3 3");
+    stop(&w);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_restart_decides_nothing_again),
+    UNIT_TEST(replayed_removals_spare_later_messages),
+    UNIT_TEST(a_restart_finishes_the_last_message),
+    UNIT_TEST(a_store_that_contradicts_the_log_is_truncated),
+    UNIT_TEST(a_scan_for_schedules_is_no_failure),
+    UNIT_TEST(limits_come_from_the_log),
+    UNIT_TEST(a_leader_without_decisions_means_local_limits),
+    UNIT_TEST(a_late_follower_keeps_the_lasting_value),
+    UNIT_TEST(a_leader_that_lags_keeps_what_it_knows_no_consumer_for),
+    UNIT_TEST(policy_entries_are_removals_of_nothing),
+    UNIT_TEST(the_leader_checks_the_expected_id),
+    UNIT_TEST(a_replica_that_lost_the_id_keeps_the_numbering),
+    UNIT_TEST(a_marker_spares_a_new_value),
+    UNIT_TEST(a_firing_schedule_spares_its_replacement),
+    UNIT_TEST(a_snapshot_remembers_messages_that_are_gone),
+    UNIT_TEST(a_catch_up_revives_no_old_value),
+};
+UNIT_MAIN("deterministic apply", tests)
