@@ -214,6 +214,25 @@ static void a_late_follower_keeps_the_lasting_value(void)
     }
 }
 
+static void one_entry_expires_all_that_is_due(void)
+{
+    begin(SUBJECTS ",\"max_age\":1000000000", true);
+    const struct store_append old = {.ts = w.replicas[0].rig.now, .subject = SLICE_LIT("s.a")};
+    uint64_t seq;
+    for (int i = 0; i < 3 * 2500; i++)
+        CU_ASSERT_EQUAL(store_append(stream_store(w.replicas[i % 3].rig.stream), &old, old.ts, &seq),
+                        STORE_OK);
+    choose(&w, 0, 2);
+    commit(&w);
+    pass(2);
+    IS(&w.replicas[1], "2500 1 2500");
+    size_t before = w.committed;
+    commit(&w);
+    CU_ASSERT_EQUAL(w.committed, before + 1);
+    IS(&w.replicas[1], "0 2501 2500");
+    stop(&w);
+}
+
 static void a_leader_that_lags_keeps_what_it_knows_no_consumer_for(void)
 {
     begin(SUBJECTS ",\"retention\":\"interest\"", true);
@@ -320,7 +339,7 @@ static void a_snapshot_remembers_messages_that_are_gone(void)
                     .hdr = SLICE_LIT("NATS/1.0\r\nNats-Stream-Source: O 7 > > o id\r\n\r\n")}};
     uint64_t position = 0;
     slice identity;
-    begin(SUBJECTS ",\"sources\":[{\"name\":\"O\"}]", true);
+    begin(SUBJECTS ",\"sources\":[{\"name\":\"O\"}],\"duplicate_window\":60000000000", true);
     for (int k = 0; k < REPLICAS; k++)
         CU_ASSERT_EQUAL(stream_track_sources(w.replicas[k].rig.stream, &source, 1), STORE_OK);
     CU_ASSERT_EQUAL(stream_take(w.replicas[0].rig.stream, &sourced, w.replicas[0].rig.now), STREAM_APPLIED);
@@ -365,6 +384,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(limits_come_from_the_log),
     UNIT_TEST(a_leader_without_decisions_means_local_limits),
     UNIT_TEST(a_late_follower_keeps_the_lasting_value),
+    UNIT_TEST(one_entry_expires_all_that_is_due),
     UNIT_TEST(a_leader_that_lags_keeps_what_it_knows_no_consumer_for),
     UNIT_TEST(policy_entries_are_removals_of_nothing),
     UNIT_TEST(the_leader_checks_the_expected_id),

@@ -81,7 +81,7 @@ static void review_messages(struct stream *s)
 {
     struct policy_state *p = &s->policy;
     s->expire_at = STREAM_NOW;
-    if (p->sweep_owed && !p->ordered) {
+    if (p->sweep_owed && (s->leads || !p->ordered)) {
         p->sweep_owed = false;
         stream_check_interest(s);
     }
@@ -174,13 +174,10 @@ bool stream_take_expiry_request(struct stream *s)
 
 enum store_rc stream_expire_at(struct stream *s, int64_t time)
 {
-    struct store_state before, after;
     if (s->policy.suspended || leader_names_each(s))
         return STORE_OK;
-    store_state(s->store, &before);
     enum store_rc rc = store_expire(s->store, time, EXPIRE_STEP, &s->expire_at);
-    store_state(s->store, &after);
-    return rc == STORE_OK && before.msgs - after.msgs >= EXPIRE_STEP ? STORE_MORE : rc;
+    return rc == STORE_OK && s->expire_at != STORE_TIME_NONE && s->expire_at <= time ? STORE_MORE : rc;
 }
 
 /* A replica that is behind applies in a moment what the leader stored over a long time. Without this,
@@ -203,17 +200,19 @@ void stream_set_informed(struct stream *s, bool informed)
         stream_check_interest(s);
 }
 
-bool policy_lacks_interest(struct stream *s, slice subject)
+bool policy_passes_over(const struct draft *d)
 {
-    return s->config.retention == RETENTION_INTEREST && !s->policy.uninformed &&
-           !members_interest(&s->members, subject);
+    return !d->s->policy.uninformed && draft_is_unwanted(d);
 }
 
+/* A leader waits until the log has made the stream an interest stream, so that limits which the same update
+ * sets apply first, as they do without replicas. */
 bool policy_may_release(struct stream *s)
 {
     struct policy_state *p = &s->policy;
+    bool may = !p->ordered && !p->suspended;
     if (s->leads)
-        return !p->uninformed || s->config.retention != RETENTION_INTEREST;
-    p->sweep_owed |= p->ordered || p->suspended;
-    return !p->ordered && !p->suspended;
+        may = s->config.retention != RETENTION_INTEREST || (p->current.interest && !p->uninformed);
+    p->sweep_owed |= !may;
+    return may;
 }

@@ -20,7 +20,7 @@ static bool propose(struct draft *d)
         v = stream_admit(d);
     if (d->entry->trace != NULL && v != VERDICT_LATER) {
         d->checked = v == VERDICT_PASS;
-        d->no_interest = policy_lacks_interest(s, d->subject) && !schedule_is_needed(s, d->hdr);
+        d->no_interest = policy_passes_over(d);
         trace_met(d);
     }
     if (v == VERDICT_REFUSED)
@@ -51,7 +51,7 @@ bool propose_message(const struct draft *d, const struct stream_entry *e)
     struct stream_entry timed = *e;
     timed.ts = e->ts == STORE_TIME_NONE ? d->now : e->ts;
     timed.decision = (struct stream_decision){
-        .made = s->options.log.decides, .no_interest = draft_is_unwanted(d), .subject = d->subject};
+        .made = s->options.log.decides, .no_interest = policy_passes_over(d), .subject = d->subject};
     if (!inflight_add(&s->inflight, &m))
         return false;
     if (s->options.log.propose(s->options.log.ctx, &timed)) {

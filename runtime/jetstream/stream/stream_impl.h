@@ -40,7 +40,7 @@ struct policy_state {
     bool suspended;
     bool uninformed;
     bool expiry_due;
-    bool sweep_owed; /* this follower has left a removal to a leader that may never propose it */
+    bool sweep_owed; /* policy_may_release has refused a removal */
 };
 
 struct stream {
@@ -328,8 +328,8 @@ enum store_rc policy_configure(struct stream *, const struct stream_config *, sl
 bool policy_expires_by_clock(struct stream *);
 /* In local mode, removes what had expired when the leader took a message at `ts`. */
 void policy_expire_before(struct stream *, int64_t ts);
-/* Is this an interest stream, and certain that no consumer wants the subject? */
-bool policy_lacks_interest(struct stream *, slice subject);
+/* The leader's decision: is the message unwanted, and does this server know all consumers? */
+bool policy_passes_over(const struct draft *);
 /* May this replica remove, or propose to remove, a message that none of its consumers needs? */
 bool policy_may_release(struct stream *);
 
