@@ -173,6 +173,25 @@ static void limits_come_from_the_log(void)
     stop(&w);
 }
 
+static void every_update_is_recorded_in_the_log(void)
+{
+    begin(SUBJECTS, true);
+    configure(0, SUBJECTS ",\"max_msg_size\":10", 9);
+    stream_group_updated(w.replicas[0].group, 9);
+    CU_ASSERT_FALSE(stream_group_is_configured(w.replicas[0].group));
+    commit(&w);
+    CU_ASSERT(stream_group_is_configured(w.replicas[0].group) && stream_group_lags_meta(w.replicas[1].group));
+    choose(&w, 1, 2);
+    configure(1, SUBJECTS ",\"max_msgs\":1", 3); /* by a meta group that has lost entries */
+    commit(&w);
+    CU_ASSERT_FALSE(stream_group_is_configured(w.replicas[1].group));
+    stream_group_reset_meta(w.replicas[1].group);
+    commit(&w);
+    CU_ASSERT(stream_group_is_configured(w.replicas[1].group) &&
+              !stream_group_lags_meta(w.replicas[1].group));
+    stop(&w);
+}
+
 static void a_leader_without_decisions_means_local_limits(void)
 {
     struct byte_buf b = {0};
@@ -382,6 +401,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_store_that_contradicts_the_log_is_truncated),
     UNIT_TEST(a_scan_for_schedules_is_no_failure),
     UNIT_TEST(limits_come_from_the_log),
+    UNIT_TEST(every_update_is_recorded_in_the_log),
     UNIT_TEST(a_leader_without_decisions_means_local_limits),
     UNIT_TEST(a_late_follower_keeps_the_lasting_value),
     UNIT_TEST(one_entry_expires_all_that_is_due),

@@ -113,9 +113,15 @@ void stream_group_led(struct stream_group *, bool we, uint64_t term);
 /* The stream and its consumers on this server reflect the meta group's log through `meta_index`, or later.
  * `changed`: one of them has changed since the last call. */
 void stream_group_informed(struct stream_group *, uint64_t meta_index, bool changed);
+/* The stream's configuration was updated at that index: the log has to record it, whatever has changed. */
+void stream_group_updated(struct stream_group *, uint64_t meta_index);
+/* Does the log know of a change that this server has not seen? */
+bool stream_group_lags_meta(const struct stream_group *);
+/* For a leader: the log's meta index is of a history that the meta group has lost. Proposes this server's. */
+void stream_group_reset_meta(struct stream_group *);
 /* Is this a leader that waits for stream_group_informed to name a higher index? */
 bool stream_group_awaits_meta(const struct stream_group *);
-/* Have the limits of the stream's configuration come back from the log, and been enforced? */
+/* Has the last update of the configuration come back from the log, and have its limits been enforced? */
 bool stream_group_is_configured(const struct stream_group *);
 /* The index of the meta group's log through which the leader knows the consumers whose interest it decides
  * by. UINT64_MAX if it decides by none. */

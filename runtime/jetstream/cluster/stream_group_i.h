@@ -37,6 +37,7 @@ struct group_policy {
     /* From stream_group_informed. */
     uint64_t seen_index;
     bool changed;
+    uint64_t updated_index; /* from stream_group_updated */
 
     /* On the leader: the last policy entry that it has proposed, or has to if `owed`. */
     struct stream_policy proposed;

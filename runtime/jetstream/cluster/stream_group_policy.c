@@ -78,6 +78,18 @@ void stream_group_informed(struct stream_group *g, uint64_t meta_index, bool cha
         update_informed(g);
 }
 
+void stream_group_updated(struct stream_group *g, uint64_t meta_index)
+{
+    g->policy.updated_index = meta_index;
+}
+
+void stream_group_reset_meta(struct stream_group *g)
+{
+    g->policy.proposed_index = 0;
+    g->policy.updated_index = g->policy.seen_index;
+    g->sink.wake(g->sink.ctx);
+}
+
 void group_policy_restart(struct stream_group *g)
 {
     struct group_policy *p = &g->policy;
@@ -91,7 +103,8 @@ void group_policy_restart(struct stream_group *g)
 /* Does this server have a change that the log lacks? Consumers matter only to interest streams. */
 static bool has_news(const struct stream_group *g, const struct stream_policy *configured)
 {
-    return !stream_policy_equal(configured, &g->policy.proposed) ||
+    return g->policy.updated_index > g->policy.proposed_index ||
+           !stream_policy_equal(configured, &g->policy.proposed) ||
            (configured->interest && g->policy.changed);
 }
 
@@ -116,7 +129,7 @@ void group_propose_policy(struct stream_group *g, int64_t now)
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
     p->owed |= stream_take_expiry_request(g->stream);
     /* A leader that is behind in the meta group must not bring back limits that were lifted since. */
-    if (p->seen_index > p->proposed_index && (p->owed || has_news(g, &configured))) {
+    if (p->seen_index > p->proposed_index && has_news(g, &configured)) {
         p->proposed = configured;
         p->proposed_index = p->seen_index;
         p->owed = true;
@@ -128,21 +141,26 @@ void group_propose_policy(struct stream_group *g, int64_t now)
 
 /* ---- status ---- */
 
+bool stream_group_lags_meta(const struct stream_group *g)
+{
+    return g->policy.seen_index < g->policy.meta_index;
+}
+
 bool stream_group_awaits_meta(const struct stream_group *g)
 {
     const struct group_policy *p = &g->policy;
     if (!g->decides || !g->leads)
         return false;
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
-    return p->seen_index == 0 || p->seen_index < p->meta_index ||
-           !stream_policy_equal(&configured, &p->proposed);
+    return p->seen_index == 0 || stream_group_lags_meta(g) || !stream_policy_equal(&configured, &p->proposed);
 }
 
 bool stream_group_is_configured(const struct stream_group *g)
 {
     const struct stream_policy *ordered = stream_ordered_policy(g->stream);
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
-    return ordered == NULL || (stream_policy_equal(ordered, &configured) && !g->policy.expiring);
+    return ordered == NULL || (stream_policy_equal(ordered, &configured) && !g->policy.expiring &&
+                               g->policy.meta_index >= g->policy.updated_index);
 }
 
 uint64_t stream_group_interest_index(const struct stream_group *g)

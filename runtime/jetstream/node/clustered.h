@@ -96,6 +96,7 @@ struct js_clustered {
     uint64_t applied; /* index of the meta group's log that the table reflects */
     _Atomic uint64_t
         ordered_index;      /* [any loop] all changes through this index were posted to their streams */
+    atomic_bool is_led;     /* [any loop] the meta group has a leader, and `ordered_index` follows its log */
     struct ledger catchups; /* [any loop] bytes on their way to replicas that lack messages */
 };
 

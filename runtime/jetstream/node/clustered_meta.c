@@ -322,6 +322,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     default:
         break;
     }
+    atomic_store(&c->is_led, c->leaderless == 0 && c->settled && !c->staging && !c->failed);
 }
 
 static void on_refused(void *ctx, slice data, enum raft_rc why)

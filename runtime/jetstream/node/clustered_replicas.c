@@ -200,12 +200,24 @@ static bool regroup(struct order *o)
     return true;
 }
 
+/* Does the update change more than where the stream runs? */
+static bool changes_rules(const struct stream_config *old, const struct stream_config *next)
+{
+    struct stream_config moved = *next;
+    moved.num_replicas = old->num_replicas;
+    moved.placement = old->placement;
+    moved.has_placement = old->has_placement;
+    return !stream_config_equal(old, &moved);
+}
+
 /* It finishes the order. */
 static void change_stream(struct order *o)
 {
     struct codec_out meta = js_out();
     struct stream *engine = o->stream->engine;
     const struct js_failure none = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
+    if (o->stream->replica != NULL && changes_rules(stream_config(engine), &o->config))
+        replica_updated(o->stream->replica, o->meta_index);
     stream_meta_write(&meta, stream_created(engine), &o->config);
     if (codec_out_ok(&meta))
         stream_update(engine, &o->config, codec_out_slice(&meta), stream_changed, o, js_shard_now(o->shard));

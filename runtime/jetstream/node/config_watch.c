@@ -11,6 +11,8 @@
 /* A midge leader proposes its policy at once. One that is cut off before that is replaced within this time.
  */
 #define SILENCE (RAFT_ELECTION_MAX + 1000 * MS)
+/* Several elections of the meta group. A stream must outlast an outage of that group. */
+#define LAG_TIMEOUT (30 * RAFT_S)
 
 /* Meta's loop counts an order before it publishes the index that caused it. So if no order is outstanding
  * after the index was read, the stream reflects that index. */
@@ -38,6 +40,31 @@ static int64_t poll_meta(struct config_watch *w, const struct hosted_stream *h, 
     else
         w->poll_delay = w->poll_delay < POLL_MAX / 2 ? w->poll_delay + w->poll_delay / 4 + MS : POLL_MAX;
     return w->poll_delay;
+}
+
+/* A server that follows the meta group's leader and still does not reach the log's index never will: that
+ * group has lost entries, as it does in a rescue. */
+static void watch_lag(struct config_watch *w, const struct hosted_stream *h, struct stream_group *g)
+{
+    const struct js_clustered *c = h->shard->node->clustered;
+    int64_t now = h->shard->loop->now;
+    uint64_t index = atomic_load(&c->ordered_index);
+    bool lags = stream_group_awaits_meta(g) && stream_group_lags_meta(g);
+    bool stuck = lags && atomic_load(&c->is_led) && index == w->stuck_index;
+    w->stuck_index = index;
+    w->lagging_since = !lags ? 0 : w->lagging_since == 0 ? now : w->lagging_since;
+    w->stuck_since = !stuck ? 0 : w->stuck_since == 0 ? now : w->stuck_since;
+    if (stuck && now - w->stuck_since >= LAG_TIMEOUT) {
+        w->stuck_since = 0;
+        stream_group_reset_meta(g);
+    }
+}
+
+bool config_watch_lets_lead(const struct config_watch *w, const struct hosted_stream *h,
+                            const struct stream_group *g)
+{
+    return !stream_group_lags_meta(g) ||
+           (w->lagging_since != 0 && h->shard->loop->now - w->lagging_since >= LAG_TIMEOUT);
 }
 
 /* Returns the delay until the next check, or 0. */
@@ -91,6 +118,7 @@ int64_t config_watch_after(struct config_watch *w, struct hosted_stream *h, stru
         return STORE_TIME_NONE;
     find_positions(h, g);
     confirm_consumers(w, h, g);
+    watch_lag(w, h, g);
     int64_t as_leader = poll_meta(w, h, g), as_follower = watch_leader(w, h, g, raft);
     return as_leader > 0 ? now + as_leader : as_follower > 0 ? now + as_follower : STORE_TIME_NONE;
 }

@@ -372,7 +372,8 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     stream_group_turn(r->engine, now);
     replica_repair_after(&r->repair);
     stream_group_status(r->engine, &s);
-    follow_lead(r, s.leads && !s.broken, now);
+    follow_lead(r, s.leads && !s.broken && (r->leads || config_watch_lets_lead(&r->watch, h, r->engine)),
+                now);
     if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine))
         js_waiters_tell(&r->told);
     reads_turn(&r->reads, now);
@@ -383,6 +384,11 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         net_disarm(h->shard->loop, &r->timer);
     else
         js_shard_arm(h->shard, &r->timer, at, on_time, r);
+}
+
+void replica_updated(struct replica *r, uint64_t meta_index)
+{
+    stream_group_updated(r->engine, meta_index);
 }
 
 bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)

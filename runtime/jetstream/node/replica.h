@@ -96,6 +96,8 @@ struct stream_log replica_log(struct replica *);
 struct raft_group *replica_group(const struct replica *);
 /* May this server lead it? One that had to give up never does. */
 void replica_let_lead(struct replica *, bool on);
+/* The stream's configuration changes at that index of the meta group's log. */
+void replica_updated(struct replica *, uint64_t meta_index);
 /* Is it certain that the stream's leader keeps the messages of a consumer that was created or updated at that
  * index of the meta group's log? When that changes, consumer_replica_reply is called. NULL: it is. */
 bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
