@@ -127,7 +127,7 @@ void group_propose_policy(struct stream_group *g, int64_t now)
     if (!g->decides || !g->leads)
         return;
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
-    p->owed |= stream_take_expiry_request(g->stream);
+    p->owed |= stream_take_expiry_request(g->stream) && !p->expiring;
     /* A leader that is behind in the meta group must not bring back limits that were lifted since. */
     if (p->seen_index > p->proposed_index && has_news(g, &configured)) {
         p->proposed = configured;

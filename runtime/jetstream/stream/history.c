@@ -2,32 +2,12 @@
 
 #include "jetstream/stream/stream_impl.h"
 
-static bool is_below(void *ctx, uint64_t first, uint64_t last)
-{
-    uint64_t *seq = ctx;
-    (void)first;
-    if (last >= *seq)
-        *seq = 0;
-    return *seq != 0;
-}
-
-/* May the window have the id of a message that is gone? */
-static bool outlives_messages(const struct stream *s)
-{
-    struct store_state st;
-    uint64_t oldest = msg_ids_oldest(&s->ids);
-    store_state(s->store, &st);
-    if (oldest == 0 || oldest < st.first)
-        return oldest != 0;
-    return st.num_deleted > 0 && (store_deleted(s->store, is_below, &oldest) != STORE_OK || oldest == 0);
-}
-
 void stream_history_write(const struct stream *s, struct byte_buf *out)
 {
     buf_u8(out, s->last_id_lost);
     buf_uv(out, s->last_id.len);
     buf_slice(out, codec_out_slice(&s->last_id));
-    if (s->ids.count <= STREAM_HISTORY_IDS_MAX && outlives_messages(s))
+    if (s->ids.count > 0 && s->ids.count <= STREAM_HISTORY_IDS_MAX)
         msg_ids_write(&s->ids, stream_visible(s), out);
 }
 

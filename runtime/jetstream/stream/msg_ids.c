@@ -165,14 +165,6 @@ uint64_t msg_ids_newest(const struct msg_ids *t)
     return seq;
 }
 
-uint64_t msg_ids_oldest(const struct msg_ids *t)
-{
-    uint64_t seq = 0;
-    for (size_t i = 0; seq == 0 && i < t->used; i++)
-        seq = t->ring[place_of(t, i)].seq;
-    return seq;
-}
-
 void msg_ids_free(struct msg_ids *t)
 {
     free(t->ring);

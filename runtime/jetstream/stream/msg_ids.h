@@ -36,8 +36,6 @@ void msg_ids_shift(struct msg_ids *, int64_t step, int64_t now);
 void msg_ids_undo(struct msg_ids *, uint64_t last);
 /* The sequence of the newest entry; 0: there is none. */
 uint64_t msg_ids_newest(const struct msg_ids *);
-/* The same for the oldest entry. */
-uint64_t msg_ids_oldest(const struct msg_ids *);
 void msg_ids_free(struct msg_ids *); /* leaves an empty table */
 
 /* All entries up to the sequence `through`, for a file; msg_ids_read puts them, with the seeds, into an empty
