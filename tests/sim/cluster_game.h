@@ -12,16 +12,15 @@
 #ifndef SIM_CLUSTER_GAME_H
 #define SIM_CLUSTER_GAME_H
 
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
+#include "sim/cluster_world.h"
 
 struct cluster_result {
     bool failed;
     char violation[1024];
     unsigned published, acked, duplicates, refused, delivered, confirmed; /* what was seen */
-    unsigned cuts, resets, stops, kills, power_cuts, jumps, moves;        /* what went wrong */
-    int64_t span;                                                         /* virtual time */
+    struct cluster_faults faults;
+    unsigned moves;
+    int64_t span; /* virtual time */
     uint64_t digest;
 };
 

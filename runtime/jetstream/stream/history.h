@@ -10,8 +10,8 @@
 /* A snapshot carries no ids of a larger duplicate window. An id takes about 18 bytes. */
 #define STREAM_HISTORY_IDS_MAX 500000
 
-/* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a later
- * entry may remove. */
+/* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a
+ * later entry may remove. */
 void stream_history_write(const struct stream *, struct byte_buf *);
 /* Goes back, or forward, to the history at sequence `last`, which the store has reached. With empty `bytes`
  * the stream keeps what it knows itself. Returns false if the bytes are malformed. */

@@ -1,0 +1,33 @@
+/* apply_game.h: streams whose configuration, consumers and contents keep changing, on three servers that
+ * fail.
+ *
+ *     M   one client changes it step by step, and each step is checked against the reference model
+ * (js_model.h) C   clients use everything at once and wait for nothing: limits, TTLs, markers, rollups,
+ * transforms, batches, expected ids, purges, deletes, and consumers that come, acknowledge and go Q   a work
+ * queue that is filled from the stream O: each message of O must come to it exactly once
+ *
+ * The replicas of all four must be equal at every applied index (replica_watch.h), and a sequence, once
+ * acknowledged or seen, must always mean the same message.
+ *
+ * One seed is one history. Single-threaded. */
+#ifndef SIM_APPLY_GAME_H
+#define SIM_APPLY_GAME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+struct apply_result {
+    bool failed;
+    char violation[1024];
+    unsigned steps;    /* of M */
+    unsigned acked;    /* in all streams */
+    unsigned sourced;  /* into Q */
+    unsigned compared; /* digests */
+    unsigned restarts;
+};
+
+/* `log` may be NULL: else it gets what happens, and the servers' logs. */
+void apply_game(uint64_t seed, struct apply_result *out, FILE *log);
+
+#endif

@@ -1,0 +1,183 @@
+#include "sim/cluster_world.h"
+
+#include <stdarg.h>
+
+void world_say(struct cluster_world *w, const char *fmt, ...)
+{
+    va_list args;
+    if (w->log == NULL)
+        return;
+    fprintf(w->log, "%11.6f - ", (double)sched_now(w->sched) / 1e9);
+    va_start(args, fmt);
+    vfprintf(w->log, fmt, args);
+    va_end(args);
+    fputc('\n', w->log);
+}
+
+void world_violation(struct cluster_world *w, const char *fmt, ...)
+{
+    va_list args;
+    if (w->failed)
+        return;
+    va_start(args, fmt);
+    vsnprintf(w->violation, sizeof w->violation, fmt, args);
+    va_end(args);
+    w->failed = true;
+    world_say(w, "VIOLATION %s", w->violation);
+}
+
+unsigned world_index_of(const struct cluster_world *w, const struct sim_client *c)
+{
+    unsigned i = 0;
+    while (w->clients[i] != c)
+        i++;
+    return i;
+}
+
+struct sim_client *world_any_client(struct cluster_world *w)
+{
+    unsigned i = (unsigned)sched_below(w->sched, w->size);
+    while (w->clients[i] == NULL)
+        i = (i + 1) % w->size;
+    return w->clients[i];
+}
+
+static void listen_to_all(struct cluster_world *w)
+{
+    for (unsigned i = 0; i < w->size; i++) {
+        struct sim_frame f;
+        unsigned pings = 0;
+        if (w->clients[i] == NULL)
+            continue;
+        const char *start = sim_client_text(w->clients[i]), *text = start;
+        while (sim_frame_next(&text, &f, &pings))
+            w->take(w, w->clients[i], &f);
+        sim_client_consume(w->clients[i], (size_t)(text - start));
+        for (; pings > 0; pings--)
+            sim_client_send(w->clients[i], "PONG\r\n");
+    }
+}
+
+void world_pass_time(struct cluster_world *w, int64_t ns)
+{
+    for (; ns > 0 && !w->failed; ns -= SECOND) {
+        sim_server_run(w->servers[0], ns < SECOND ? ns : SECOND);
+        listen_to_all(w);
+    }
+}
+
+/* ---- servers ---- */
+
+static void meet(struct cluster_world *w, unsigned server)
+{
+    struct sim_client *c = sim_client_new(w->servers[server], true);
+    sim_client_send(c, "SUB _P.%u.* 1\r\nSUB _R.%u 2\r\nSUB _C.%u.* 3\r\nSUB _A.%u.* 4\r\n", server, server,
+                    server, server);
+    w->clients[server] = c;
+}
+
+static void begin_life(struct cluster_world *w, unsigned server)
+{
+    if (!w->down[server])
+        return;
+    world_say(w, "server %u comes again", server + 1);
+    sim_server_again(w->servers[server], w->configs[server]);
+    w->down[server] = false;
+    meet(w, server);
+}
+
+static void end_life(struct cluster_world *w, unsigned server)
+{
+    static const char *const names[] = {"stops", "dies", "loses power"};
+    enum sim_end how = (enum sim_end)sched_below(w->sched, 3);
+    world_say(w, "server %u %s", server + 1, names[how]);
+    sim_server_end(w->servers[server], how);
+    listen_to_all(w); /* what had left before */
+    sim_client_close(w->clients[server]);
+    w->clients[server] = NULL;
+    w->down[server] = true;
+    w->died[server] = w->died[server] || how != SIM_END_STOP;
+    w->faults.stops += how == SIM_END_STOP;
+    w->faults.kills += how == SIM_END_KILL;
+    w->faults.power_cuts += how == SIM_END_POWER;
+}
+
+static struct sim_host *host(struct cluster_world *w, unsigned server)
+{
+    return sim_server_host(w->servers[server]);
+}
+
+void world_disturb(struct cluster_world *w)
+{
+    unsigned a = (unsigned)sched_below(w->sched, w->size),
+             b = (a + 1 + (unsigned)sched_below(w->sched, w->size - 1)) % w->size;
+    bool cut = sched_below(w->sched, 2) == 0, both = sched_below(w->sched, 2) == 0;
+    switch (sched_below(w->sched, 7)) {
+    case 0:
+    case 1:
+        world_say(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1, both ? " and back" : "");
+        sim_cut(host(w, a), host(w, b), cut);
+        if (both)
+            sim_cut(host(w, b), host(w, a), cut);
+        w->faults.cuts += cut;
+        break;
+    case 2:
+        world_say(w, "connections of %u and %u break", a + 1, b + 1);
+        sim_reset(host(w, a), host(w, b));
+        w->faults.resets++;
+        break;
+    case 3:
+        if (w->down[a])
+            break;
+        world_say(w, "the clock of %u jumps", a + 1);
+        sim_env_skew(sim_server_env(w->servers[a]), sched_between(w->sched, -60 * SECOND, 60 * SECOND));
+        w->faults.jumps++;
+        break;
+    default:
+        if (w->down[a])
+            begin_life(w, a);
+        else
+            end_life(w, a);
+    }
+}
+
+void world_restore(struct cluster_world *w)
+{
+    world_say(w, "calm");
+    for (unsigned a = 0; a < w->size; a++) {
+        for (unsigned b = 0; b < w->size; b++)
+            sim_cut(host(w, a), host(w, b), false);
+        begin_life(w, a);
+    }
+}
+
+void world_open(struct cluster_world *w, uint64_t seed)
+{
+    const char *fourth = w->size > 3 ? ", \"nats://10.0.0.4:6222\"" : "";
+    for (unsigned i = 0; i < w->size; i++) {
+        snprintf(w->configs[i], sizeof w->configs[i],
+                 "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nping_interval: \"10s\"\n"
+                 "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [ \"nats://10.0.0.1:6222\", "
+                 "\"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\"%s ] }\n"
+                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n%s",
+                 i + 1, i + 1, i + 1, fourth, w->log != NULL ? "debug: true\n" : "");
+        unsigned loops = 1 + (unsigned)((seed + i) % 3);
+        w->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, w->configs[i])
+                               : sim_server_beside(w->servers[0], loops, w->configs[i]);
+        if (i == 0)
+            sim_server_log(w->servers[0], w->log);
+    }
+    w->sched = sim_server_sched(w->servers[0]);
+    for (unsigned i = 0; i < w->size; i++)
+        meet(w, i);
+}
+
+void world_stop(struct cluster_world *w)
+{
+    for (unsigned i = 0; i < w->size; i++) {
+        begin_life(w, i);
+        sim_client_close(w->clients[i]);
+    }
+    for (unsigned i = 0; i < w->size; i++)
+        sim_server_end(w->servers[i], SIM_END_STOP);
+}

@@ -1,0 +1,125 @@
+/* Replicas stay equal while everything about their streams changes (sim/apply_game.h), and the game notices
+ * when they do not. The linker puts the functions below in the place of the real ones (CMakeLists.txt).
+ *
+ * SEEDS in the environment: how many are played; SEED: only that one. */
+#include "jetstream/stream/history.h"
+#include "jetstream/stream/policy.h"
+#include "jetstream/stream/stream_impl.h"
+#include "sim/apply_game.h"
+#include "sim/sim_seeds.h"
+#include "unit.h"
+
+enum { SEARCHED_SEEDS = 60 }; /* each bug is found in far fewer */
+
+static enum bug {
+    NO_BUG,
+    REPLAY_DECIDES_AGAIN, /* a restart truncates the store and applies the log under today's configuration */
+    EACH_CHECKS_THE_ID,   /* each replica checks the expected id, which it finds in its last message */
+    LIMITS_FROM_CONFIG,   /* a replica enforces its own configuration, by its own clock */
+    POSITIONS_FORGOTTEN,  /* a snapshot's source positions are not used */
+} bug;
+
+static unsigned compared, sourced;
+
+enum stream_applied __real_stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq,
+                                         bool finish);
+enum stream_applied __wrap_stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq,
+                                         bool finish);
+enum stream_applied __wrap_stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq,
+                                         bool finish)
+{
+    if (bug != REPLAY_DECIDES_AGAIN)
+        return __real_stream_replay(s, e, seq, finish);
+    (void)stream_set_policy(s, NULL);
+    return STREAM_DUPLICATE; /* which truncates */
+}
+
+enum verdict __real_rule_expected_last_id(struct draft *d);
+enum verdict __wrap_rule_expected_last_id(struct draft *d);
+enum verdict __wrap_rule_expected_last_id(struct draft *d)
+{
+    if (bug != EACH_CHECKS_THE_ID || !d->admitted)
+        return __real_rule_expected_last_id(d);
+    slice want = header_value(&d->headers, HEADER_EXPECTED_LAST_ID);
+    return want.len == 0 || slice_eq(want, codec_out_slice(&d->s->last_id))
+               ? VERDICT_PASS
+               : refuse(d, JS_ERR_STREAM_WRONG_LAST_MSG_ID);
+}
+
+bool __real_stream_history_read(struct stream *s, slice bytes, uint64_t last);
+bool __wrap_stream_history_read(struct stream *s, slice bytes, uint64_t last);
+bool __wrap_stream_history_read(struct stream *s, slice bytes, uint64_t last)
+{
+    bool ok = __real_stream_history_read(s, bytes, last);
+    if (bug == EACH_CHECKS_THE_ID)
+        recover_last_id(s, last);
+    return ok;
+}
+
+enum store_rc __real_stream_set_policy(struct stream *s, const struct stream_policy *p);
+enum store_rc __wrap_stream_set_policy(struct stream *s, const struct stream_policy *p);
+enum store_rc __wrap_stream_set_policy(struct stream *s, const struct stream_policy *p)
+{
+    return __real_stream_set_policy(s, bug == LIMITS_FROM_CONFIG ? NULL : p);
+}
+
+void __real_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity);
+void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity);
+void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity)
+{
+    if (bug != POSITIONS_FORGOTTEN)
+        __real_stream_restore_position(s, name, seq, identity);
+}
+
+static const char *play(uint64_t seed, FILE *log)
+{
+    static struct apply_result r;
+    apply_game(seed, &r, log);
+    compared += r.compared;
+    sourced += r.sourced;
+    return r.failed ? r.violation : NULL;
+}
+
+static void test_seeds(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_play(APPLY_SIM_SEEDS, play), 0);
+    printf("%u digests compared, %u messages sourced\n", compared, sourced);
+    CU_ASSERT(compared > 0 && sourced > 0);
+}
+
+static void is_found(enum bug which)
+{
+    bug = which;
+    uint64_t seed = sim_seeds_find(SEARCHED_SEEDS, play);
+    bug = NO_BUG;
+    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
+}
+
+static void test_replay_decides_again(void)
+{
+    is_found(REPLAY_DECIDES_AGAIN);
+}
+
+static void test_each_checks_the_id(void)
+{
+    is_found(EACH_CHECKS_THE_ID);
+}
+
+static void test_limits_from_config(void)
+{
+    is_found(LIMITS_FROM_CONFIG);
+}
+
+static void test_positions_forgotten(void)
+{
+    is_found(POSITIONS_FORGOTTEN);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_seeds),
+    UNIT_TEST(test_replay_decides_again),
+    UNIT_TEST(test_each_checks_the_id),
+    UNIT_TEST(test_limits_from_config),
+    UNIT_TEST(test_positions_forgotten),
+};
+UNIT_MAIN("replicas of streams that keep changing, simulated", tests)
