@@ -314,7 +314,8 @@ struct file_store {
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
     struct limit_work limit_work;
-    bool floor_due;           /* messages were removed from the front since the last floor */
+    uint64_t floor_due;       /* the last message removed from the front, if no floor records that yet */
+    bool from_index;          /* the state was read from index.db, and no floor was made due for that */
     struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
     int64_t opened_at;        /* a reload repeats the expiry that the opening did */
     uint64_t age_from;        /* every message below it is exempt from max_age */
@@ -512,7 +513,7 @@ enum store_rc fs_put_tombstone(struct file_store *, uint64_t seq, int64_t ts);
 enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
 static inline bool fs_has_unrecorded(const struct file_store *fs)
 {
-    return fs->floor_due || fs->unrecorded.count > 0;
+    return fs->floor_due > 0 || fs->unrecorded.count > 0;
 }
 /* Writes the floor and the tombstones that are due. After a failure the rest stays due. */
 enum store_rc fs_record_removals(struct file_store *);

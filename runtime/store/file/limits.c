@@ -194,7 +194,10 @@ bool fs_apply_limits(struct file_store *fs, size_t budget)
 void fs_suspect_front(struct file_store *fs)
 {
     const struct store_limits *l = &fs->limits;
-    fs->floor_due |= l->max_msgs > 0 || l->max_bytes > 0 || l->max_age_ns > 0;
+    if (!fs->from_index || fs->first <= 1 || (l->max_msgs <= 0 && l->max_bytes <= 0 && l->max_age_ns <= 0))
+        return;
+    fs->floor_due = fs->first - 1;
+    fs->from_index = false;
 }
 
 static enum store_rc set_limits(struct file_store *fs, const struct store_limits *l, slice meta)

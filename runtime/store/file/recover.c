@@ -221,7 +221,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     rc = fs_read_index(fs, n.count > 0 ? n.numbers[n.count - 1] : 0, &told, &fits);
     if (told.last > prior->last)
         *prior = told;
-    fits = fits && !blocks_alone;
+    fs->from_index = fits = fits && !blocks_alone;
     if (rc == STORE_OK && !fits) {
         drop_orphan_keys(fs, &n);
         fs->repair.unverified = true;
@@ -271,7 +271,7 @@ void fs_forget_all(struct file_store *fs)
     fs->maintain_at = fs->maintain_left = 0;
     fs_forget_searches(fs);
     fs->limit_work = (struct limit_work){0}; /* a reload enforces all limits */
-    fs->floor_due = false;
+    fs->floor_due = 0;
     fs->age_from = 0;
     seqset_free(&fs->unrecorded);
 }

@@ -256,7 +256,8 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
     }
     if (rc != STORE_OK && fs->written != before)
         fs_undo(fs, rc);
-    fs->floor_due |= rc == STORE_OK && how == REMOVAL_FRONT;
+    if (rc == STORE_OK && how == REMOVAL_FRONT)
+        fs->floor_due = seq;
     return rc;
 }
 

@@ -21,13 +21,14 @@ static bool holds_record_up_to(const struct file_store *fs, uint64_t seq)
 enum store_rc fs_record_removals(struct file_store *fs)
 {
     /* The last sequence gets a tombstone of its own, which keeps its timestamp. */
-    uint64_t above = fs->first < fs->last ? fs->first : fs->last;
+    uint64_t seq = fs->floor_due > 0 && fs->floor_due >= fs->last ? fs->last - 1 : fs->floor_due;
     enum store_rc rc = STORE_OK;
-    if (fs->floor_due && above > 1 && holds_record_up_to(fs, above - 1))
-        rc = fs_put_tombstone(fs, above - 1, FLOOR_TIME);
-    fs->floor_due = rc != STORE_OK;
+    if (seq > 0 && holds_record_up_to(fs, seq))
+        rc = fs_put_tombstone(fs, seq, FLOOR_TIME);
+    if (rc == STORE_OK)
+        fs->floor_due = 0;
     while (rc == STORE_OK && fs->unrecorded.count > 0) {
-        uint64_t seq = seqset_max(&fs->unrecorded);
+        seq = seqset_max(&fs->unrecorded);
         rc = fs_put_tombstone(fs, seq, RECORD_TIME_NONE);
         if (rc == STORE_OK)
             seqset_remove(&fs->unrecorded, seq);
