@@ -67,6 +67,7 @@ struct wish {
     struct wish *next;
     uint64_t hash;
     const struct sub *sub;
+    unsigned kind; /* enum wish_kind of leaf_interest.c */
 };
 
 struct leaf_alias;
@@ -75,6 +76,7 @@ struct leaf_alias;
 struct leaf_account {
     pthread_mutex_t lock; /* taken under the lock of the account's sublist */
     struct leaf *leafs;
+    size_t not_isolated;  /* of them */
     struct wish **wishes; /* by subject and queue */
     size_t mask, count;
     uint64_t seed;

@@ -2,7 +2,8 @@
  *
  * What a leaf node is told depends on who wants it: not on what it wants itself, nor on what the other
  * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
- * and each change of a subject is counted anew for each leaf node; `told` keeps what it has heard already. */
+ * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
+ * leaf node can notice costs no such step. `told` keeps what each has heard already. */
 #include "fabric/leaf.h"
 
 #include "base/hash.h"
@@ -52,7 +53,7 @@ static void count_interest(const struct sub *sub, int64_t by)
         f->interests += (uint64_t)by;
 }
 
-static void add_wish(struct leaf_account *a, const struct sub *sub)
+static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     struct wish *w = malloc(sizeof *w);
     if (w == NULL || ((a->wishes == NULL || a->count > a->mask) && !grow(a))) {
@@ -60,7 +61,7 @@ static void add_wish(struct leaf_account *a, const struct sub *sub)
         return;
     }
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    *w = (struct wish){.next = a->wishes[hash & a->mask], .hash = hash, .sub = sub};
+    *w = (struct wish){.next = a->wishes[hash & a->mask], .hash = hash, .sub = sub, .kind = kind};
     a->wishes[hash & a->mask] = w;
     a->count++;
     count_interest(sub, 1);
@@ -133,32 +134,130 @@ static slice cluster_of(const struct sub *sub)
     return slice_first(sid, end == NULL ? sid.len : (size_t)(end - sid.ptr));
 }
 
-/* Is that other server's wish to be told on this connection? */
-static bool passes_on(const struct leaf *to, const struct sub *sub)
+/* Which leaf connections hear of a wish depends on where it comes from. */
+enum wish_kind {
+    WISH_IMPORT, /* all */
+    WISH_SERVER, /* of a client of another server: those whose hub we are */
+    WISH_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
+    WISH_LEAF,   /* of a leaf node of ours: all that are not isolated */
+    WISH_KINDS
+};
+
+static enum wish_kind kind_of(const struct sub *sub)
 {
-    const struct delivery_peer *from = (const struct delivery_peer *)sub->target, *peer = &to->link.peer;
+    const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
     if (is_import(sub))
-        return true;
-    slice cluster = cluster_of(sub);
-    bool leaf = delivery_kind(sub) == DELIVERY_LEAF;
-    if (from == peer || (peer->cluster.len > 0 && slice_eq(cluster, peer->cluster)))
-        return false;
-    if (to->isolated && (leaf || cluster.len > 0))
-        return false;
-    return !peer->spoke || (leaf && !from->spoke);
+        return WISH_IMPORT;
+    if (delivery_kind(sub) == DELIVERY_LEAF)
+        return from->spoke ? WISH_REMOTE : WISH_LEAF;
+    return cluster_of(sub).len > 0 ? WISH_REMOTE : WISH_SERVER;
 }
 
-/* How many members stand behind this server, seen from there; of plain interest: any number or 0. */
-static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue,
-                          uint64_t local)
+static bool hears(const struct leaf *to, enum wish_kind kind)
 {
-    uint64_t hash = hash_of(a, subject, queue), n = local;
-    const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    for (; w != NULL; w = w->next) {
-        if (is_about(w, hash, subject, queue) && passes_on(to, w->sub))
+    return kind == WISH_IMPORT ||
+           ((kind == WISH_SERVER || !to->isolated) && (kind == WISH_LEAF || !to->link.peer.spoke));
+}
+
+/* A wish is never advertised to its owner: the cluster that it comes from or, without one, the connection. */
+static struct told_key owner_key(enum wish_kind kind, const void *peer, slice cluster)
+{
+    uint64_t who = cluster.len > 0 ? 0 : (uint64_t)(uintptr_t)peer;
+    return (struct told_key){.account = who * WISH_KINDS + kind, .subject = cluster};
+}
+
+static struct told_key owner_of(const struct sub *sub)
+{
+    return owner_key(kind_of(sub), sub->target, is_import(sub) ? SLICE_EMPTY : cluster_of(sub));
+}
+
+static bool same_owner(const struct told_key *a, const struct told_key *b)
+{
+    return a->account == b->account && slice_eq(a->subject, b->subject);
+}
+
+static const struct wish *first_wish(const struct leaf_account *a, uint64_t hash)
+{
+    return a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
+}
+
+/* Returns how many members other servers have, as the connection sees it; for plain interest 0 or 1. Walks
+ * the wishes for the subject. */
+static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
+{
+    uint64_t hash = hash_of(a, subject, queue), n = 0;
+    for (const struct wish *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0); w = w->next) {
+        if (w->hash != hash || !hears(to, (enum wish_kind)w->kind) || !is_about(w, hash, subject, queue))
+            continue;
+        const struct told_key owner = owner_of(w->sub),
+                              own = owner_key((enum wish_kind)w->kind, &to->link.peer, to->link.peer.cluster);
+        if (!same_owner(&owner, &own))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
     return n;
+}
+
+/* The wishes for one subject, summed up so that each connection's count takes one step. */
+struct tally {
+    uint64_t all[WISH_KINDS];
+    struct told by_owner;
+};
+
+enum { TALLY_FROM = 8 }; /* wishes; fewer are walked for each connection */
+
+/* Returns false when the wishes are few, or on allocation failure. Free `by_owner` in any case. */
+static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
+{
+    uint64_t hash = hash_of(a, subject, queue), before;
+    size_t few = 0;
+    *t = (struct tally){.by_owner = {.seed = a->seed}};
+    for (const struct wish *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = w->next)
+        few++;
+    if (few < TALLY_FROM)
+        return false;
+    for (const struct wish *w = first_wish(a, hash); w != NULL; w = w->next) {
+        if (!is_about(w, hash, subject, queue))
+            continue;
+        const struct told_key owner = owner_of(w->sub);
+        uint64_t members = queue.len > 0 ? w->sub->weight : 1;
+        t->all[w->kind] += members;
+        if (!told_set(&t->by_owner, &owner, told_get(&t->by_owner, &owner) + members, &before))
+            return false;
+    }
+    return true;
+}
+
+static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
+{
+    uint64_t n = 0;
+    for (enum wish_kind kind = 0; kind < WISH_KINDS; kind++) {
+        const struct told_key own = owner_key(kind, &to->link.peer, to->link.peer.cluster);
+        if (t->all[kind] > 0 && hears(to, kind))
+            n += t->all[kind] - told_get(&t->by_owner, &own);
+    }
+    return n;
+}
+
+/* Returns whether a connection may notice that this wish has come or gone. None does if all are isolated from
+ * it, or if it is plain interest that two other owners of its kind have, too. */
+static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
+{
+    enum wish_kind kind = kind_of(sub);
+    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
+    struct told_key first;
+    bool seen = false;
+    if (a->leafs == NULL || (kind >= WISH_REMOTE && a->not_isolated == 0))
+        return false;
+    for (const struct wish *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub); w = w->next) {
+        if (w->sub == sub || w->kind != kind || !is_about(w, hash, sub_subject(sub), SLICE_EMPTY))
+            continue;
+        const struct told_key owner = owner_of(w->sub);
+        if (seen && !same_owner(&first, &owner))
+            return false;
+        first = owner;
+        seen = true;
+    }
+    return true;
 }
 
 /* Does this server import or map the subject? A hub says so whatever may cross. */
@@ -166,7 +265,7 @@ static bool is_imported(const struct leaf_account *a, slice subject, slice queue
 {
     uint64_t hash = hash_of(a, subject, queue);
     const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    while (w != NULL && !(is_import(w->sub) && is_about(w, hash, subject, queue)))
+    while (w != NULL && !(w->kind == WISH_IMPORT && is_about(w, hash, subject, queue)))
         w = w->next;
     return w != NULL;
 }
@@ -198,10 +297,12 @@ static void write_line(struct leaf *f, struct touched *t, slice subject, slice q
 
 /* Tell what differs from what it was told. Both locks of the account are held. */
 static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
-                 uint64_t local)
+                 uint64_t local, const struct tally *tally)
 {
     const struct told_key key = {0, subject, queue, SLICE_EMPTY};
-    uint64_t before, now = count_for(a, f, subject, queue, local);
+    uint64_t before, now = local;
+    if (local == 0 || queue.len > 0)
+        now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
     if (now > 0 && !leaf_rules_tell(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, subject, queue, local)))
         now = 0;
@@ -215,10 +316,15 @@ static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice 
                      uint64_t local)
 {
     struct teller t;
+    struct tally tally;
+    if (a->leafs == NULL)
+        return;
+    bool tallied = make_tally(a, subject, queue, &tally);
     teller_begin(&t, caller);
     for (struct leaf *f = a->leafs; f != NULL; f = f->next)
-        tell(a, f, t.touched, subject, queue, local);
+        tell(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
     teller_end(&t);
+    told_free(&tally.by_owner);
 }
 
 void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
@@ -243,8 +349,9 @@ static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subj
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
     const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    for (; w != NULL; w = w->next) {
-        if (is_about(w, hash, subject, queue) && is_ours(w->sub) && slice_eq(cluster_of(w->sub), cluster))
+    for (; w != NULL && (n == 0 || queue.len > 0); w = w->next) {
+        if (w->kind == WISH_LEAF && slice_eq(cluster_of(w->sub), cluster) &&
+            is_about(w, hash, subject, queue))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
     return n;
@@ -258,7 +365,8 @@ static slice origin_text(slice cluster)
 static void tell_routes(struct account_link *at, struct epoch_reader *caller, const struct sub *sub)
 {
     slice cluster = cluster_of(sub), subject = sub_subject(sub), queue = sub_queue(sub);
-    if (is_ours(sub))
+    const struct route_set *routes = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
+    if (is_ours(sub) && routes != NULL && routes->count > 0) /* a route that comes later asks for all */
         route_leaf_interest(at, caller, origin_text(cluster), subject, queue,
                             count_of(at->leafs, cluster, subject, queue));
 }
@@ -273,7 +381,7 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
     for (; w != NULL; w = w->next) { /* a cluster may come twice, with the same number */
         if (is_about(w, hash, subject, queue) && is_ours(w->sub))
             fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
-               count_of(a, cluster_of(w->sub), subject, queue));
+               queue.len == 0 ? 1 : count_of(a, cluster_of(w->sub), subject, queue));
     }
     pthread_mutex_unlock(&a->lock);
 }
@@ -287,10 +395,11 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
     struct leaf_account *a = at->leafs;
     pthread_mutex_lock(&a->lock);
     if (came)
-        add_wish(a, sub);
+        add_wish(a, sub, kind_of(sub));
     else
         remove_wish(a, sub);
-    tell_all(a, caller, sub_subject(sub), sub_queue(sub), local);
+    if (is_noticed(a, sub))
+        tell_all(a, caller, sub_subject(sub), sub_queue(sub), local);
     tell_routes(at, caller, sub);
     pthread_mutex_unlock(&a->lock);
 }
@@ -305,7 +414,7 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
     (void)caller;
     (void)before;
     pthread_mutex_lock(&a->lock);
-    tell(a, f, &f->link.conn.loop->touched, subject, queue, after);
+    tell(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -369,6 +478,7 @@ bool leaf_begin_interest(struct leaf *f)
     replace_double(f, at->leafs->leafs);
     f->next = at->leafs->leafs;
     at->leafs->leafs = f;
+    at->leafs->not_isolated += !f->isolated;
     if (!f->isolated)
         write_line(f, &f->link.conn.loop->touched, slice_str(at->leafs->loop_subject), SLICE_EMPTY, 1);
     pthread_mutex_unlock(&at->leafs->lock);
@@ -501,6 +611,7 @@ void leaf_drop_interest(struct leaf *f)
         while (*at != f)
             at = &(*at)->next;
         *at = f->next;
+        a->not_isolated -= !f->isolated;
         told_free(&f->told);
         pthread_mutex_unlock(&a->lock);
     }
