@@ -12,6 +12,7 @@
 
 static void attempt(void *ctx);
 static void try_address(struct dial *d);
+static int connect_next(struct dial *d);
 
 bool dial_read_address(slice text, slice *host, uint16_t *port)
 {
@@ -49,7 +50,8 @@ static void try_later(struct dial *d)
     /* Two servers that call each other at once may both give way: not again at the same time. */
     int64_t spread = d->kind->spread == 0 ? JITTER : d->attempts > 0 ? d->kind->spread : 1;
     env_random(d->kind->env, &random, sizeof random);
-    net_arm(l, &d->timer, l->now + d->wait + d->hold + random % spread, attempt, d);
+    int64_t wait = d->kind->spread == 0 ? d->wait - random % spread : d->wait + random % spread;
+    net_arm(l, &d->timer, l->now + (wait > 0 ? wait : 0) + d->hold, attempt, d);
     d->hold = 0;
     if (!d->kind->backoff)
         d->wait = d->kind->wait; /* a reload may have ended it */
@@ -118,6 +120,12 @@ static void tell_attempt(const struct dial *d)
 
 static void failed(struct dial *d, int err)
 {
+    while (d->addrs_left > 0 && !d->over && !first_loop(d)->stopping) {
+        d->why[0] = '\0';
+        err = connect_next(d);
+        if (err == 0)
+            return;
+    }
     bool round = !d->kind->rounds || ++d->tried >= d->url_count;
     char text[512];
     explain(d, err, text);
@@ -204,7 +212,59 @@ static void resolve(void *ctx)
     if (d->kind->prepare != NULL)
         d->kind->prepare(d);
     snprintf(host, sizeof host, "%.*s", LOG_SLICE(target_of(d)->host));
-    d->found = env_resolve(d->kind->env, host, &d->addr, 1);
+    d->found = env_resolve(d->kind->env, host, d->addrs, DIAL_ADDRESSES_MAX);
+}
+
+/* Connects to the next address of the name: 0, or -errno. */
+static int connect_next(struct dial *d)
+{
+    d->addr_at = (d->addr_at + 1) % d->found;
+    d->addrs_left--;
+    d->addr = d->addrs[d->addr_at];
+    if (d->kind->connecting != NULL)
+        d->kind->connecting(d);
+    tell_attempt(d);
+    return start_connecting(d);
+}
+
+static bool same_address(const struct env_addr *a, const struct env_addr *b)
+{
+    return a->len == b->len && memcmp(&a->sa, &b->sa, a->len) == 0;
+}
+
+/* Leaves out this server's own address, unless it is the only one, and chooses where to begin. */
+static void order_addresses(struct dial *d)
+{
+    uint32_t first = 0;
+    for (int i = d->found; i-- > 0;) {
+        set_port(&d->addrs[i], target_of(d)->port);
+        if (d->found > 1 && same_address(&d->addrs[i], &d->own))
+            d->addrs[i] = d->addrs[--d->found];
+    }
+    if (d->found > 1)
+        env_random(d->kind->env, &first, sizeof first);
+    for (int i = 0; i < d->found; i++)
+        first = same_address(&d->addrs[i], &d->prefer) ? (uint32_t)i : first;
+    d->prefer.len = 0;
+    d->addr_at = (int)(first % (uint32_t)d->found) - 1;
+    d->addrs_left = d->found;
+}
+
+static bool is_loopback(const struct env_addr *a)
+{
+    char text[NET_ADDR_TEXT];
+    net_addr_text(a, text);
+    return strcmp(text, "127.0.0.1") == 0 || strcmp(text, "::1") == 0;
+}
+
+bool dial_skip_address(struct dial *d, bool own)
+{
+    if (own && is_loopback(&d->addr) && slice_eq_str(dial_url(d)->host, "localhost"))
+        return false; /* its other address is this machine, too */
+    if (own)
+        d->own = d->addr;
+    d->skip = d->addrs_left > 0;
+    return d->found > 1;
 }
 
 static void resolved(void *ctx)
@@ -218,11 +278,8 @@ static void resolved(void *ctx)
         failed(d, d->found == 0 ? -ENOENT : d->found);
         return;
     }
-    set_port(&d->addr, target_of(d)->port);
-    if (d->kind->connecting != NULL)
-        d->kind->connecting(d);
-    tell_attempt(d);
-    int rc = start_connecting(d);
+    order_addresses(d);
+    int rc = connect_next(d);
     if (rc < 0)
         failed(d, rc);
 }
@@ -231,6 +288,7 @@ static void try_address(struct dial *d)
 {
     const struct env_job job = {.work = resolve, .done = resolved, .ctx = d, .waits = true};
     d->busy = true;
+    d->addrs_left = 0;
     if (env_job(first_loop(d)->el, &job) < 0)
         try_later(d);
 }
@@ -268,8 +326,10 @@ static void run_ended(struct net_task *task, struct net_loop *l)
 {
     struct dial *d = (struct dial *)((char *)task - offsetof(struct dial, task));
     (void)l;
-    if (d->error < 0) {
-        failed(d, d->error);
+    bool skip = d->skip && !d->over;
+    d->skip = false;
+    if (d->error < 0 || skip) {
+        failed(d, d->error < 0 ? d->error : -EISCONN);
         return;
     }
     d->attempts = 0;

@@ -1,6 +1,9 @@
 /* dial.h: a series of attempts to reach another server: resolve, connect, wait, and again when the
  * connection has ended.
  *
+ * A host name may have several addresses. An attempt tries them in turn, from a random one, until one
+ * accepts.
+ *
  * Owner: the first loop, but for dial_ended. The texts of the addresses live as long as the dial. */
 #ifndef FABRIC_DIAL_H
 #define FABRIC_DIAL_H
@@ -10,6 +13,8 @@
 #include <midge/slice.h>
 
 struct dial;
+
+enum { DIAL_ADDRESSES_MAX = 16 }; /* of one name; more are not tried */
 
 /* An address to connect to, and who to be there. */
 struct fabric_url {
@@ -36,7 +41,7 @@ struct dial_kind {
                                         and of one that takes the place of another. Neither is 0 */
     const char *trying; /* "Trying to connect to route on": as `error`, for who debugs; NULL: nothing */
     int64_t wait;       /* ns between two attempts */
-    int64_t spread;     /* ns: up to so much longer after a failure; 0: up to 100 ms, always */
+    int64_t spread;     /* ns: up to so much longer after a failure; 0: up to 100 ms shorter, always */
     int64_t timeout;    /* ns for one to connect */
     bool backoff;       /* it doubles, up to 30 s */
     bool rounds;        /* an attempt tries all addresses, one after the other */
@@ -61,16 +66,21 @@ struct dial {
     unsigned tries;                   /* attempts in a row that may fail; 0: any number */
     int64_t hold;                     /* ns more before the next attempt, once */
     int64_t timeout;                  /* ns to connect; 0: the kind's */
+    struct env_addr prefer;           /* the address to begin with, once; all zero: any */
     /* The rest is the dial's own. */
-    struct env_addr addr;  /* of the present attempt */
-    struct env_pipe *pipe; /* ... while it connects */
-    unsigned attempts;     /* in a row */
-    size_t tried;          /* addresses of this round */
-    bool over, busy;       /* no more; an attempt or its connection is on */
-    bool again;            /* there was a connection */
-    int found;             /* addresses of the name, or -errno */
-    int error;             /* what dial_ended says */
-    char why[300];         /* ... in words; empty: by its number. The link's, before that */
+    struct env_addr addrs[DIAL_ADDRESSES_MAX]; /* of the name: `found` of them */
+    int addr_at, addrs_left;                   /* the present one, and how many follow it in this attempt */
+    struct env_addr own;                       /* it led to this server itself; all zero: none did */
+    bool skip;                                 /* dial_skip_address */
+    struct env_addr addr;                      /* of the present attempt */
+    struct env_pipe *pipe;                     /* ... while it connects */
+    unsigned attempts;                         /* in a row */
+    size_t tried;                              /* addresses of this round */
+    bool over, busy;                           /* no more; an attempt or its connection is on */
+    bool again;                                /* there was a connection */
+    int found;                                 /* addresses of the name, or -errno */
+    int error;                                 /* what dial_ended says */
+    char why[300]; /* ... in words; empty: by its number. The link's, before that */
     int64_t wait;
     struct net_timer timer;
     struct net_task task;
@@ -82,6 +92,10 @@ void dial_begin(struct dial *d);
 void dial_stop(struct dial *d);
 /* [any loop] The connection that it made is gone: 0, or -errno when it was of no use. */
 void dial_ended(struct dial *d, int err);
+
+/* [first loop] The connection is about to be closed because it leads to a server that is connected already,
+ * or with `own` to this one. Returns whether the name may lead to others; they are then tried. */
+bool dial_skip_address(struct dial *d, bool own);
 
 /* Is the present attempt worth more in the log than a line for who debugs? */
 bool dial_reports(const struct dial *d);

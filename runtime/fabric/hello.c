@@ -247,6 +247,8 @@ static void give_way(struct known_server *s, slice id)
 {
     if (s->extra)
         s->dial.over = true;
+    else
+        dial_skip_address(&s->dial, false); /* the name may lead to servers that nobody here knows */
     keep(s->id, sizeof s->id, id);
 }
 
@@ -255,7 +257,7 @@ static void meet(struct route *r, const struct codec_info *info)
     const struct fabric_options *o = &fabric_of(r)->options;
     if (slice_eq(info->server_id, o->info.server_id)) {
         link_log(&r->link, LOG_DBG, "Detected route to self");
-        if (r->link.dial != NULL)
+        if (r->link.dial != NULL && !dial_skip_address(r->link.dial, true))
             r->link.dial->over = true;
         link_close(&r->link, "Duplicate Route");
         return;
@@ -372,7 +374,7 @@ static void hear(struct route *r, const struct codec_info *info)
             const uint8_t *colon = memrchr(host.ptr, ':', host.len);
             host.len = colon == NULL ? host.len : (size_t)(colon - host.ptr);
         }
-        servers_heard_of(fabric_of(r), host, (uint16_t)info->port, info->route_account, info->gossip_mode);
+        servers_heard_of(r, host, (uint16_t)info->port, info->route_account, info->gossip_mode);
     }
 }
 

@@ -132,6 +132,7 @@ void pool_on_pong(struct link *l)
     if (r->asked_more || l->dial == NULL || !r->registered || !r->pooled || r->account[0] != '\0')
         return;
     r->asked_more = true;
+    servers_add_dedicated(r);
     const struct route_set *set = atomic_load_explicit(&fabric_of(r)->routes, memory_order_acquire);
     if (pool_free_slot(set, r) < r->slots)
         servers_one_more(r);

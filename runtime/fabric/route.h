@@ -112,6 +112,7 @@ struct known_server {
     struct dial dial; /* its owner is the fabric */
     bool explicit;
     bool extra;     /* one more for a pool: given up when that is full */
+    bool unpooled;  /* a server without a pool has named it, which knows nothing of single accounts */
     uint8_t gossip; /* how it was heard of: GOSSIP_*, or 0 */
     slice account;  /* the connection is for this one alone; empty: for the pool */
     struct fabric_url url;
@@ -214,10 +215,12 @@ void servers_stop(struct fabric *f);
 /* [first loop] A reload has brought other URLs. */
 void servers_set(struct fabric *f, const struct fabric_url *urls, size_t count);
 void servers_free(struct fabric *f);
-/* [any] A server was heard of, in that way: connect to it, for one account or for all (empty). */
-void servers_heard_of(struct fabric *f, slice host, uint16_t port, slice account, uint8_t gossip);
+/* [the route's loop] It has named another server: connects to that, for one account or for all (empty). */
+void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] One more connection to the same server. */
 void servers_one_more(struct route *r);
+/* [the route's loop] The connections of single accounts to the same server, where nobody will name them. */
+void servers_add_dedicated(struct route *r);
 
 /* ---- pool.c ---- */
 

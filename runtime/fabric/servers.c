@@ -210,13 +210,26 @@ static void post(struct known_server *s)
     net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
 }
 
-void servers_heard_of(struct fabric *f, slice host, uint16_t port, slice account, uint8_t gossip)
+void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip)
 {
+    struct fabric *f = fabric_of(by);
     const struct fabric_url url = {.host = host, .port = port};
     struct known_server *s = is_wanted(f, account) ? new_server(f, &url, account) : NULL;
-    if (s != NULL)
+    if (s != NULL) {
         s->gossip = gossip;
+        s->unpooled = !by->pooled;
+    }
     post(s);
+}
+
+void servers_add_dedicated(struct route *r)
+{
+    const struct known_server *s = server_of(r->link.dial);
+    const struct own_accounts *own = pool_own(fabric_of(r));
+    for (size_t i = 0; s->unpooled && i < own->count; i++) {
+        if (!fabric_knows(fabric_of(r), r->id, own->names[i]))
+            servers_heard_of(r, s->url.host, s->url.port, own->names[i], s->gossip);
+    }
 }
 
 void servers_one_more(struct route *r)
@@ -224,6 +237,7 @@ void servers_one_more(struct route *r)
     struct known_server *s = new_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
     if (s != NULL) {
         s->extra = true;
+        s->dial.prefer = r->link.dial->addr;
         s->gossip = server_of(r->link.dial)->gossip;
         s->explicit = route_explicit(r);
         s->dial.tries = s->explicit ? 0 : s->dial.tries;
