@@ -160,6 +160,22 @@ void account_unbind(struct account *a, struct epoch_reader *r)
     account_unref(a, r);
 }
 
+static void add_twice(uint64_t *total, uint64_t *part, const _Atomic uint64_t *counter)
+{
+    uint64_t n = atomic_load_explicit(counter, memory_order_relaxed);
+    *total += n;
+    *part += n;
+}
+
+static void add_peer_traffic(struct account_traffic *all, struct account_peer_traffic *kind,
+                             const struct account_peer_cell *c)
+{
+    add_twice(&all->in_msgs, &kind->in_msgs, &c->in_msgs);
+    add_twice(&all->in_bytes, &kind->in_bytes, &c->in_bytes);
+    add_twice(&all->out_msgs, &kind->out_msgs, &c->out_msgs);
+    add_twice(&all->out_bytes, &kind->out_bytes, &c->out_bytes);
+}
+
 void account_traffic(const struct account *a, struct account_traffic *out)
 {
     *out = (struct account_traffic){0};
@@ -169,6 +185,8 @@ void account_traffic(const struct account *a, struct account_traffic *out)
         out->in_bytes += atomic_load_explicit(&c->in_bytes, memory_order_relaxed);
         out->out_msgs += atomic_load_explicit(&c->out_msgs, memory_order_relaxed);
         out->out_bytes += atomic_load_explicit(&c->out_bytes, memory_order_relaxed);
+        for (int k = 0; k < ACCOUNT_PEERS; k++)
+            add_peer_traffic(out, &out->peers[k], &c->peers[k]);
         out->slow_consumers += atomic_load_explicit(&c->slow_consumers, memory_order_relaxed);
     }
 }

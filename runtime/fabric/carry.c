@@ -60,9 +60,11 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
                                    .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
-    size_t waits = frame_fill(&e, &texts, to, m) ? link_send(&r->link, d, &e, m) : 0;
+    size_t waits = frame_fill(&e, &texts, to, frame_via(from), m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, m);
+    if (waits > 0)
+        frame_count_out(d, a, ACCOUNT_ROUTES, m);
     return waits > 0;
 }
 
@@ -118,6 +120,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     struct traced t;
     if (a == NULL || !frame_read(&f, &from, in, payload, body))
         return;
+    frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
     if (traced_begin(&t, l, d, a, &f.message) &&
         !gateways_take_answer(fabric_of(r)->gateways, d, &from, a, &f.message))

@@ -7,19 +7,22 @@
 /* ---- to a peer ---- */
 
 /* Names with blanks between them; the caller frees it. */
-static char *join(const slice *names, size_t count, size_t *len)
+static char *join(slice first, const slice *names, size_t count, size_t *len)
 {
-    size_t need = 1;
+    size_t need = first.len + 1;
     for (size_t i = 0; i < count; i++)
         need += names[i].len + 1;
-    char *text = malloc(need), *at = text;
-    for (size_t i = 0; text != NULL && i < count; i++) {
-        if (i > 0)
-            *at++ = ' ';
-        memcpy(at, names[i].ptr, names[i].len);
-        at += names[i].len;
+    char *text = malloc(need);
+    if (text == NULL)
+        return NULL;
+    memcpy(text, slice_ptr(first), first.len);
+    *len = first.len;
+    for (size_t i = 0; i < count; i++) {
+        if (*len > 0)
+            text[(*len)++] = ' ';
+        memcpy(text + *len, names[i].ptr, names[i].len);
+        *len += names[i].len;
     }
-    *len = text == NULL ? 0 : (size_t)(at - text);
     return text;
 }
 
@@ -41,20 +44,20 @@ static slice reply_for(const struct message *m, char **made)
 }
 
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
-                const struct message *m)
+                slice via, const struct message *m)
 {
-    size_t len = 0;
+    size_t len = 0, count = to->group_count + (via.len > 0);
     slice reply = reply_for(m, &texts->reply);
-    texts->queues = to->group_count == 0 ? NULL : join(to->groups, to->group_count, &len);
+    texts->queues = count == 0 ? NULL : join(via, to->groups, to->group_count, &len);
     e->kind = CODEC_FABRIC_MSG;
     e->msg.subject = m->subject;
     e->msg.reply = reply;
     e->msg.has_reply = reply.len > 0;
     e->msg.queues = slice_make(texts->queues, len);
-    e->msg.queue_count = to->group_count;
+    e->msg.queue_count = count;
     e->msg.size = (uint32_t)message_size(m);
     e->msg.hdr_size = (uint32_t)m->hdr.len;
-    return texts->queues != NULL || to->group_count == 0;
+    return texts->queues != NULL || count == 0;
 }
 
 void frame_texts_free(struct frame_texts *texts)

@@ -1,6 +1,7 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
 #include "fabric/frame.h"
 #include "fabric/gateway.h"
+#include "fabric/leaf.h"
 #include "fabric/traced.h"
 
 #include "account/loader.h"
@@ -49,7 +50,7 @@ static void make_way_back(const struct gateways *gs, struct message *m, struct c
 }
 
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
-                    struct message *whole)
+                    slice via, struct message *whole)
 {
     message_share(whole); /* once for all peers */
     struct message copy = *whole, *m = &copy;
@@ -61,9 +62,11 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
                                    .msg = {.account = a->name}};
     struct frame_texts texts;
-    bool sent = frame_fill(&e, &texts, to, m) && link_send(&g->link, d, &e, m);
+    bool sent = frame_fill(&e, &texts, to, via, m) && link_send(&g->link, d, &e, m);
     frame_texts_free(&texts);
     free(reply.ptr);
+    if (sent)
+        frame_count_out(d, a, ACCOUNT_GATEWAYS, m);
     return sent;
 }
 
@@ -76,7 +79,7 @@ static bool send_answer(const struct gateways *gs, struct delivery *d, struct ac
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *g = set->gateways[i];
         if (gateway_outbound(g) && slice_eq_str(hash, g->hash.text))
-            return send_to(g, d, a, to, m);
+            return send_to(g, d, a, to, SLICE_EMPTY, m);
     }
     return false;
 }
@@ -84,10 +87,11 @@ static bool send_answer(const struct gateways *gs, struct delivery *d, struct ac
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    (void)from;
+    bool by_leaf = from->from == FROM_LEAF && !from->imported;
+    slice via = by_leaf ? slice_str(leaf_of(link_of_peer(from->self))->via) : SLICE_EMPTY;
     if (to->peer->answers)
         return send_answer(d->host->gateways_ctx, d, a, to, m);
-    return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, m);
+    return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, via, m);
 }
 
 const struct delivery_ops gateway_delivery_ops = {.send = send_message};
@@ -152,6 +156,7 @@ void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice
     }
     if (!frame_read(&f, &from, in, payload, body))
         return;
+    frame_count_in(d, a, ACCOUNT_GATEWAYS, &f.message);
     if (traced_begin(&t, l, d, a, &f.message) && !gateways_take_answer(gs, d, &from, a, &f.message) &&
         delivery_publish(d, &from, a, &f.message) == 0)
         gateway_tell_nobody(g, a->name, fabric_account(gs->fabric, a));

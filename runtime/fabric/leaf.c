@@ -96,6 +96,8 @@ static void destroy(struct link *l)
         leaf_entry_drop(leaf_entry_of(f));
     leaf_rules_free(atomic_load(&f->rules));
     cert_identity_free(f->cert);
+    free(f->jwt);
+    free(f->issuer);
 }
 
 static bool has(slice text, const char *part)

@@ -58,8 +58,10 @@ struct leaf {
     char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
     char name[ROUTE_NAME], remote_account[ROUTE_NAME];
     char user[ROUTE_NAME], version[32]; /* of a spoke that came in */
-    char proxy[PROXY_KEY_TEXT];         /* through which it came; empty: none */
-    uint64_t interests;                 /* in the table of its account, under that lock */
+    char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
+    char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
+    char proxy[PROXY_KEY_TEXT]; /* through which it came; empty: none */
+    uint64_t interests;         /* in the table of its account, under that lock */
 };
 
 /* A subscription that is not of a client here: another server's, or an import. */

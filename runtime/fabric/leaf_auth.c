@@ -43,6 +43,11 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
                  : login->user != NULL ? login->user->subject
                                        : SLICE_EMPTY;
     snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
+    if (c->again || login->user == NULL || login->called_out)
+        return;
+    f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
+    if (!login->user->user.limits.bearer) /* a bearer JWT lets in whoever has it */
+        f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
 }
 
 /* A connection that was checked again stays in its account, with what it may do now. */

@@ -48,7 +48,6 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     const struct leaf_rules *rules = leaf_rules_of(f);
-    (void)from;
     if (!may_get(d, a, to, whole))
         return false;
     message_share(whole);
@@ -60,8 +59,11 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
     struct frame_texts texts;
     note_reply(f, rules, m->reply, d->loop->now);
-    bool sent = frame_fill(&e, &texts, to, m) && known && link_send(&f->link, d, &e, m);
+    bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
+                link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
+    if (sent)
+        frame_count_out(d, a, ACCOUNT_LEAFS, m);
     free(hdr.ptr);
     return sent;
 }
@@ -93,6 +95,20 @@ static bool is_allowed(struct leaf *f, const struct message *m)
     return false;
 }
 
+/* Returns whether the mark names this server or another one of its cluster (frame.h). */
+static bool is_from_own_cluster(const struct leaf *f, slice via)
+{
+    const struct fabric *fabric = leaf_nodes_of(f)->fabric;
+    const struct route_set *set = atomic_load_explicit(&fabric->routes, memory_order_acquire);
+    slice id = slice_from(via, sizeof FRAME_VIA - 1);
+    if (id.len != FRAME_VIA_ID)
+        return false;
+    bool own = slice_starts(leaf_nodes_of(f)->options.info.server_id, id);
+    for (size_t i = 0; !own && set != NULL && i < set->count; i++)
+        own = slice_starts(slice_str(set->routes[i]->id), id);
+    return own;
+}
+
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -109,10 +125,14 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         frame_read_free(&m, &from);
         return;
     }
+    slice via = frame_via(&from);
+    from.requeued = via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via);
+    frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
-        from.mapped = from.group_count == 0 && !slice_eq(before, m.message.subject);
+        from.mapped = from.group_count == (via.len > 0 ? 1 : 0) && !from.requeued &&
+                      !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0)

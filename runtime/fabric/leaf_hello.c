@@ -1,4 +1,5 @@
 /* INFO and CONNECT between a leaf node and its hub: docs/spec/fabric.md 5.3. */
+#include "fabric/frame.h"
 #include "fabric/leaf.h"
 
 #include <stdio.h>
@@ -238,6 +239,9 @@ void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct acco
     l->peer.traces = c->protocol >= LINK_TRACES;
     f->isolated = o->isolate || c->isolate;
     know_peer(f, c->cluster, c->name);
+    if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
+        codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
+        snprintf(f->via, sizeof f->via, FRAME_VIA "%.*s", FRAME_VIA_ID, (const char *)c->server_id.ptr);
     keep(f->version, sizeof f->version, c->version);
     keep(f->remote_account, sizeof f->remote_account, c->remote_account);
     if (is_too_old(f, c))
@@ -317,6 +321,8 @@ void leaf_secured(struct link *l)
         return;
     }
     f->secured = true;
+    if (l->dial == NULL)
+        net_disarm(l->conn.loop, &f->hub_timer); /* of the handshake */
     if (l->dial == NULL && leaf_entry_of(f)->door.tls_map)
         leaf_know_certificate(f);
     if (l->dial != NULL && !f->heard_info && leaf_is_websocket(leaf_remote_of(f)))
@@ -396,6 +402,10 @@ static void meet(struct leaf *f, const struct codec_info *info)
 static void hear_spoke(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
+    if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
+        link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
+        return;
+    }
     if (l->said_connect || l->agreed || !link_agree(l, info->compression))
         return;
     link_pack(l);

@@ -141,6 +141,8 @@ static void show(struct leaf *f, struct leaf_view *v)
                             .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
                             .subscriptions = f->interests,
                             .subjects = {.grow = delivery_text_grow}};
+    v->jwt = f->jwt == NULL ? NULL : strdup(f->jwt);
+    v->issuer = f->issuer == NULL ? NULL : strdup(f->issuer);
     v->started = l->started;
     v->last = atomic_load_explicit(&l->last, memory_order_relaxed);
     v->last = v->last > 0 ? v->last : l->started;
@@ -213,8 +215,11 @@ bool fabric_leaf_views(const struct fabric *f, slice account, bool subjects, str
 
 void fabric_free_leaf_views(struct leaf_view *list, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         free(list[i].subjects.ptr);
+        free(list[i].jwt);
+        free(list[i].issuer);
+    }
     free(list);
 }
 

@@ -3,6 +3,8 @@
 #include "server/monitor/sharing.h"
 #include "server/monitor/subsz.h"
 
+#include <stdio.h>
+
 static struct accounts *accounts_of(const struct ask *a)
 {
     return accounts_now(&a->monitor->config.host->accounts);
@@ -48,15 +50,42 @@ static void put_own_mappings(struct ask *a, slice name)
     }
 }
 
+static void put_tags(struct codec_json_writer *w, const struct codec_json_strings *tags)
+{
+    if (tags->count == 0)
+        return;
+    put_array(w, "tags");
+    for (size_t i = 0; i < tags->count; i++)
+        codec_json_string(w, tags->items[i]);
+    codec_json_array_end(w);
+}
+
+static void put_revoked(struct codec_json_writer *w, const struct claim_revocations *r)
+{
+    if (r->count == 0)
+        return;
+    put_object(w, "revoked_user");
+    for (size_t i = 0; i < r->count; i++) {
+        char key[CODEC_NKEY_PUBLIC + 1];
+        int64_t at = r->items[i].at;
+        snprintf(key, sizeof key, "%.*s", LOG_SLICE(r->items[i].key));
+        if (at >= 0 && at <= INT64_MAX / INT64_C(1000000000))
+            put_time(w, key, at * INT64_C(1000000000));
+    }
+    codec_json_object_end(w);
+}
+
 static void put_detail(struct ask *a, const struct account *acc)
 {
     struct codec_json_writer *w = &a->json;
     struct sublist_stats stats;
+    const struct token *claims = accounts_claims(accounts_of(a), acc->name);
+    int64_t now = env_wall_ns(a->monitor->config.host->env) / INT64_C(1000000000);
     subsz_stats(acc, &stats);
     codec_json_put_string(w, "account_name", acc->name);
     put_time(w, "update_time", atomic_load(&a->monitor->loaded));
     put_true(w, "is_system", atomic_load(&acc->system));
-    codec_json_put_bool(w, "expired", false);
+    codec_json_put_bool(w, "expired", claims != NULL && claims->expires > 0 && claims->expires <= now);
     codec_json_put_bool(w, "complete", true);
     codec_json_put_bool(w, "jetstream_enabled", has_jetstream(a, acc));
     codec_json_put_int(w, "leafnode_connections", ledger_used(&acc->leafnodes));
@@ -64,7 +93,12 @@ static void put_detail(struct ask *a, const struct account *acc)
     codec_json_put_uint(w, "subscriptions", stats.count);
     put_own_mappings(a, acc->name);
     put_sharing(w, account_share(acc));
+    put_string_if(w, "issuer_key", claims == NULL ? SLICE_EMPTY : claims->issuer);
     codec_json_put_string(w, "name_tag", accounts_tag(accounts_of(a), acc));
+    if (claims != NULL) {
+        put_tags(w, &claims->tags);
+        put_revoked(w, &claims->account.revocations);
+    }
     put_object(w, "sublist_stats");
     put_sublist_stats(w, &stats, 0);
     codec_json_object_end(w);
@@ -138,34 +172,38 @@ static void read_accstatz(struct query *q, void *into)
 static const struct ask_options accstatz = {.table = &accstatz_table, .query = read_accstatz};
 
 /* All of it, then what went over connections to other servers. */
-static void put_data(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
+static void put_data(struct codec_json_writer *w, const struct account_traffic *t, bool sent)
 {
-    static const char *const parts[] = {"gateways", "routes", "leafs"};
-    put_object(w, key);
-    codec_json_put_uint(w, "msgs", msgs);
-    codec_json_put_uint(w, "bytes", bytes);
-    for (int i = 0; i < 3; i++) {
-        put_object(w, parts[i]);
-        codec_json_put_uint(w, "msgs", 0);
-        codec_json_put_uint(w, "bytes", 0);
+    static const struct {
+        const char *key;
+        enum account_peer kind;
+    } parts[] = {{"gateways", ACCOUNT_GATEWAYS}, {"routes", ACCOUNT_ROUTES}, {"leafs", ACCOUNT_LEAFS}};
+    put_object(w, sent ? "sent" : "received");
+    codec_json_put_uint(w, "msgs", sent ? t->out_msgs : t->in_msgs);
+    codec_json_put_uint(w, "bytes", sent ? t->out_bytes : t->in_bytes);
+    for (size_t i = 0; i < ACCOUNT_PEERS; i++) {
+        const struct account_peer_traffic *p = &t->peers[parts[i].kind];
+        put_object(w, parts[i].key);
+        codec_json_put_uint(w, "msgs", sent ? p->out_msgs : p->in_msgs);
+        codec_json_put_uint(w, "bytes", sent ? p->out_bytes : p->in_bytes);
         codec_json_object_end(w);
     }
     codec_json_object_end(w);
 }
 
-void accounts_put_stat(struct codec_json_writer *w, const struct account *acc)
+void accounts_put_stat(struct codec_json_writer *w, const struct accounts *all, const struct account *acc)
 {
     struct account_traffic t;
     int64_t clients = account_clients(acc), leafs = ledger_used(&acc->leafnodes);
     account_traffic(acc, &t);
     codec_json_put_string(w, "acc", acc->name);
-    codec_json_put_string(w, "name", acc->name);
+    codec_json_put_string(w, "name", accounts_tag(all, acc));
     codec_json_put_int(w, "conns", clients);
     codec_json_put_int(w, "leafnodes", leafs);
     codec_json_put_int(w, "total_conns", clients + leafs);
     codec_json_put_uint(w, "num_subscriptions", subsz_count(acc));
-    put_data(w, "sent", t.out_msgs, t.out_bytes);
-    put_data(w, "received", t.in_msgs, t.in_bytes);
+    put_data(w, &t, true);
+    put_data(w, &t, false);
     codec_json_put_uint(w, "slow_consumers", t.slow_consumers);
 }
 
@@ -195,7 +233,7 @@ void ask_accstatz(struct ask *a)
         if ((!used && !o.unused) || !is_asked(&o, a->account, acc->name))
             continue;
         codec_json_object(w);
-        accounts_put_stat(w, acc);
+        accounts_put_stat(w, accounts_of(a), acc);
         codec_json_object_end(w);
     }
     codec_json_array_end(w);

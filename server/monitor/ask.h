@@ -119,7 +119,7 @@ void ask_root(struct ask *a);
 void ask_dashboard(struct ask *a);
 
 /* [any] An account in numbers: the members of /accstatz and of events, into an open object. */
-void accounts_put_stat(struct codec_json_writer *w, const struct account *acc);
+void accounts_put_stat(struct codec_json_writer *w, const struct accounts *all, const struct account *acc);
 
 /* [any] Does the server accept clients? */
 bool healthz_ok(const struct monitor *m);

@@ -44,7 +44,13 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     slice name = slice_str(l->name), ip = slice_str(l->ip), user = slice_str(l->user),
           version = slice_str(l->version);
     bool subs = o->subs || o->subs_detail;
-    size_t room = name.len + ip.len + user.len + version.len + l->account.len + (subs ? l->subjects.len : 0);
+    const struct accounts *all = accounts_now(&z->ask->monitor->config.host->accounts);
+    const struct account *account = accounts_find(all, l->account);
+    slice tag = account == NULL ? l->account : accounts_tag(all, account), proxy = slice_str(l->proxy);
+    slice jwt = slice_str(l->jwt == NULL ? "" : l->jwt),
+          issuer = slice_str(l->issuer == NULL ? "" : l->issuer);
+    size_t room = tag.len + proxy.len + jwt.len + issuer.len + name.len + ip.len + user.len + version.len +
+                  l->account.len + (subs ? l->subjects.len : 0);
     struct client_view *v = calloc(1, sizeof *v + room);
     if (v == NULL)
         return NULL;
@@ -69,6 +75,10 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     v->version = bytes_keep(&text, version);
     v->user = bytes_keep(&text, user);
     v->account = bytes_keep(&text, l->account);
+    v->account_tag = bytes_keep(&text, tag);
+    v->proxy = bytes_keep(&text, proxy);
+    v->jwt = bytes_keep(&text, jwt);
+    v->issuer_key = bytes_keep(&text, issuer);
     if (subs)
         add_subjects(v, l, &text);
     return v;

@@ -27,7 +27,7 @@ static void send_connections(struct server_info *info, struct delivery *d, const
     codec_json_object(&w);
     event_put_this_head(head, &w, ACCOUNT);
     server_info_put(info, &w);
-    accounts_put_stat(&w, about);
+    accounts_put_stat(&w, accounts_now(&info->host->accounts), about);
     codec_json_object_end(&w);
     event_send(d, to, subject, &out);
     free(out.ptr);
