@@ -1,9 +1,12 @@
 /* midge-creds: keys, tokens and credentials of an operator, its accounts and their users. */
 #include "server/creds/creds.h"
 
+#include "identity/check.h"
+
 #include <dirent.h>
 #include <getopt.h>
 #include <midge/duration.h>
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -36,7 +39,7 @@ static const char usage[] =
     "Options of user:\n"
     "      --publish SUBJECT, --subscribe SUBJECT, --no-publish SUBJECT, --no-subscribe SUBJECT\n"
     "                         permissions (default: everything); each may be repeated\n"
-    "      --expires TIME     from now on: 12h, 30m\n"
+    "      --expires TIME     from now on: 30d, 12h, 30m\n"
     "      --bearer           the JWT alone is enough to log in, without the key\n"
     "Options of config:\n"
     "      --resolver DIR     keep accounts in this directory, where they can be changed while the server "
@@ -120,21 +123,61 @@ static const char *operand(const struct call *c, int i, const char *what)
     return c->operands[i];
 }
 
+/* A limit. Those in bytes take the units of the configuration file, as in 1G or 512MB. */
 static slice number(const struct given *g)
 {
     char *end;
-    long long n = strtoll(g->value, &end, 10);
-    if (*end != '\0' || end == g->value || n < -1)
-        die("--%s takes a number, or -1", name_of(g->id));
-    return format("%lld", n);
+    int64_t n = strtoll(g->value, &end, 10);
+    bool bytes = g->id == OPT_PAYLOAD || g->id == OPT_DISK || g->id == OPT_MEMORY;
+    bool plain = *end == '\0' && end != g->value;
+    if ((!plain && !(bytes && codec_size_read(slice_str(g->value), &n))) || n < -1)
+        die("--%s takes a %s, or -1", name_of(g->id), bytes ? "size such as 4096, 64K or 1G" : "number");
+    return format("%lld", (long long)n);
+}
+
+/* Ends the program if a server would refuse the JWT. */
+static void check_signed(slice text)
+{
+    char err[TOKEN_ERROR_MAX];
+    struct check c = {0};
+    struct token *t = token_read(text, err);
+    if (t == NULL)
+        die("a server would refuse this JWT: %s", err);
+    check_token(&c, t);
+    token_unref(t);
+    if (c.blocking > 0)
+        die("a server would refuse this JWT: %s", c.text);
 }
 
 /* ---- users ---- */
+
+/* Ends the program unless the entry is a subject or, where `queue` allows it, a subject and a queue name. */
+static void check_rule(const char *entry, bool queue)
+{
+    const char *blank = queue ? strchr(entry, ' ') : NULL;
+    slice subject = blank == NULL ? slice_str(entry) : slice_make(entry, (size_t)(blank - entry));
+    if (!codec_subject_is_valid(subject) || (blank != NULL && !codec_subject_is_valid(slice_str(blank + 1))))
+        die("\"%s\" is not a subject%s", entry, queue ? ", or a subject and a queue name" : "");
+}
+
+/* Seconds from now: a duration, or whole days. */
+static int64_t lifetime(const char *text)
+{
+    enum { DAY = 86400, DAYS_MAX = 100000 };
+    char *end;
+    int64_t ns, days = strtoll(text, &end, 10);
+    if (strcmp(end, "d") == 0 && days > 0 && days <= DAYS_MAX)
+        return days * DAY;
+    if (codec_duration_read(slice_str(text), &ns, NULL) != CODEC_DURATION_OK || ns < 1000000000)
+        die("--expires takes a time such as 30d, 12h or 30m");
+    return ns / 1000000000;
+}
 
 /* Adds a subject to the list `rule` (allow or deny) of `side` (pub or sub). */
 static slice with_rule(slice nats, const char *side, const char *rule, const char *subject)
 {
     slice rules = json_member(nats, side);
+    check_rule(subject, strcmp(side, "sub") == 0);
     if (rules.len == 0)
         rules = SLICE_LIT("{}");
     return json_with(
@@ -144,7 +187,6 @@ static slice with_rule(slice nats, const char *side, const char *rule, const cha
 
 static slice apply_user(slice nats, const struct given *g, int64_t *expires)
 {
-    int64_t ns;
     switch (g->id) {
     case OPT_PUBLISH:
         return with_rule(nats, "pub", "allow", g->value);
@@ -157,9 +199,7 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
     case OPT_BEARER:
         return json_with(nats, "bearer_token", SLICE_LIT("true"));
     default:
-        if (codec_duration_read(slice_str(g->value), &ns, NULL) != CODEC_DURATION_OK || ns < 1000000000)
-            die("--expires takes a time like 12h or 30m");
-        *expires = (int64_t)time(NULL) + ns / 1000000000;
+        *expires = (int64_t)time(NULL) + lifetime(g->value);
         return nats;
     }
 }
@@ -184,6 +224,7 @@ static void make_user(const struct call *c, const char *account, const char *use
                         "%.*s------END USER NKEY SEED------\n",
                         (int)token.len, (const char *)token.ptr, (int)seed.len, (const char *)seed.ptr);
     const char *path = path_to(account, (const char *)format("%s.creds", user).ptr);
+    check_signed(token);
     write_text(path, text, true, true);
     printf("user %s of %s: %s\n", user, account, path);
 }
@@ -197,6 +238,20 @@ static void run_user(const struct call *c)
 
 /* ---- accounts ---- */
 
+/* The export may still be added, so a missing one is only worth a warning. */
+static void warn_unless_exported(const struct token *exporter, const char *name, const char *subject,
+                                 const char *type)
+{
+    const struct claim_export *exports = exporter->account.exports.items;
+    for (size_t i = 0; i < exporter->account.exports.count; i++) {
+        if ((exports[i].type == CLAIM_SERVICE) == (strcmp(type, "service") == 0) &&
+            codec_subject_subset(slice_str(subject), exports[i].subject))
+            return;
+    }
+    fprintf(stderr, "midge creds: warning: %s exports no %s \"%s\"; the import has no effect until it does\n",
+            name, type, subject);
+}
+
 /* ACCOUNT:SUBJECT; the account is one of this folder, or a public key. */
 static slice import_of(const char *text, const char *type)
 {
@@ -207,8 +262,11 @@ static slice import_of(const char *text, const char *type)
     if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT)) {
         const char *name =
             checked_name("an account", (const char *)format("%.*s", (int)account.len, text).ptr);
-        account = read_token_file(path_to(name, "account.jwt"))->subject;
+        const struct token *exporter = read_token_file(path_to(name, "account.jwt"));
+        warn_unless_exported(exporter, name, colon + 1, type);
+        account = exporter->subject;
     }
+    check_rule(colon + 1, false);
     slice subject = json_text(slice_str(colon + 1));
     return format("{\"name\":%.*s,\"subject\":%.*s,\"account\":\"%.*s\",\"type\":\"%s\"}", (int)subject.len,
                   (const char *)subject.ptr, (int)subject.len, (const char *)subject.ptr, (int)account.len,
@@ -217,6 +275,7 @@ static slice import_of(const char *text, const char *type)
 
 static slice export_of(const char *text, const char *type)
 {
+    check_rule(text, false);
     slice subject = json_text(slice_str(text));
     return format("{\"name\":%.*s,\"subject\":%.*s,\"type\":\"%s\"}", (int)subject.len,
                   (const char *)subject.ptr, (int)subject.len, (const char *)subject.ptr, type);
@@ -236,11 +295,17 @@ static slice apply_account(slice nats, const struct given *g)
         json_append(json_member(nats, list), import ? import_of(g->value, type) : export_of(g->value, type)));
 }
 
-/* Signs the claims of an account and keeps them, after a look at them as a server has it. */
-static void keep_account(const char *name, slice key, slice nats)
+/* Returns the account's JWT. Nothing is written, so a JWT that is refused leaves no trace. */
+static slice sign_account(const char *name, slice key, slice nats)
 {
     struct key by = read_key(path_to("operator.seed", NULL), CODEC_NKEY_OPERATOR);
     slice token = sign(&by, key, slice_str(name), 0, nats);
+    check_signed(token);
+    return token;
+}
+
+static void keep_account(const char *name, slice token)
+{
     write_text(path_to(name, "account.jwt"), format("%.*s\n", (int)token.len, (const char *)token.ptr), false,
                false);
 }
@@ -249,20 +314,19 @@ static void make_account(const struct call *c, const char *name)
 {
     const char *path = path_to(name, "account.jwt");
     bool fresh = !exists(path);
-    slice key, nats = SLICE_LIT("{\"limits\":" UNLIMITED ",\"type\":\"account\",\"version\":2}");
-    if (fresh) {
-        struct key k = new_key(CODEC_NKEY_ACCOUNT);
-        make_folder(path_to(name, NULL));
-        write_text(path_to(name, "account.seed"), seed_text(&k), true, true);
-        key = format("%s", k.public);
-    } else {
-        struct token *t = read_claims(path);
-        key = t->subject;
-        nats = t->generic.json;
-    }
+    const struct token *old = fresh ? NULL : read_claims(path);
+    const struct key k = new_key(CODEC_NKEY_ACCOUNT); /* of a fresh one */
+    slice key = fresh ? slice_str(k.public) : old->subject;
+    slice nats = fresh ? SLICE_LIT("{\"limits\":" UNLIMITED ",\"type\":\"account\",\"version\":2}")
+                       : old->generic.json;
     for (size_t i = 0; i < c->count; i++)
         nats = apply_account(nats, &c->given[i]);
-    keep_account(name, key, nats);
+    slice token = sign_account(name, key, nats);
+    if (fresh) {
+        make_folder(path_to(name, NULL));
+        write_text(path_to(name, "account.seed"), seed_text(&k), true, true);
+    }
+    keep_account(name, token);
     printf("account %s %s: %.*s\n", name, fresh ? "made" : "changed", (int)key.len, (const char *)key.ptr);
 }
 
@@ -284,7 +348,8 @@ static void run_revoke(const struct call *c)
         json_with(revoked.len == 0 ? SLICE_LIT("{}") : revoked,
                   (const char *)format("%.*s", (int)who->subject.len, (const char *)who->subject.ptr).ptr,
                   format("%lld", (long long)time(NULL)));
-    keep_account(account, t->subject, json_with(t->generic.json, "revocations", revoked));
+    keep_account(account,
+                 sign_account(account, t->subject, json_with(t->generic.json, "revocations", revoked)));
     printf("user %s of %s is revoked as soon as servers have %s\n", user, account,
            path_to(account, "account.jwt"));
 }

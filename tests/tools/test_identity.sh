@@ -57,4 +57,16 @@ set +e
 check 'the server takes the changed account' grep -q '^orders jwt updated$' "$work/second.out"
 check 'who was revoked is out at once' wait_for 'clerk is out' "$work/stay.out" >/dev/null
 check 'the other one stays' test "$(grep -c 'shop is out' "$work/stay.out")" = 0
+
+refuses() { ! midge creds -d "$work/acme" "$@" 2>/dev/null; }
+check 'a rule that is no subject is refused' refuses user orders bad --publish 'a..b'
+check 'a rule of three words is refused' refuses user orders bad --subscribe 'a b c'
+check 'a refused user leaves no file' test ! -e "$work/acme/orders/bad.creds"
+check 'a bad export is refused' refuses account late --export-stream 'a..b'
+check 'a refused account leaves no directory' test ! -e "$work/acme/late"
+check 'days and queue names are taken' midge creds -d "$work/acme" user orders good --expires 30d --subscribe 'a q'
+midge creds -d "$work/acme" account late --disk 1G --import-stream 'orders:nothing.>' >/dev/null 2>"$work/late.err"
+check 'an import without an export is warned of' grep -q 'orders exports no stream' "$work/late.err"
+midge creds show "$work/acme/late/account.jwt" >"$work/late.out"
+check 'a size takes a unit' grep -q 1000000000 "$work/late.out"
 finish
