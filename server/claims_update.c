@@ -128,6 +128,21 @@ static void run_update(struct claims_call *c, struct tenant_work *w)
 
 /* ---- deleting ---- */
 
+/* Returns whether the request has a list of accounts at all; an empty one deletes nothing. */
+static bool names_accounts(slice json)
+{
+    struct request {
+        slice accounts;
+    } request = {SLICE_EMPTY};
+    static const struct codec_json_field rows[] = {
+        CODEC_JSON_FIELD(struct request, accounts, "accounts", CODEC_JSON_T_RAW, 0)};
+    static const struct codec_json_table table = CODEC_JSON_TABLE("jwt.GenericClaims", struct request, rows);
+    struct codec_json_options options = {.borrow = true};
+    struct codec_json_error error;
+    return codec_json_read(&table, &request, json, &options, &error) &&
+           slice_starts(request.accounts, SLICE_LIT("["));
+}
+
 static const char *delete_fault(const struct claims *c, const struct token *t,
                                 struct codec_json_strings *accounts)
 {
@@ -138,7 +153,7 @@ static const char *delete_fault(const struct claims *c, const struct token *t,
         return "not self signed";
     if (!trust_has(accounts_trust(accounts_now(&c->host->accounts)), t->issuer))
         return "not trusted";
-    if (accounts->count == 0)
+    if (accounts->count == 0 && !names_accounts(t->generic.json))
         return "malformed request";
     for (size_t i = 0; i < accounts->count; i++) {
         if (!codec_nkey_is(accounts->items[i], CODEC_NKEY_ACCOUNT))

@@ -85,6 +85,7 @@ bool server_leafnodes_ready(const struct options *o, struct ocsp *ocsp, struct l
     if (wrong != NULL || !make_tls(ocsp, TLS_OF_LEAFS, b->tls, &door->tls, err))
         return false;
     door->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
+    door->tls_timeout = b->tls == NULL ? 0 : (int64_t)(b->tls->timeout_s * 1e9);
     door->tls_map = b->tls != NULL && b->tls->verify_and_map;
     door->tls_wait = door->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
     if (ready_remotes(b, ocsp, o->arena, err))

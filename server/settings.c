@@ -280,8 +280,8 @@ static unsigned mapped_types(const struct options *o)
     const struct opt_leafnodes *leafs = &o->leafnodes;
     bool shown = asks_for_certificate(o->websocket.l.tls);
     unsigned types = (maps(o->tls) ? ACCOUNT_CONN_STANDARD : 0u) |
-                     (maps(o->websocket.l.tls) ? ACCOUNT_CONN_WEBSOCKET : 0u);
-    if (maps(o->mqtt.l.tls))
+                     (maps(o->websocket.l.tls) && o->websocket.l.port != 0 ? ACCOUNT_CONN_WEBSOCKET : 0u);
+    if (maps(o->mqtt.l.tls) && o->mqtt.l.port != 0)
         types |= ACCOUNT_CONN_MQTT | (shown ? ACCOUNT_CONN_MQTT_WS : 0u);
     if (maps(leafs->tls) && leafs->port != 0 &&
         leafs->login_count == 0) /* else they have users of their own */

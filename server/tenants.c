@@ -2,6 +2,7 @@
 
 #include "fabric/leaf_nodes.h"
 #include "identity/check.h"
+#include "identity/trust_count.h"
 #include "server/resolver_url.h"
 #include "server/tenant_demands.h"
 #include "server/tenant_set.h"
@@ -290,6 +291,8 @@ static void on_kick(struct net_task *task, struct net_loop *l);
 
 void tenants_commit(struct tenants *t, struct tenant_set *set)
 {
+    if (set != NULL && t->now != NULL)
+        trust_count_refusals(set->trust, trust_refusals(t->now->trust));
     tenant_set_free(t->now);
     t->now = set;
     resolver_close(t->resolver);

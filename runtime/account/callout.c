@@ -294,7 +294,7 @@ enum login_verdict callout_judge(struct callout_answer *a, const struct callout_
     *account = NULL;
     if (a->reason[0] != '\0' || !check_signer(a, asked, t) || !check_user(a, asked, &left))
         return LOGIN_REFUSED;
-    if (a->user->user.limits.proxy_required && !asked->proxied) {
+    if ((a->user->user.limits.proxy_required || asked->needs_proxy) && !asked->proxied) {
         fail(a, "proxy connection required");
         return LOGIN_NO_PROXY;
     }

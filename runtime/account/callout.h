@@ -44,6 +44,7 @@ struct callout_asked {
     unsigned connection_type; /* one of ACCOUNT_CONN_* */
     const char *address;      /* that the connection comes from */
     bool proxied;
+    bool needs_proxy; /* its configured user does, whatever the service says */
     int64_t now;
     uint64_t seed; /* random */
 };

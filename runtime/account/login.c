@@ -4,6 +4,7 @@
 #include "identity/check.h"
 #include "identity/place.h"
 #include "identity/scope.h"
+#include "identity/trust_count.h"
 #include <stdio.h>
 
 enum { ALL_CONN_TYPES = 0x7f, EXPANSION_MAX = 8 << 20 /* bytes of a scope's rules for one user */ };
@@ -50,6 +51,7 @@ static enum login_verdict find_account(struct judge *j)
     struct trust *trust = accounts_trust(j->table);
     slice name = login_account(j->user);
     if (!trust_admits(trust, name)) {
+        trust_count_refusals(trust, 1);
         snprintf(j->note, LOGIN_NOTE_MAX, "Account %.*s not listed as operator pinned account",
                  (int)slice_first(name, 100).len, (const char *)slice_ptr(name));
         return LOGIN_REFUSED;

@@ -445,7 +445,21 @@ static void export_system(struct builder *b, struct share *system)
     }
 }
 
-static void import_system(struct builder *b, struct share *s, const struct share *system)
+/* An account without JetStream may import another account's API. The server must then not answer as well,
+ * that the account has none. */
+static bool borrows_jetstream(const struct share *s, const struct account_config *c,
+                              const struct share *system)
+{
+    for (size_t i = 0; !c->jetstream.enabled && i < s->service_count; i++) {
+        if (s->services[i].exporter != system &&
+            codec_subject_matches(s->services[i].local, SLICE_LIT("$JS.API.INFO")))
+            return true;
+    }
+    return false;
+}
+
+static void import_system(struct builder *b, struct share *s, const struct account_config *config,
+                          const struct share *system)
 {
     static const struct {
         const char *local, *before, *after;
@@ -465,7 +479,8 @@ static void import_system(struct builder *b, struct share *s, const struct share
             add_service(b, s, system, &c, local);
     }
     const struct import_config api = {.subject = SLICE_LIT(JETSTREAM_API), .share = true};
-    if (b->cfg->jetstream_elsewhere && s != system && find_service(s, system, api.subject) == NULL)
+    if (b->cfg->jetstream_elsewhere && s != system && find_service(s, system, api.subject) == NULL &&
+        !borrows_jetstream(s, config, system))
         add_service(b, s, system, &api, api.subject);
 }
 
@@ -544,7 +559,7 @@ static void build(struct builder *b)
     each_import(b, false);
     each_import(b, true);
     for (size_t i = 0; system != NULL && i < t->count; i++)
-        import_system(b, &t->shares[i], system);
+        import_system(b, &t->shares[i], &b->cfg->accounts[i], system);
 }
 
 struct sharing *sharing_new(const struct sharing_config *cfg)

@@ -19,6 +19,7 @@ struct callout_guest {
     bool tls_verify;
     const struct codec_connect *said;
     bool proxied;
+    bool needs_proxy; /* its configured user does */
 };
 
 struct client_callout_result {

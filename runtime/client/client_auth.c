@@ -137,21 +137,22 @@ static bool ask_service(struct client *c, struct auth_attempt *t, const struct c
     const struct client_listener *own = client_listener(c);
     struct client_info info;
     c->who.tell(&c->who, &info);
-    const struct callout_guest g = {.host = c->host,
-                                    .loop = c->conn.loop,
-                                    .kind = SLICE_LIT("Client"),
-                                    .type = info.client_type,
-                                    .ip = slice_str(c->ip),
-                                    .user = t->auth.unnamed != NULL ? t->auth.unnamed->name : info.user,
-                                    .nonce = slice_str(c->nonce),
-                                    .mqtt_id = info.client_id,
-                                    .id = c->cid,
-                                    .connection_type = t->request.connection_type,
-                                    .tls = c->conn.tls,
-                                    .tls_verify =
-                                        own != NULL ? own->tls_verify : client_settings(c->host)->tls_verify,
-                                    .said = said,
-                                    .proxied = t->auth.proxy[0] != '\0'};
+    const struct callout_guest g = {
+        .host = c->host,
+        .loop = c->conn.loop,
+        .kind = SLICE_LIT("Client"),
+        .type = info.client_type,
+        .ip = slice_str(c->ip),
+        .user = t->auth.unnamed != NULL ? t->auth.unnamed->name : info.user,
+        .nonce = slice_str(c->nonce),
+        .mqtt_id = info.client_id,
+        .id = c->cid,
+        .connection_type = t->request.connection_type,
+        .tls = c->conn.tls,
+        .tls_verify = own != NULL ? own->tls_verify : client_settings(c->host)->tls_verify,
+        .said = said,
+        .needs_proxy = t->auth.verdict != AUTH_OK && t->auth.reason == AUTH_PROXY_REQUIRED,
+        .proxied = t->auth.proxy[0] != '\0'};
     return client_callout_begin(&g, config, answered, t);
 }
 
@@ -163,7 +164,8 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     slice name = checked_name(accounts_now(&c->host->accounts), &t->auth, &t->request);
     if (ok && is_full(t->auth.account))
         return false; /* which it is told at once */
-    if (t->asked || t->request.login != NULL || (!ok && t->auth.reason != AUTH_BY_CREDENTIALS) ||
+    if (t->asked || t->request.login != NULL ||
+        (!ok && t->auth.reason != AUTH_BY_CREDENTIALS && t->auth.reason != AUTH_PROXY_REQUIRED) ||
         t->auth.verdict == AUTH_FETCH ||
         !callout_applies(accounts_now(&c->host->accounts), ok ? t->auth.account : NULL, name, &config))
         return false;

@@ -452,6 +452,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                       .connection_type = g->connection_type,
                                       .address = q->address,
                                       .proxied = g->proxied,
+                                      .needs_proxy = g->needs_proxy,
                                       .now = now};
     snprintf(q->server, sizeof q->server, "%.*s", LOG_SLICE(client_settings(h)->info.server_id));
     q->asked.server = slice_str(q->server);

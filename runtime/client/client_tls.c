@@ -47,7 +47,8 @@ static bool within_rate(struct client *c)
     if (atomic_fetch_add(&h->tls_window_count, 1) < limit)
         return true;
     if (atomic_fetch_add(&h->tls_rejected, 1) == 0)
-        net_arm(c->conn.loop, &client_loop(c)->rate_timer, now + SECOND, tell_rejected, client_loop(c));
+        net_arm(c->conn.loop, &client_loop(c)->rate_timer, atomic_load(&h->tls_window_start) + SECOND,
+                tell_rejected, client_loop(c));
     return false;
 }
 

@@ -31,6 +31,21 @@ static slice user_of(const struct client *c)
     return said->auth_token.len > 0 ? SLICE_LIT("[REDACTED]") : SLICE_EMPTY;
 }
 
+static slice keep_tags(struct codec_arena *arena, const struct codec_json_strings *tags)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    if (tags->count == 0)
+        return SLICE_EMPTY;
+    codec_json_array(&w);
+    for (size_t i = 0; i < tags->count; i++)
+        codec_json_string(&w, tags->items[i]);
+    codec_json_array_end(&w);
+    slice kept = codec_out_ok(&out) ? keep(arena, codec_out_slice(&out)) : SLICE_EMPTY;
+    free(out.ptr);
+    return kept;
+}
+
 /* Into `arena`; with one that has no room the strings are only measured. */
 static void copy_strings(struct client_view *v, const struct client *c, struct codec_arena *arena)
 {
@@ -45,6 +60,7 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
     if (client_login_of(c) != NULL && !client_login_of(c)->called_out) {
         bool secret = client_login_of(c)->user->user.limits.bearer; /* it lets in whoever has it */
         v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
+        v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
         v->issuer_key = keep(arena, client_login_of(c)->user->issuer);
     }
     if (said != NULL) {

@@ -49,6 +49,7 @@ struct client_view {
     uint64_t sub_count;
     slice ip, name, mqtt_client, lang, version, tls_version, tls_cipher, user, account;
     slice jwt, issuer_key, account_tag; /* operator mode; account_tag: its name else */
+    slice tags;                         /* of its JWT, as a JSON array; empty: none */
     slice proxy;                        /* key of the trusted proxy that it came through */
     struct client_sub_block *subs;      /* what was copied of them */
     struct client_cert_view *cert;      /* client_view_add_cert; NULL: none */

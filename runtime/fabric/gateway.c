@@ -12,10 +12,11 @@ static void init(struct link *l)
     env_random(l->terms->env, &g->told.seed, sizeof g->told.seed);
     codec_gateway_init(&l->parser);
     g->tls_version = g->tls_cipher = "";
+    l->silent = true; /* no PING before the handshake has ended */
     if (l->dial == NULL)
         return;
     const struct gateway_cluster *c = cluster_of(l->dial);
-    l->silent = l->patient = true;
+    l->patient = true;
     memcpy(g->name, c->name, sizeof g->name);
     g->hash = c->hash;
     g->user = dial_url(l->dial)->user;

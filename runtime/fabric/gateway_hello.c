@@ -91,6 +91,7 @@ static void judge(struct link *l, const struct codec_route_connect *c, bool welc
     } else {
         l->said_connect = true;
         link_authenticated(l);
+        link_may_ping(l);
     }
 }
 

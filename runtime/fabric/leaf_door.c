@@ -16,12 +16,28 @@
 
 /* ---- who comes in ---- */
 
+static void on_tls_timeout(void *ctx)
+{
+    struct leaf *f = ctx;
+    link_log(&f->link, LOG_ERR, "TLS leafnode handshake error: timeout");
+    link_close(&f->link, "TLS Handshake Failure");
+}
+
+static void accept_tls(struct leaf *f, slice first)
+{
+    struct net_loop *l = f->link.conn.loop;
+    const struct leaf_door *door = &leaf_entry_of(f)->door;
+    if (door->tls_timeout > 0)
+        net_arm(l, &f->hub_timer, l->now + door->tls_timeout, on_tls_timeout, f);
+    link_secure(&f->link, door->tls, first);
+}
+
 /* It has said something before it heard anything: that is TLS. */
 static size_t on_early(struct link *l, slice in)
 {
     l->raw = NULL;
     net_disarm(l->conn.loop, &leaf_of(l)->hub_timer);
-    link_secure(l, l->terms->tls, in);
+    accept_tls(leaf_of(l), in);
     return in.len;
 }
 
@@ -30,7 +46,7 @@ static void on_quiet(void *ctx)
     struct leaf *f = ctx;
     f->link.raw = NULL;
     leaf_greet(f);
-    link_secure(&f->link, f->link.terms->tls, SLICE_EMPTY);
+    accept_tls(f, SLICE_EMPTY);
 }
 
 void leaf_open(struct leaf *f)
@@ -45,7 +61,7 @@ void leaf_open(struct leaf *f)
     } else {
         if (!door->tls_first)
             leaf_greet(f);
-        link_secure(l, door->tls, SLICE_EMPTY);
+        accept_tls(f, SLICE_EMPTY);
     }
 }
 

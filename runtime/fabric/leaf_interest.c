@@ -244,7 +244,7 @@ static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
 {
     enum wish_kind kind = kind_of(sub);
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct told_key first;
+    struct told_key first = {0};
     bool seen = false;
     if (a->leafs == NULL || (kind >= WISH_REMOTE && a->not_isolated == 0))
         return false;
@@ -479,8 +479,7 @@ bool leaf_begin_interest(struct leaf *f)
     f->next = at->leafs->leafs;
     at->leafs->leafs = f;
     at->leafs->not_isolated += !f->isolated;
-    if (!f->isolated)
-        write_line(f, &f->link.conn.loop->touched, slice_str(at->leafs->loop_subject), SLICE_EMPTY, 1);
+    write_line(f, &f->link.conn.loop->touched, slice_str(at->leafs->loop_subject), SLICE_EMPTY, 1);
     pthread_mutex_unlock(&at->leafs->lock);
     replay_some(f);
     return true;

@@ -62,6 +62,7 @@ struct leaf_door {
     struct net_tls_context *tls; /* NULL: none */
     bool tls_first;              /* it comes before INFO ... */
     int64_t tls_wait;            /* ns: ... if it begins so soon; 0: always */
+    int64_t tls_timeout;         /* ns for the handshake; 0: only the login has a timeout */
     bool tls_map;                /* the certificate names the user */
     struct compression compression;
 };

@@ -1,4 +1,4 @@
-#include "identity/trust.h"
+#include "identity/trust_count.h"
 
 #include "identity/check.h"
 #include <stdio.h>
@@ -15,6 +15,7 @@ struct trust {
     size_t key_count;
     char (*pinned)[CODEC_NKEY_PUBLIC];
     size_t pinned_count;
+    _Atomic uint64_t refusals;
     struct token *sentinel;
     char *sentinel_text;
 };
@@ -124,6 +125,16 @@ bool trust_admits(const struct trust *t, slice account)
             return true;
     }
     return t->pinned_count == 0;
+}
+
+void trust_count_refusals(struct trust *t, uint64_t more)
+{
+    atomic_fetch_add_explicit(&t->refusals, more, memory_order_relaxed);
+}
+
+uint64_t trust_refusals(const struct trust *t)
+{
+    return t == NULL ? 0 : atomic_load_explicit(&t->refusals, memory_order_relaxed);
 }
 
 struct token *trust_sentinel(const struct trust *t)

@@ -147,6 +147,10 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
     }
     if (o->auth && !(global && v->stop != 0))
         put_string_if(w, "name_tag", v->account_tag);
+    if (o->auth && v->tags.len > 0) {
+        codec_json_key(w, SLICE_LIT("tags"));
+        codec_json_raw(w, v->tags);
+    }
     put_string_if(w, "mqtt_client", v->mqtt_client);
     if (v->proxy.len > 0) {
         put_object(w, "proxy");

@@ -1,3 +1,4 @@
+#include "identity/trust_count.h"
 #include "server/monitor/varz.h"
 
 #include "client/urls.h"
@@ -263,6 +264,9 @@ static void put_config(struct ask *a, const struct options *o)
     options_put_labels(o, w);
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     put_string_if(w, "system_account", system != NULL ? system->name : SLICE_EMPTY);
+    uint64_t refusals = trust_refusals(accounts_trust(accounts_now(&a->monitor->config.host->accounts)));
+    if (refusals > 0)
+        codec_json_put_uint(w, "pinned_account_fails", refusals);
 }
 
 static void put_proxies(struct codec_json_writer *w, const struct opt_list *trusted)
