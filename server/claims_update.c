@@ -147,7 +147,7 @@ static const char *delete_fault(const struct claims *c, const struct token *t,
                                 struct codec_json_strings *accounts)
 {
     const struct options *o = settings_options(client_settings(c->host));
-    if (!o->operator.resolver.allow_delete)
+    if (!o->operator.resolver.allow_delete && o->operator.resolver.kind != OPT_RESOLVER_CACHE)
         return "delete must be enabled in server config";
     if (!slice_eq(t->issuer, t->subject))
         return "not self signed";

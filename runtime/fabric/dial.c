@@ -48,10 +48,9 @@ static void try_later(struct dial *d)
         return;
     }
     /* Two servers that call each other at once may both give way: not again at the same time. */
-    int64_t spread = d->kind->spread == 0 ? JITTER : d->attempts > 0 ? d->kind->spread : 1;
+    int64_t spread = d->attempts > 0 ? d->kind->spread : d->kind->spread == 0 ? JITTER : 0;
     env_random(d->kind->env, &random, sizeof random);
-    int64_t wait = d->kind->spread == 0 ? d->wait - random % spread : d->wait + random % spread;
-    net_arm(l, &d->timer, l->now + (wait > 0 ? wait : 0) + d->hold, attempt, d);
+    net_arm(l, &d->timer, l->now + d->wait + d->hold + (spread > 0 ? random % spread : 0), attempt, d);
     d->hold = 0;
     if (!d->kind->backoff)
         d->wait = d->kind->wait; /* a reload may have ended it */

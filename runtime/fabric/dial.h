@@ -41,7 +41,7 @@ struct dial_kind {
                                         and of one that takes the place of another. Neither is 0 */
     const char *trying; /* "Trying to connect to route on": as `error`, for who debugs; NULL: nothing */
     int64_t wait;       /* ns between two attempts */
-    int64_t spread;     /* ns: up to so much longer after a failure; 0: up to 100 ms shorter, always */
+    int64_t spread;     /* ns: up to so much longer after a failure; 0: up to 100 ms after a loss */
     int64_t timeout;    /* ns for one to connect */
     bool backoff;       /* it doubles, up to 30 s */
     bool rounds;        /* an attempt tries all addresses, one after the other */

@@ -219,7 +219,8 @@ void servers_free(struct fabric *f);
 void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] One more connection to the same server. */
 void servers_one_more(struct route *r);
-/* [the route's loop] The connections of single accounts to the same server, where nobody will name them. */
+/* [first loop, of a dialled route] The connections of single accounts to the same server, where nobody will
+ * name them. */
 void servers_add_dedicated(struct route *r);
 
 /* ---- pool.c ---- */

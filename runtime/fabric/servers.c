@@ -224,10 +224,15 @@ void servers_heard_of(const struct route *by, slice host, uint16_t port, slice a
 
 void servers_add_dedicated(struct route *r)
 {
+    struct fabric *f = fabric_of(r);
     const struct known_server *s = server_of(r->link.dial);
-    const struct own_accounts *own = pool_own(fabric_of(r));
-    for (size_t i = 0; s->unpooled && i < own->count; i++) {
-        if (!fabric_knows(fabric_of(r), r->id, own->names[i]))
+    const struct own_accounts *own = pool_own(f);
+    for (size_t i = 0; !s->extra && !s->dial.over && !f->stopped && i < own->count; i++) {
+        if (fabric_knows(f, r->id, own->names[i]))
+            continue;
+        if (s->explicit) /* it was given up if the server had no pool before its restart */
+            add_explicit(f, &s->url, own->names[i]);
+        else if (s->unpooled)
             servers_heard_of(r, s->url.host, s->url.port, own->names[i], s->gossip);
     }
 }
