@@ -39,15 +39,14 @@ static void save_now(struct js_clustered *c, bool force)
 /* Is the log so long that the operator wants it to be replaced? */
 static bool is_long(const struct js_clustered *c)
 {
-    const struct js_node_clustering *o = &c->node->options.clustering;
+    int64_t entries = atomic_load(&c->node->meta_entries), bytes = atomic_load(&c->node->meta_bytes);
     const struct raft_group *g = js_cluster_meta(c->node->cluster);
     struct raft_status s;
-    if (g == NULL || (o->meta_entries <= 0 && o->meta_bytes <= 0))
+    if (g == NULL || (entries <= 0 && bytes <= 0))
         return true;
     js_group_status(g, &s);
-    return s.snapshot_index == 0 ||
-           (o->meta_entries > 0 && s.pindex - s.snapshot_index > (uint64_t)o->meta_entries) ||
-           (o->meta_bytes > 0 && s.log_bytes > (uint64_t)o->meta_bytes);
+    return s.snapshot_index == 0 || (entries > 0 && s.pindex - s.snapshot_index > (uint64_t)entries) ||
+           (bytes > 0 && s.log_bytes > (uint64_t)bytes);
 }
 
 static void save(void *ctx)
@@ -91,7 +90,7 @@ static void look(void *ctx, struct placement_scene *out)
     bool told = anybody_tells(peers);
     *out = (struct placement_scene){.members = c->members,
                                     .unique_tag = c->node->options.clustering.unique_tag,
-                                    .max_ha_assets = c->node->options.clustering.max_ha_assets};
+                                    .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
     js_group_status(g, &s);
     if (s.peers.count > c->room) {
         void *members = reallocarray(c->members, s.peers.count, sizeof(*c->members));
