@@ -386,7 +386,7 @@ static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
     }
     slice topic = mqtt_alias_get(m->aliases, alias.number);
     if (topic.len == 0)
-        mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "topic alias %u stands for nothing", alias.number);
+        mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "topic alias %u is not defined", alias.number);
     return topic;
 }
 

@@ -299,7 +299,7 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     struct stream_state_head h;
     slice blocks;
     if (entry_read_state(state, &g->room, &h, &blocks) != ENTRY_OK) {
-        group_stop(g, STREAM_GROUP_RESET, "the state of the stream can not be read");
+        group_stop(g, STREAM_GROUP_RESET, "the state of the stream cannot be read");
         return false;
     }
     if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */

@@ -405,7 +405,7 @@ static struct order *new_order(struct js_node *n, struct js_account *a, enum ord
     struct order *o = calloc(1, sizeof *o);
     if (o == NULL || (o->arena = arena_new(0)) == NULL) {
         free(o);
-        log_err(n->options.log, "out of memory for what is assigned to this server");
+        log_err(n->options.log, "out of memory for this server's assignments");
         return NULL;
     }
     o->kind = kind;
@@ -503,7 +503,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
     if (fresh && s->restore_state.len == 0) /* else who gets the backup answers */
         o->asked = stream_asker(a, s, old);
     if (!stream_assignment_config(s, &o->config) || !describe_replica(o, &s->group, s->sync, fresh)) {
-        log_err(n->options.log, "the assignment of stream '%.*s' can not be carried out",
+        log_err(n->options.log, "the assignment of stream '%.*s' cannot be applied",
                 LOG_SLICE(s->config.name));
         free_order(o);
         return;
@@ -667,7 +667,7 @@ static void post_again(struct hosted_stream *h, bool keep_files)
 {
     struct anew *g = calloc(1, sizeof *g);
     if (g == NULL) {
-        log_err(h->shard->node->options.log, "out of memory: stream %s does not begin anew", h->name);
+        log_err(h->shard->node->options.log, "out of memory: stream %s is not reset", h->name);
         return;
     }
     *g = (struct anew){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->tenant};

@@ -99,7 +99,7 @@ static void accepted(struct stream *s, const struct draft *d, uint64_t seq)
     if (s->last_id_lost)
         stream_log(s, 3, "No memory for a message id");
     if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->now))
-        stream_log(s, 3, "No memory for a message id: a repetition will not be noticed");
+        stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
         source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE));
 }

@@ -113,7 +113,7 @@ void recover_piece(struct stream *s, int64_t now)
             store_batch(s->store, STORE_ALL, s->recover_from, m, PIECE, &count, &s->recover_from);
         for (size_t i = 0; i < count; i++) {
             if (!note_id(s, &m[i]))
-                stream_log(s, 3, "No memory for a message id: a repetition will not be noticed");
+                stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
         }
         if (rc == STORE_AGAIN)
             return;

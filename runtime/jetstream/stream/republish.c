@@ -112,7 +112,7 @@ void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t l
         header_put_number(out, "Nats-Msg-Size", m->data.len);
     codec_headers_end(out);
     if (!codec_out_ok(out)) {
-        stream_log(s, 3, "No memory to republish a message");
+        stream_log(s, 3, "Out of memory: a message is not republished");
         return;
     }
     tell_republish(s,

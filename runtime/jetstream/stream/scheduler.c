@@ -225,7 +225,7 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
         return;
     read_message(&r, m, &said);
     if (schedule_table_stored(s->schedules, &said) != STORE_OK)
-        stream_log(s, 3, "No memory for a schedule: it begins with the next start");
+        stream_log(s, 3, "Out of memory for a schedule: it takes effect after the next restart");
     schedules_plan(s, now);
 }
 

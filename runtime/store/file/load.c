@@ -260,7 +260,7 @@ enum store_rc block_load(struct block *b, struct image **out)
     if (rc == STORE_NOT_FOUND || rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
         /* The content is gone for good: an image without it says so, and reports it once. */
         if (!b->damaged)
-            fs_log(b->fs, 3, "Block %u can not be read: %s", b->index, store_rc_text(rc));
+            fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, store_rc_text(rc));
         plain.len = 0;
         rc = STORE_OK;
     }

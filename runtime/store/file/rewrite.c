@@ -208,6 +208,6 @@ enum store_rc block_convert(struct block *b)
     enum store_rc rc = block_load(b, &m);
     if (rc != STORE_OK || b->damaged) /* what cannot be read is left as it is, for repair */
         return rc;
-    fs_log(b->fs, 0, "Block %u is encrypted anew", b->index);
+    fs_log(b->fs, 0, "Block %u is encrypted with a new key", b->index);
     return block_rewrite(b, slice_make(m->buf->bytes, m->len), false);
 }
