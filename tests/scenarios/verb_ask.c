@@ -11,6 +11,7 @@ struct question {
     slice subject, body;
     regex_t regex;
     unsigned number;
+    bool in_flight;    /* the last request has had no reply */
     struct bytes last; /* answer, for the report */
 };
 
@@ -20,6 +21,7 @@ static void ask(struct question *q)
     int len = snprintf(text, sizeof text, "PUB %.*s _ask.%u %zu\r\n", (int)q->subject.len,
                        (const char *)q->subject.ptr, ++q->number, q->body.len);
     io_send(q->conn, slice_make(text, (size_t)len));
+    q->in_flight = true;
     io_send(q->conn, q->body);
     io_send(q->conn, SLICE_LIT("\r\n"));
 }
@@ -31,6 +33,8 @@ static bool has_come(struct question *q)
     for (slice m = conn_message(q->conn); m.len > 0 && !right; m = conn_message(q->conn)) {
         if (slice_starts(m, SLICE_LIT("PING")))
             io_send(q->conn, SLICE_LIT("PONG\r\n"));
+        if (slice_starts(m, SLICE_LIT("MSG _ask.")) || slice_starts(m, SLICE_LIT("HMSG _ask.")))
+            q->in_flight = false;
         if (slice_starts(m, SLICE_LIT("MSG _ask."))) {
             q->last.len = 0;
             bytes_add_slice(&q->last, m);
@@ -55,10 +59,13 @@ static bool fail_late(struct play *p, struct question *q)
 static bool ask_on(struct play *p, struct question *q)
 {
     uint64_t deadline = play_deadline(p), next = 0, pause = ASK_PAUSE_MS;
+    /* A stream stores every copy of a publish, so one that may still be acknowledged is not repeated soon. */
+    uint64_t grace =
+        q->body.len == 0 || slice_starts(q->subject, SLICE_LIT("$")) ? 0 : p->options->timeout_ms / 8;
     while (!has_come(q)) {
         if (io_now_ms() >= deadline)
             return fail_late(p, q);
-        if (io_now_ms() >= next) {
+        if (io_now_ms() >= next + (q->in_flight ? grace : 0)) {
             ask(q);
             next = io_now_ms() + pause;
             pause *= q->body.len > 0 ? 2 : 1; /* an order takes its time: the next one begins anew */

@@ -108,7 +108,7 @@ static bool expect_text(struct play *p, struct io_conn *conn, slice source, bool
 static bool expect_later(struct play *p, struct io_conn *conn)
 {
     struct template t;
-    if (!expected_template(p, p->step->text, true, &t))
+    if (!expected_template(p, p->step->text, p->step->op == OP_EXPECT_LINE, &t))
         return false;
     uint64_t deadline = play_deadline(p);
     bool ok = true;
@@ -770,8 +770,9 @@ bool verb_conn(struct play *p)
     if (at < p->step->word_count)
         return conn_word(p, conn);
     if (later)
-        return p->step->op == OP_EXPECT_LINE ? expect_later(p, conn)
-                                             : play_fail(p, "write: NAME until < text");
+        return p->step->op == OP_EXPECT_LINE || p->step->op == OP_EXPECT_RAW
+                   ? expect_later(p, conn)
+                   : play_fail(p, "write: NAME until < text");
     for (unsigned long i = 1; i <= times; i++) {
         char text[24];
         if (times > 1) {
