@@ -39,6 +39,36 @@ static void test_limits(void)
          WAIT("300"), STATE("0 5 4"));
 }
 
+/* No turn removes more than a fixed number of messages. The reply and new publishes wait for the end. */
+static void test_new_limit_takes_turns(void)
+{
+    static const char *const limits[] = {ANY ",\"max_msgs\":1", ANY ",\"max_msgs_per_subject\":1"};
+    for (size_t i = 0; i < 4; i++) {
+        const char *storage = i < 2 ? "file" : "memory";
+        const struct stream_publish p = {.message = {.subject = SLICE_LIT("s.a")}};
+        struct stream_rig r;
+        struct stream_config next;
+        struct store_state before, after = {.msgs = 30000};
+        rig_start(&r, ANY, storage);
+        for (uint64_t k = 0; k < after.msgs; k++)
+            CU_ASSERT_TRUE(stream_publish(r.stream, &p, r.now));
+        rig_config(&next, limits[i % 2], storage);
+        r.answer[0] = 0;
+        stream_update(r.stream, &next, SLICE_EMPTY, rig_done, &r, r.now);
+        CU_ASSERT_FALSE(stream_publish(r.stream, &p, r.now));
+        for (int turn = 0; turn < 100 && r.answer[0] == 0; turn++) {
+            before = after;
+            stream_turn(r.stream, r.now);
+            store_state(stream_store(r.stream), &after);
+            CU_ASSERT(before.msgs - after.msgs <= 10000);
+        }
+        CU_ASSERT(strcmp(r.answer, "0") == 0 && after.msgs == 1);
+        CU_ASSERT_TRUE(stream_publish(r.stream, &p, r.now));
+        stream_config_free(&next);
+        rig_stop(&r);
+    }
+}
+
 /* covers: JS-36 */
 static void test_window(void)
 {
@@ -70,8 +100,9 @@ static void test_interest(void)
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_state), UNIT_TEST(test_limits),   UNIT_TEST(test_window),
-        UNIT_TEST(test_seal),  UNIT_TEST(test_interest),
+        UNIT_TEST(test_state),  UNIT_TEST(test_new_limit_takes_turns),
+        UNIT_TEST(test_limits), UNIT_TEST(test_window),
+        UNIT_TEST(test_seal),   UNIT_TEST(test_interest),
     };
     return unit_run("stream_update", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_impl.h"
 
 #define EXPIRE_STEP 1000 /* messages in one call */
+#define CHANGE_STEP 4096 /* messages that new limits remove in one turn */
 /* For calls to the store that must not expire anything. */
 #define BEFORE_ALL_MESSAGES 0
 
@@ -127,6 +128,51 @@ enum store_rc stream_resume_policy(struct stream *s)
     return give_to_store(s, &limits);
 }
 
+static bool continue_change(struct stream *s, size_t budget)
+{
+    struct limit_change *c = &s->policy.change;
+    if (!c->under_way)
+        return false;
+    if (store_update_piece(s->store, &s->policy.in_store, SLICE_EMPTY, c->began, budget, &c->cursor) ==
+        STORE_MORE)
+        return true;
+    struct limit_change ended = *c;
+    *c = (struct limit_change){0};
+    if (ended.done != NULL)
+        stream_after(s, ended.done, ended.ctx, 0);
+    return false;
+}
+
+bool policy_change_piece(struct stream *s)
+{
+    return continue_change(s, CHANGE_STEP);
+}
+
+void policy_after_change(struct stream *s, stream_done_fn done, void *ctx)
+{
+    struct limit_change *c = &s->policy.change;
+    if (!c->under_way) {
+        stream_after(s, done, ctx, 0);
+        return;
+    }
+    c->done = done;
+    c->ctx = ctx;
+    stream_wake(s, STREAM_NOW);
+}
+
+/* A replica enforces new limits at once, because its log goes on. So does a stream that is starting. */
+static enum store_rc begin_change(struct stream *s, const struct store_limits *limits, slice meta,
+                                  int64_t now)
+{
+    struct limit_change *c = &s->policy.change;
+    size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : CHANGE_STEP;
+    continue_change(s, STORE_AT_ONCE);
+    *c = (struct limit_change){.began = now};
+    enum store_rc rc = store_update_piece(s->store, limits, meta, now, budget, &c->cursor);
+    c->under_way = rc == STORE_MORE;
+    return c->under_way ? STORE_OK : rc;
+}
+
 enum store_rc policy_configure(struct stream *s, const struct stream_config *next, slice meta, int64_t now)
 {
     struct policy_state *p = &s->policy;
@@ -134,7 +180,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     bool at_once = !p->ordered && !p->suspended;
     struct store_limits limits = configured.limits;
     limits.restored = next == &s->config; /* at the start */
-    enum store_rc rc = at_once ? store_update(s->store, &limits, meta, now)
+    enum store_rc rc = at_once ? begin_change(s, &limits, meta, now)
                                : store_update(s->store, &p->in_store, meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && !p->ordered)
         p->current = configured;

@@ -154,6 +154,8 @@ bool stream_follow_log(struct stream *s, struct stream_log log, int64_t now)
 
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
+    if (s->policy.change.under_way) /* the append would have to complete that work in one call */
+        return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = now,
                                    .message = p->message,

@@ -199,5 +199,5 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
         atomic_batches_drop(s);
     if (!config.allow_batched)
         fast_batches_drop(s);
-    stream_after(s, done, ctx, 0);
+    policy_after_change(s, done, ctx);
 }

@@ -446,6 +446,7 @@ void stream_turn(struct stream *s, int64_t now)
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
     more |= schedules_fire(s, now);
+    more |= policy_change_piece(s);
     more |= purge_piece(s, now);
     more |= members_retain(s);
     if (!may_gather(s))

@@ -33,7 +33,17 @@ struct fetcher {
     void *ctx;
 };
 
+/* An update of a stream without replicas whose new limits are still being enforced. */
+struct limit_change {
+    bool under_way;
+    int64_t began;
+    struct store_cursor cursor;
+    stream_done_fn done; /* the update's; may be NULL */
+    void *ctx;
+};
+
 struct policy_state {
+    struct limit_change change;
     struct stream_policy current;
     struct store_limits in_store; /* differs from the current limits while the policy is suspended */
     bool ordered;
@@ -324,6 +334,10 @@ void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
 void policy_start(struct stream *);
 /* Gives the store the document of a new configuration and, in local mode, its limits. */
 enum store_rc policy_configure(struct stream *, const struct stream_config *, slice meta, int64_t now);
+/* Calls `done` when the limits of the last policy_configure are enforced and that is durable. */
+void policy_after_change(struct stream *, stream_done_fn done, void *ctx);
+/* Enforces new limits for a turn. Returns true if more remains. */
+bool policy_change_piece(struct stream *);
 /* Call when `expire_at` has come. Returns false, and clears `expire_at`, if expiry is left to the log. */
 bool policy_expires_by_clock(struct stream *);
 /* In local mode, removes what had expired when the leader took a message at `ts`. */
