@@ -113,10 +113,8 @@ static void deliver(struct world *w, const char *name, unsigned count, unsigned 
     CU_ASSERT_TRUE(receive(w, "o.x", reply, "Nats-Expected-Stream: O\nA: b\nNats-Batch-Id: x\n", text));
 }
 
-static void start(struct world *w, const char *members, const char *storage)
+static void begin_sourcing(struct world *w)
 {
-    *w = (struct world){.wake_at = 0};
-    rig_start(&w->rig, members, storage);
     const struct sourcing_options o = {.stream = w->rig.stream,
                                        .account = SLICE_LIT("A"),
                                        .sink = {.ctx = w,
@@ -129,6 +127,13 @@ static void start(struct world *w, const char *members, const char *storage)
     w->sourcing = sourcing_new(&o, w->rig.now);
     CU_ASSERT_PTR_NOT_NULL_FATAL(w->sourcing);
     await_request(w);
+}
+
+static void start(struct world *w, const char *members, const char *storage)
+{
+    *w = (struct world){.wake_at = 0};
+    rig_start(&w->rig, members, storage);
+    begin_sourcing(w);
 }
 
 static void stop(struct world *w)
@@ -306,6 +311,36 @@ static void test_lost_request_is_repeated_soon(void)
     stop(&w);
 }
 
+/* As after a change of leader: the mirror has a message, and no identity of its origin. */
+static void start_unverified(struct world *w)
+{
+    start(w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    grant(w, "c", 1);
+    deliver(w, "c", 1, 1, 1);
+    sourcing_free(w->sourcing);
+    begin_sourcing(w);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w->request, "\"opt_start_seq\":1"));
+    grant(w, "c", 1);
+    CU_ASSERT_EQUAL(sourcing_mirrored(w->sourcing).len, 0);
+}
+
+static void test_mirror_verifies_an_unknown_origin(void)
+{
+    struct world w;
+    start_unverified(&w);
+    deliver(&w, "c", 1, 1, 1);
+    CU_ASSERT(slice_eq_str(sourcing_mirrored(w.sourcing), "id"));
+    stop(&w);
+
+    start_unverified(&w);
+    receive(&w, "o.x", "$JS.ACK.O.c.1.1.1.1800000000000000000.1", NULL, "of a new stream");
+    deliver(&w, "c", 1, 2, 2);
+    CU_ASSERT_STRING_EQUAL(rig_ask(&w.rig, &(struct step)STATE(NULL)), "1 1 1");
+    await_request(&w);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "Nats-Stream-Identity: unknown"));
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -313,6 +348,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
+        UNIT_TEST(test_mirror_verifies_an_unknown_origin),
         UNIT_TEST(test_lost_request_is_repeated_soon),
         UNIT_TEST(test_reset_consumer_is_asked_again),
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),

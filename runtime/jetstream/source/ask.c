@@ -55,7 +55,7 @@ static void choose_start(const struct intake *in, struct consumer_config *c)
     bool some = st.last > 0 && st.last_ts != STORE_TIME_NONE;
     struct js_time newest = js_time_at(some ? st.last_ts : 0);
     if (in->seq > 0)
-        start_at(c, in->seq + 1);
+        start_at(c, in->unverified ? in->seq : in->seq + 1);
     else if (o->opt_start_seq > 0)
         start_at(c, o->opt_start_seq);
     else if (o->has_opt_start_time) /* a source that was added late does not bring what is older than all */
@@ -258,33 +258,41 @@ void intake_ask(struct intake *in, int64_t now)
     in->asked = now;
     /* A mirror asks for it when there is something to compare; the first answer tells it in any case. */
     in->level = intake_is_mirror(in) && in->identity.len == 0 ? ASK_SOURCING : ASK_IDENTITY;
+    in->unverified |= intake_is_mirror(in) && in->identity.len == 0 && in->seq > 0;
     clear(&in->consumer);
     choose_delivery(in);
     if (in->config->has_consumer)
         codec_out_put(&in->consumer, in->config->consumer.name);
     else
-        ok = source_consumer_name(in->all, config, in->config, &in->consumer);
+        ok = source_consumer_name(in->all, config, in->config, in->shares_origin, &in->consumer);
     if (ok && codec_out_ok(&in->consumer) && codec_out_ok(&in->deliver))
         send_request(in, now);
     else
         fail(in, setup_error(in), "insufficient resources", now);
 }
 
-void source_remove_consumer(struct sourcing *s, const struct stream_config *config,
-                            const struct stream_source *c)
+static void remove_consumer(const struct intake *in, const struct stream_config *config, bool shares_origin)
 {
+    const struct sourcing *s = in->all;
+    const struct stream_source *c = in->config;
     const struct sourcing_sink *sink = &s->options.sink;
     struct codec_out name = js_out(), to = js_out(), reply = js_out();
-    const struct intake in = {.all = s, .config = c};
     codec_out_put(&reply, SLICE_LIT("$JSC.R."));
     source_random(s, &reply); /* nobody listens: it was worth a try */
-    if (!c->has_consumer && source_consumer_name(s, config, c, &name) &&
-        name_request(&in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, &to) && codec_out_ok(&reply))
+    if (!c->has_consumer && source_consumer_name(s, config, c, shares_origin, &name) &&
+        name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, &to) && codec_out_ok(&reply))
         sink->send(sink->ctx, &(struct stream_message){.subject = codec_out_slice(&to),
                                                        .reply = codec_out_slice(&reply)});
     free(name.ptr);
     free(to.ptr);
     free(reply.ptr);
+}
+
+void intake_remove_consumer(const struct intake *in, const struct stream_config *config)
+{
+    remove_consumer(in, config, in->shares_origin);
+    if (in->renamed)
+        remove_consumer(in, config, !in->shares_origin);
 }
 
 /* ---- the answer ---- */
@@ -459,6 +467,9 @@ static void run(struct intake *in, const struct answer *a, int64_t now)
     }
     if (in->seq < start)
         in->seq = start;
+    if (in->renamed) /* until now it has made an interest stream keep the messages */
+        remove_consumer(in, in->all->config, !in->shares_origin);
+    in->renamed = false;
     in->delivery = 0;
     in->fails = 0;
     in->stalls = 0;

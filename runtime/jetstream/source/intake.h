@@ -36,7 +36,10 @@ struct intake {
     struct transform **transforms;
     size_t transform_count;
     bool wanted; /* by the configuration that is being taken over */
-    bool placed; /* it is known where it stands */
+    /* Other sources name the same stream, so the consumer's name includes the filters. */
+    bool shares_origin;
+    bool renamed; /* that has changed: the consumer of the old name is deleted once the new one exists */
+    bool placed;  /* it is known where it stands */
     enum intake_state state;
     int64_t at;
 
@@ -57,7 +60,9 @@ struct intake {
     bool near;                 /* it has been nearly at the end */
     int64_t heard;             /* STORE_TIME_NONE: never */
     struct codec_out identity; /* of the origin; may be empty */
-    bool recreated;            /* the origin is another stream of that name: from its beginning */
+    /* A mirror that has messages but knew no identity: it reads its last message again and compares. */
+    bool unverified;
+    bool recreated; /* the origin is another stream of that name: from its beginning */
     struct js_failure error;
 
     /* flow control: an answer that waits until `safe` is visible */
@@ -93,7 +98,7 @@ void source_name(const struct stream_source *, struct codec_out *);
 /* Of the durable consumer that fills this stream there: JS_MIRROR_hash or JS_SRC_hash. `config` has the
  * source. false without memory. */
 bool source_consumer_name(const struct sourcing *, const struct stream_config *config,
-                          const struct stream_source *, struct codec_out *);
+                          const struct stream_source *, bool shares_origin, struct codec_out *);
 /* A subject of the API, as the origin is reached: `subject` begins with $JS.API. */
 void source_api_subject(const struct stream_source *, slice subject, struct codec_out *);
 /* 8 random letters and digits. */
@@ -105,9 +110,8 @@ void intake_ask(struct intake *, int64_t now);
 void intake_answered(struct intake *, const struct sourcing_letter *, int64_t now);
 /* The answer did not come. */
 void intake_unanswered(struct intake *, int64_t now);
-/* Remove the consumer that a stream kept for us. */
-void source_remove_consumer(struct sourcing *, const struct stream_config *config,
-                            const struct stream_source *);
+/* Asks the origin to delete the durable consumer of an intake that ends. `config` has the intake's source. */
+void intake_remove_consumer(const struct intake *, const struct stream_config *config);
 
 /* ---- receive.c ---- */
 

@@ -72,15 +72,6 @@ bool sourcing_track(struct stream *stream)
     return ok;
 }
 
-/* Another source of the same stream needs a consumer of its own. */
-static bool is_alone(const struct stream_config *config, const struct stream_source *c)
-{
-    size_t same = 0;
-    for (size_t i = 0; i < config->sources.count; i++)
-        same += slice_eq(stream_config_source(config, i)->name, c->name);
-    return same < 2;
-}
-
 /* The stream that is filled, as every server of it knows it. */
 static void put_own_name(const struct sourcing *s, const struct stream_config *config, struct codec_out *out)
 {
@@ -94,13 +85,13 @@ static void put_own_name(const struct sourcing *s, const struct stream_config *c
 }
 
 bool source_consumer_name(const struct sourcing *s, const struct stream_config *config,
-                          const struct stream_source *c, struct codec_out *out)
+                          const struct stream_source *c, bool shares_origin, struct codec_out *out)
 {
     struct codec_out own = js_out(), id = js_out();
     bool mirror = c == &config->mirror;
     put_own_name(s, config, &own);
     put_hash(&id, codec_out_ok(&own) ? codec_out_slice(&own) : SLICE_EMPTY);
-    if (!mirror && !is_alone(config, c)) {
+    if (shares_origin) {
         codec_out_byte(&id, ' ');
         source_name(c, &id);
     }

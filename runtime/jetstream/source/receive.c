@@ -150,6 +150,24 @@ static void clear_stall(struct intake *in)
         in->error.error = JS_OK;
 }
 
+/* Compares the origin's message at the mirror's last sequence with the mirror's copy, if it still has one.
+ * Another timestamp means another stream of that name. The mirror then asks for an identity that no stream
+ * has, so the origin refuses it as if the old one were known. Returns false while the store fetches. */
+static bool verify_origin(struct intake *in, const struct codec_ack_reply *r, int64_t now)
+{
+    struct store_msg own;
+    enum store_rc rc = store_load(stream_store(in->all->options.stream), r->stream_seq, &own);
+    if (rc == STORE_AGAIN)
+        return false;
+    in->unverified = rc == STORE_OK && own.ts != r->timestamp;
+    if (in->unverified) {
+        in->identity.len = 0;
+        codec_out_put(&in->identity, SLICE_LIT("unknown"));
+        intake_retry(in, true, now);
+    }
+    return true;
+}
+
 static bool take_message(struct intake *in, const struct codec_ack_reply *r, const struct sourcing_letter *l,
                          int64_t now)
 {
@@ -158,6 +176,8 @@ static bool take_message(struct intake *in, const struct codec_ack_reply *r, con
     if (r->delivered > 1)
         return true;
     if (r->stream_seq <= in->seq) {
+        if (in->unverified && r->stream_seq == in->seq && !verify_origin(in, r, now))
+            return false;
         in->delivery += next;
         return true;
     }
@@ -181,6 +201,7 @@ static bool take_message(struct intake *in, const struct codec_ack_reply *r, con
         return true;
     }
     in->seq = r->stream_seq;
+    in->unverified = false; /* the origin had nothing to compare */
     in->delivery = r->consumer_seq;
     in->lag = r->pending > 0 ? r->pending - 1 : 0;
     in->near = in->near || r->pending < NEAR;
@@ -201,10 +222,11 @@ void intake_confirm(struct intake *in)
     const struct sourcing *s = in->all;
     char block[160];
     struct codec_out hdr = codec_out_on(block, sizeof block);
+    if (in->flow_reply.len == 0)
+        return;
     uint64_t coming =
         stream_coming(s->options.stream); /* less than once thought, when something was refused */
-    if (in->flow_reply.len == 0 ||
-        stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe))
+    if (stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe))
         return;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
     put_number(&hdr, SLICE_LIT("Nats-Last-Consumer"), in->flow_delivery);

@@ -7,14 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND    INT64_C(1000000000)
-#define PACE      (2 * SECOND) /* between two requests */
-#define BACKOFF   (SECOND / 4) /* after the first failure; it doubles with each further one */
-#define MOST      (120 * SECOND)
-#define SILENCE   (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
-#define PATIENCE  (10 * SECOND) /* the same where the consumer is not of our making */
-#define JITTER_NS UINT64_C(100000000)
-#define SLOTS_MAX 65535u
+#define SECOND      INT64_C(1000000000)
+#define PACE        (2 * SECOND) /* between two requests */
+#define BACKOFF     (SECOND / 4) /* after the first failure; it doubles with each further one */
+#define MOST        (120 * SECOND)
+#define SILENCE     (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
+#define PATIENCE    (10 * SECOND) /* the same where the consumer is not of our making */
+#define JITTER_NS   UINT64_C(100000000)
+#define SLOTS_MAX   65535u
+#define ASKS_A_TURN 256
 
 void source_log(const struct sourcing *s, int level, const char *fmt, ...)
 {
@@ -172,7 +173,7 @@ static struct intake *find(const struct sourcing *s, slice name)
 slice sourcing_mirrored(const struct sourcing *s)
 {
     const struct intake *in = s->config->has_mirror ? find(s, SLICE_EMPTY) : NULL;
-    return in != NULL ? codec_out_slice(&in->identity) : SLICE_EMPTY;
+    return in != NULL && !in->unverified ? codec_out_slice(&in->identity) : SLICE_EMPTY;
 }
 
 /* One that nobody has. false without memory. */
@@ -281,11 +282,42 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
-            source_remove_consumer(s, old, in->config);
+            intake_remove_consumer(in, old);
             drop(s, i);
         }
     }
     return changed;
+}
+
+static int by_origin(const void *a, const void *b)
+{
+    return slice_cmp((*(struct intake *const *)a)->config->name, (*(struct intake *const *)b)->config->name);
+}
+
+/* Sets shares_origin of every intake. One whose consumer changes its name by that asks again. Returns false
+ * on allocation failure. */
+static bool find_shared_origins(struct sourcing *s, int64_t now)
+{
+    size_t n = s->by_name.count;
+    struct intake **sorted = calloc(n + 1, sizeof(struct intake *));
+    if (sorted == NULL)
+        return false;
+    for (size_t i = 0; i < n; i++)
+        sorted[i] = s->by_name.items[i].value;
+    qsort(sorted, n, sizeof(struct intake *), by_origin);
+    for (size_t i = 0; i < n; i++) {
+        struct intake *in = sorted[i];
+        bool shares = (i > 0 && by_origin(&sorted[i - 1], &in) == 0) ||
+                      (i + 1 < n && by_origin(&sorted[i + 1], &in) == 0);
+        if (shares != in->shares_origin && in->placed && !in->config->has_consumer) {
+            in->renamed = true;
+            in->asked = STORE_TIME_NONE;
+            intake_retry(in, false, now);
+        }
+        in->shares_origin = shares;
+    }
+    free(sorted);
+    return true;
 }
 
 bool sourcing_update(struct sourcing *s, int64_t now)
@@ -296,12 +328,13 @@ bool sourcing_update(struct sourcing *s, int64_t now)
             s->slots[i]->wanted = false;
     }
     bool ok = config != NULL && want_all(s, config);
+    bool changed = ok && drop_unwanted(s, old);
+    ok = ok && find_shared_origins(s, now);
     for (size_t i = 0; !ok && i < s->count; i++)
         drop(s, i);
-    bool changed = ok && drop_unwanted(s, old);
     s->config = config;
     free_config(old);
-    if (!changed)
+    if (!ok || !changed)
         return ok;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
@@ -346,7 +379,7 @@ void sourcing_leave(struct sourcing *s)
 {
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL)
-            source_remove_consumer(s, s->config, s->slots[i]->config);
+            intake_remove_consumer(s->slots[i], s->config);
     }
 }
 
@@ -412,6 +445,7 @@ static void look_after(struct intake *in, int64_t now)
 void sourcing_run(struct sourcing *s, int64_t now)
 {
     int64_t next = STORE_TIME_NONE;
+    unsigned asks = 0;
     if (s->told_wake != STORE_TIME_NONE && s->told_wake <= now)
         s->told_wake = STORE_TIME_NONE;
     if (s->losses != stream_losses(s->options.stream))
@@ -422,7 +456,8 @@ void sourcing_run(struct sourcing *s, int64_t now)
         struct intake *in = s->slots[i];
         if (in == NULL || !in->placed)
             continue;
-        look_after(in, now);
+        if (in->state != INTAKE_WAITS || in->at > now || asks++ < ASKS_A_TURN)
+            look_after(in, now);
         if (next == STORE_TIME_NONE || in->at < next)
             next = in->at;
     }
