@@ -2,6 +2,7 @@
 #include "fabric/leaf.h"
 
 #include "base/arena.h"
+#include "identity/token.h"
 
 #include <stdlib.h>
 
@@ -102,6 +103,40 @@ static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
     d->terms.tls_name = first_name(&d->remote);
 }
 
+/* Does the JWT in the remote's credentials file limit what its user may do? A file that cannot be read is
+ * reported when the hub is dialled. */
+static bool has_restricted_user(struct leaf_dial *d)
+{
+    char err[TOKEN_ERROR_MAX];
+    leaf_read_key(&d->dial);
+    struct token *t = d->jwt.len == 0 ? NULL : token_read_kind(d->jwt, TOKEN_USER, err);
+    const struct claim_permissions *p = t == NULL ? NULL : &t->user.limits.permissions;
+    bool restricted =
+        p != NULL && (p->has_responses || p->publish.allow.count > 0 || p->publish.deny.count > 0 ||
+                      p->subscribe.allow.count > 0 || p->subscribe.deny.count > 0);
+    token_unref(t);
+    leaf_forget_key(d);
+    return restricted;
+}
+
+/* Restrictions may silently keep JetStream's API or its Raft traffic from crossing, so the log names them. */
+static void log_restrictions(struct leaf_dial *d)
+{
+    const struct leaf_remote *r = &d->remote;
+    const struct account *account = accounts_system(accounts_now(d->terms.accounts));
+    bool system = account != NULL && slice_eq(account->name, r->account);
+    if (system && r->deny_exports.count > 0)
+        log_inf(d->terms.log, "Remote for System Account uses restricted export permissions");
+    if (system && r->deny_imports.count > 0)
+        log_inf(d->terms.log, "Remote for System Account uses restricted import permissions");
+    if (r->creds.len == 0 || !has_restricted_user(d))
+        return;
+    log_inf(d->terms.log,
+            "LeafNode Remote for %s%.*s uses credentials file \"%.*s\" with restricted permissions",
+            system ? "System Account" : "Account ", system ? 0 : (int)r->account.len,
+            (const char *)slice_ptr(r->account), LOG_SLICE(r->creds));
+}
+
 static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
 {
     struct leaf_dial *d = calloc(1, sizeof *d);
@@ -128,6 +163,7 @@ static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
                             .timeout = from->dial_timeout > 0 ? from->dial_timeout : n->dialling.timeout};
     if (d->remote.proxy.host.len > 0)
         d->dial.through = &d->remote.proxy;
+    log_restrictions(d);
     d->next = n->dials;
     n->dials = d;
     dial_begin(&d->dial);
