@@ -87,6 +87,7 @@ void catchup_feed_free(struct catchup_feed *);
 bool catchup_feed_turn(struct catchup_feed *, int64_t now, bool *more);
 /* When to call catchup_feed_turn at the latest. */
 int64_t catchup_feed_at(const struct catchup_feed *);
+void catchup_feed_clock_stepped(struct catchup_feed *, int64_t step);
 /* An answer; false: it was not for this one. */
 bool catchup_feed_answer(struct catchup_feed *, slice subject, slice body, int64_t now);
 slice catchup_feed_peer(const struct catchup_feed *);

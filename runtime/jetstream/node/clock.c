@@ -1,5 +1,7 @@
 #include "jetstream/node/clock.h"
 
+#include "jetstream/cluster/clock_step.h"
+#include "jetstream/node/consumer_replica.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/stream/clock_step.h"
 
@@ -39,6 +41,10 @@ static void move_deadlines(struct hosted_stream *h, int64_t step)
     }
     stream_clock_stepped(h->engine, step, js_shard_now(h->shard));
     hosted_source_clock_stepped(h, step);
+    if (h->replica != NULL)
+        replica_clock_stepped(h, step);
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+        consumer_group_clock_stepped(consumer_replica_engine(r), step);
     h->ids_due += h->ids_due != 0 ? step : 0;
     h->schedules_due += h->schedules_due != 0 ? step : 0;
     hosted_stream_wake(h); /* its turn arms the timer for times of day again */

@@ -22,5 +22,7 @@ void js_clock_follow(struct js_shard *);
 
 /* hosted_source.c: moves the deadlines of a stream's mirror or sources. */
 void hosted_source_clock_stepped(struct hosted_stream *, int64_t step);
+/* replica.c: the same for a stream that has a replica. */
+void replica_clock_stepped(struct hosted_stream *, int64_t step);
 
 #endif

@@ -165,6 +165,8 @@ bool hosted_source_update(struct hosted_stream *, int64_t now);
 /* Call fn when its origins keep messages for it, or can not now; after a second at the latest. Until then an
  * origin may throw away what nobody else wants. One at a time waits, others are told at once. */
 void hosted_source_when_asked(struct hosted_stream *, void (*fn)(void *ctx), void *ctx);
+/* The same as a question, for a leader. After false, the stream gets a turn when the answer changes. */
+bool hosted_source_has_asked(struct hosted_stream *);
 /* The values of `mirror` and `sources` in its info; nothing where it has none. */
 void hosted_source_write(struct hosted_stream *, struct codec_out *mirror, struct codec_out *sources);
 /* Makes a follower track the positions of the sources that it has now. Returns false on allocation failure.

@@ -20,6 +20,7 @@
 #define ORIGIN        "origin.db"
 #define IDENTITY_MAX  64
 #define ASKED_MAX     INT64_C(1000000000)   /* ns */
+#define YOUNG         INT64_C(5000000000)   /* ns: a stream of that age was just created, not restarted */
 #define SAVED_EVERY   INT64_C(120000000000) /* ns */
 
 struct hosted_source {
@@ -38,7 +39,9 @@ struct hosted_source {
     void (*asked)(void *ctx); /* who waits for the answers of the origins; NULL: nobody */
     void *asked_ctx;
     struct net_timer patience;
-    struct net_task last; /* its memory goes */
+    int64_t configured;    /* monotonic: when its origins last changed */
+    struct net_timer poll; /* for hosted_source_has_asked */
+    struct net_task last;  /* its memory goes */
     struct epoch_node dead;
 };
 
@@ -286,7 +289,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .account = h->account->name,
                                        .domain = h->shard->node->options.domain,
                                        .mirrored = slice_make(s->identity, s->identity_len),
-                                       .at_once = h->fresh,
+                                       .at_once = h->fresh || now - stream_created(h->engine) < YOUNG,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
                                                 .subscribe = subscribe,
@@ -298,6 +301,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     read_positions(h, &positions);
     stream_lend_sources(h->engine, buf_view(&positions));
     s->saved = now;
+    s->configured = h->shard->loop->now;
     s->engine = sourcing_new(&o, now);
     buf_free(&positions);
     return s;
@@ -313,9 +317,27 @@ static void tell_asked(void *ctx)
         fn(s->asked_ctx);
 }
 
+/* An update may just have given the stream its first source. */
+static struct hosted_source *started(struct hosted_stream *h)
+{
+    if (h->source == NULL && atomic_load(&h->leads))
+        hosted_source_turn(h, js_shard_now(h->shard));
+    return h->source;
+}
+
+bool hosted_source_has_asked(struct hosted_stream *h)
+{
+    struct hosted_source *s = started(h);
+    struct net_loop *l = h->shard->loop;
+    if (s == NULL || s->engine == NULL || sourcing_settled(s->engine) || l->now - s->configured >= ASKED_MAX)
+        return true;
+    net_arm(l, &s->poll, s->configured + ASKED_MAX, on_time, s);
+    return false;
+}
+
 void hosted_source_when_asked(struct hosted_stream *h, void (*fn)(void *ctx), void *ctx)
 {
-    struct hosted_source *s = h->source;
+    struct hosted_source *s = started(h);
     if (s == NULL || s->engine == NULL || s->asked != NULL || sourcing_settled(s->engine)) {
         fn(ctx);
         return;
@@ -354,6 +376,7 @@ bool hosted_source_update(struct hosted_stream *h, int64_t now)
         return true;
     if (!c->has_mirror || !c->mirror_direct)
         stand_back(s);
+    s->configured = h->shard->loop->now;
     return sourcing_update(s->engine, now);
 }
 
@@ -414,5 +437,6 @@ void hosted_source_close(struct hosted_stream *h)
     free(s->subs);
     net_disarm(h->shard->loop, &s->timer);
     net_disarm(h->shard->loop, &s->patience);
+    net_disarm(h->shard->loop, &s->poll);
     letterbox_close(&s->box, box_gone);
 }

@@ -1,5 +1,7 @@
 #include "jetstream/node/replica.h"
 
+#include "jetstream/cluster/clock_step.h"
+#include "jetstream/node/clock.h"
 #include "jetstream/cluster/stream_group.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered.h"
@@ -374,7 +376,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     stream_group_status(r->engine, &s);
     follow_lead(r, s.leads && !s.broken && (r->leads || config_watch_lets_lead(&r->watch, h, r->engine)),
                 now);
-    if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine))
+    if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
         js_waiters_tell(&r->told);
     reads_turn(&r->reads, now);
     int64_t at = waits ? r->patience : stream_group_at(r->engine);
@@ -384,6 +386,15 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         net_disarm(h->shard->loop, &r->timer);
     else
         js_shard_arm(h->shard, &r->timer, at, on_time, r);
+}
+
+void replica_clock_stepped(struct hosted_stream *h, int64_t step)
+{
+    struct replica *r = h->replica;
+    r->patience += step;
+    r->reads.point.again += step;
+    if (r->engine != NULL)
+        stream_group_clock_stepped(r->engine, step);
 }
 
 void replica_updated(struct replica *r, uint64_t meta_index)
@@ -399,7 +410,7 @@ bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
 void replica_tell(struct hosted_stream *h, struct js_waiter *a)
 {
     struct replica *r = h->replica;
-    if (r->leads && stream_group_is_configured(r->engine))
+    if (r->leads && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
         js_waiter_tell(a);
     else if (!r->leads && js_group_is_led_elsewhere(r->group))
         js_waiter_free(a); /* that one answers */
