@@ -29,7 +29,12 @@ struct consumer_store_options {
     struct consumer_policy policy;
     bool sync;
     bool logged; /* a log has the state, too: one that can not be read is none */
-    bool brief;  /* it ends when nobody uses it: a new one is not synced, and a power cut may take it */
+    /* A power cut may tear o.dat, which is not synced. With `salvage` such a state opens as that of a
+     * consumer that has delivered nothing, and `why` says so. A state of an unknown version is still refused.
+     */
+    bool salvage;
+    bool sync_start; /* sync the first state: the start cannot be chosen again later */
+    bool brief;      /* it ends when nobody uses it: a new one is not synced, and a power cut may take it */
 };
 
 /* `why` gets the Go server's words for a STORE_BAD_STATE, valid until the next call of this

@@ -68,6 +68,10 @@ foreach(function consumer_purged consumer_removed consumer_state_decode)
     target_link_options(test_history_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# A consumer after a power cut.
+midge_warnings_for(test_consumer_power_cut.c)
+midge_test(test_consumer_power_cut test_consumer_power_cut.c)
+
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)
 midge_test(test_consumer_growth test_consumer_growth.c)

@@ -236,6 +236,8 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 static void go_on(struct consumer *c, int64_t now)
 {
     c->next = state_of(c)->delivered.stream + 1;
+    if (c->next < c->config.opt_start_seq) /* a power cut has taken its state */
+        c->next = c->config.opt_start_seq;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
     if (state_of(c)->delivered_at != 0) /* under the previous leader */

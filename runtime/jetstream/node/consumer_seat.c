@@ -13,6 +13,13 @@ static bool in_memory(const struct hosted_stream *s, const struct consumer_confi
     return config->mem_storage || stream_config(s->engine)->storage == STORE_MEMORY;
 }
 
+/* These policies would choose a later start, and so skip messages, if they had to choose again. */
+static bool starts_at_the_end(const struct consumer_config *config)
+{
+    return config->deliver_policy == DELIVER_NEW || config->deliver_policy == DELIVER_LAST ||
+           config->deliver_policy == DELIVER_LAST_PER_SUBJECT;
+}
+
 bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice name,
                         const struct consumer_config *config, int64_t created, struct js_failure *why)
 {
@@ -25,6 +32,8 @@ bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice 
         .meta = codec_out_slice(&meta),
         .keys = s->shard->node->options.keys,
         .logged = c->logged,
+        .salvage = true,
+        .sync_start = !c->logged && config->durable_name.len > 0 && starts_at_the_end(config),
         .brief = config->durable_name.len == 0,
         .policy = {config->ack_policy, config->max_deliver > 0 ? (uint64_t)config->max_deliver : 0}};
     o.keys.info = s->account->name;
@@ -38,6 +47,10 @@ bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice 
     }
     enum store_rc rc = codec_out_ok(&meta) ? consumer_store_open(&o, &c->state, reason) : STORE_NO_MEMORY;
     free(meta.ptr);
+    if (rc == STORE_OK && reason[0] != '\0')
+        log_wrn(s->shard->node->options.log,
+                "JetStream consumer '%.*s > %s > %.*s' has a %s and delivers the stream's messages again",
+                LOG_SLICE(s->account->name), s->name, LOG_SLICE(name), reason);
     if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
         rc = js_refill_consumer(s, name, c->state);
     if (rc != STORE_OK)

@@ -80,7 +80,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
         t = version == 1 ? wrap_add(t, base) : wrap_sub(base, t);
         e->b = (int64_t)((uint64_t)t * (uint64_t)SECOND);
     }
-    return true;
+    return s->pending.count == count; /* a zeroed sector reads as one sequence many times */
 }
 
 /* Drops entries without a count and those that are cut off, as the Go server does. Unlike that server it
@@ -141,7 +141,7 @@ enum store_rc consumer_state_decode(struct consumer_state *s, slice bytes, char 
     }
     if (!r.bad && magic == MAGIC && decode_body(s, &r, version))
         return STORE_OK;
-    snprintf(text, cap, "corrupt state file");
+    snprintf(text, cap, CONSUMER_STATE_CORRUPT);
     consumer_state_free(s);
     return STORE_BAD_STATE;
 }

@@ -75,6 +75,7 @@ bool consumer_state_reconcile(struct consumer_state *, uint64_t last);
 
 /* o.dat version 2 at the end of `out`, with `now` as time of writing. out->failed without memory. */
 void consumer_state_encode(const struct consumer_state *, int64_t now, struct byte_buf *out);
+#define CONSUMER_STATE_CORRUPT "corrupt state file"
 /* Into an empty state. STORE_BAD_STATE: `text` says why ("corrupt state file", "unsupported version: N"); no
  * bytes at all are the state of a new consumer. */
 enum store_rc consumer_state_decode(struct consumer_state *, slice bytes, char *text, size_t cap);

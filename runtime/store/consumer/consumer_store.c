@@ -25,6 +25,7 @@ struct consumer_store {
     struct consumer_policy policy;
     bool sync;
     bool brief;
+    bool sync_start;
     bool encrypted;
     struct crypt_key key;
     struct consumer_state state;
@@ -104,7 +105,7 @@ static void take_back(struct consumer_store *c)
 }
 
 /* At once, by this thread. */
-static enum store_rc write_state(struct consumer_store *c, int64_t now)
+static enum store_rc write_state_as(struct consumer_store *c, bool sync, int64_t now)
 {
     struct byte_buf bytes = {0};
     if (c->dir == NULL) {
@@ -114,14 +115,19 @@ static enum store_rc write_state(struct consumer_store *c, int64_t now)
     take_back(c);
     enum store_rc rc = encode(c, now, &bytes);
     if (rc == STORE_OK)
-        rc = c->sync ? files_write(c->host.disk, c->path, buf_view(&bytes), c->dir)
-                     : files_replace(c->host.disk, c->path, buf_view(&bytes));
+        rc = sync ? files_write(c->host.disk, c->path, buf_view(&bytes), c->dir)
+                  : files_replace(c->host.disk, c->path, buf_view(&bytes));
     c->dirty = rc != STORE_OK;
     c->found &= rc != STORE_OK;
     c->tried_at = now;
     c->write.rc = STORE_OK;
     buf_free(&bytes);
     return rc;
+}
+
+static enum store_rc write_state(struct consumer_store *c, int64_t now)
+{
+    return write_state_as(c, c->sync, now);
 }
 
 /* By the storage. */
@@ -214,7 +220,7 @@ static enum store_rc load_state(struct consumer_store *c, char why[64])
     struct byte_buf plain = {0};
     enum store_rc rc = read_state(c, &plain);
     if (rc == STORE_BAD_STATE)
-        snprintf(why, 64, "corrupt state file");
+        snprintf(why, 64, CONSUMER_STATE_CORRUPT);
     if (rc == STORE_OK) {
         rc = consumer_state_decode(&c->state, buf_view(&plain), why, 64);
         c->loaded = c->found = rc == STORE_OK;
@@ -276,6 +282,7 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     c->policy = o->policy;
     c->sync = o->sync;
     c->brief = o->brief;
+    c->sync_start = o->sync_start;
     c->keys = o->keys;
     c->tried_at = STORE_TIME_NONE;
     c->stream = copy_slice(o->stream);
@@ -294,6 +301,11 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
             rc = load_state(c, why);
         if (rc == STORE_BAD_STATE && o->logged) {
             consumer_state_free(&c->state);
+            why[0] = 0;
+            rc = STORE_OK;
+        }
+        if (rc == STORE_BAD_STATE && o->salvage && strcmp(why, CONSUMER_STATE_CORRUPT) == 0) {
+            c->loaded = c->dirty = true;
             rc = STORE_OK;
         }
     }
@@ -404,9 +416,10 @@ enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_st
 
 enum store_rc consumer_store_reset(struct consumer_store *c, uint64_t start, int64_t now)
 {
+    bool sync = c->sync || (c->sync_start && !c->loaded);
     consumer_state_reset(&c->state, start);
     c->loaded = c->dirty = true;
-    return write_state(c, now);
+    return write_state_as(c, sync, now);
 }
 
 void consumer_store_raise(struct consumer_store *c, uint64_t start)
