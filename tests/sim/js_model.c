@@ -238,14 +238,13 @@ enum model_outcome model_publish(struct model_stream *s, struct model_msg m, uns
     return MODEL_STORED;
 }
 
-void model_copy(struct model_stream *s, const struct model_stream *origin, unsigned filter, bool mirror,
-                unsigned *position)
+void model_copy(struct model_stream *s, struct model_stream *origin, struct model_consumer *c, bool mirror)
 {
-    while (*position < origin->last) {
-        struct model_msg m = origin->msgs[++*position];
+    for (unsigned seq; (seq = model_next(origin, c)) != 0;) {
+        struct model_msg m = origin->msgs[seq];
         m.born = mirror ? m.born : s->now;
-        if (model_matches(origin, *position, filter))
-            append(s, m, mirror ? *position : s->last + 1);
+        append(s, m, mirror ? seq : s->last + 1);
+        model_deliver(origin, c, seq);
     }
 }
 

@@ -17,7 +17,7 @@ enum {
     MODEL_SEQS = 200,
     MODEL_SUBJECTS = 6,
     MODEL_ALL = (1 << MODEL_SUBJECTS) - 1,
-    MODEL_CONSUMERS = 3,
+    MODEL_CONSUMERS = 5,
     MODEL_IDS = 4,
     MODEL_TTL_NEVER = 1000, /* the message outlives max_age, too */
 };
@@ -107,9 +107,9 @@ unsigned model_purge(struct model_stream *, unsigned filter, unsigned below, uns
 bool model_delete(struct model_stream *, unsigned seq);
 void model_update(struct model_stream *, struct model_stream_config);
 void model_tick(struct model_stream *);
-/* Copies the origin's matches after *position, which advances. A mirror keeps sequences and timestamps. */
-void model_copy(struct model_stream *, const struct model_stream *origin, unsigned filter, bool mirror,
-                unsigned *position);
+/* Copies what a consumer of the origin delivers, which has ack policy none. A mirror keeps sequences and
+ * timestamps. */
+void model_copy(struct model_stream *, struct model_stream *origin, struct model_consumer *, bool mirror);
 
 bool model_matches(const struct model_stream *, unsigned seq, unsigned filter); /* and is stored */
 unsigned model_count(const struct model_stream *, unsigned filter);

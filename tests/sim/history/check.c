@@ -32,7 +32,7 @@ void check_delivery(struct play *p, unsigned consumer, const struct delivery *d)
 
 void check_listeners(struct play *p)
 {
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++) {
+    for (unsigned i = 0; i < READERS; i++) {
         struct reader *r = &p->readers[i];
         struct delivery d;
         unsigned next;
@@ -148,17 +148,14 @@ static bool consumer_agrees(struct play *p, unsigned i, char why[TEXT_MAX])
     return agrees;
 }
 
-static bool copy_agrees(struct play *p, const char *name, struct copy *c, char why[TEXT_MAX])
+static bool copy_agrees(struct play *p, const char *name, const struct copy *c, char why[TEXT_MAX])
 {
-    if (!c->exists)
-        return true;
-    model_copy(&c->model, &p->stream, c->filter, c == &p->mirror, &c->position);
-    return stream_agrees(p, name, &c->model, why);
+    return !c->exists || stream_agrees(p, name, &c->model, why);
 }
 
 static bool all_agree(struct play *p, char why[TEXT_MAX])
 {
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++) {
+    for (unsigned i = 0; i < READERS; i++) {
         if (!consumer_agrees(p, i, why))
             return false;
     }
@@ -171,6 +168,10 @@ void check_state(struct play *p)
 {
     const struct history_target *t = p->target;
     char why[TEXT_MAX] = "";
+    if (p->mirror.exists)
+        model_copy(&p->mirror.model, &p->stream, p->mirror.feed, true);
+    if (p->source.exists)
+        model_copy(&p->source.model, &p->stream, p->source.feed, false);
     if (t->replicas > 1) /* lets followers apply the step, since they may lead a consumer or the next one */
         conn_sleep(p, 50 * MS);
     int64_t deadline = t->now(t->ctx) + t->timeout;
@@ -179,7 +180,7 @@ void check_state(struct play *p)
             fail(p, "%s", why);
         conn_sleep(p, pause);
     }
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++) {
+    for (unsigned i = 0; i < READERS; i++) {
         struct reader *r = &p->readers[i];
         if (r->head != r->tail)
             fail(p, "C%u also delivered %u", i, r->queue[r->head % QUEUE_MAX].seq);

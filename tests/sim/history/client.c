@@ -10,7 +10,7 @@ void conn_begin(struct play *p)
 {
     p->in_len = 0;
     conn_send(p, "SUB reply.* 1\r\n");
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++)
+    for (unsigned i = 0; i < READERS; i++)
         conn_send(p, "SUB fetch.%u %u\r\n", i, 10 + i);
 }
 
@@ -95,7 +95,7 @@ static bool receive(struct play *p, int64_t deadline)
         if (f.sid == 1)
             take_reply(p, &f);
         else
-            take_delivery(p, &p->readers[f.sid % 10 % MODEL_CONSUMERS], &f);
+            take_delivery(p, &p->readers[f.sid % 10 % READERS], &f);
     }
     p->in_len -= (size_t)(text - p->in);
     memmove(p->in, text, p->in_len);

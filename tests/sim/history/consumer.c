@@ -6,10 +6,10 @@
 /* Returns the number of a consumer that exists, or -1. */
 static int draw_consumer(struct play *p)
 {
-    unsigned from = draw(p, MODEL_CONSUMERS);
-    for (unsigned i = from; i < from + MODEL_CONSUMERS; i++) {
-        if (p->stream.consumers[i % MODEL_CONSUMERS].exists)
-            return (int)(i % MODEL_CONSUMERS);
+    unsigned from = draw(p, READERS);
+    for (unsigned i = from; i < from + READERS; i++) {
+        if (p->stream.consumers[i % READERS].exists)
+            return (int)(i % READERS);
     }
     return -1;
 }
@@ -49,7 +49,7 @@ static void unsubscribe(struct play *p, int i)
 
 void stop_listening(struct play *p)
 {
-    for (int i = 0; i < MODEL_CONSUMERS; i++)
+    for (int i = 0; i < READERS; i++)
         unsubscribe(p, i);
 }
 
@@ -244,8 +244,7 @@ static unsigned draw_max_ack_pending(struct play *p, const struct model_consumer
     return c->ack == MODEL_ACK_NONE || one_in(p, 2) ? 0 : 1 + draw(p, 5);
 }
 
-/* The consumers of a work queue must not share a subject. */
-static bool overlaps_in_work_queue(const struct play *p, int i, unsigned filter)
+bool overlaps_in_work_queue(const struct play *p, int i, unsigned filter)
 {
     bool overlaps = false;
     for (int k = 0; k < MODEL_CONSUMERS; k++)
@@ -301,7 +300,7 @@ void step_create_consumer(struct play *p)
     static const enum model_ack acks[] = {MODEL_ACK_EXPLICIT, MODEL_ACK_EXPLICIT,    MODEL_ACK_EXPLICIT,
                                           MODEL_ACK_EXPLICIT, MODEL_ACK_ALL,         MODEL_ACK_ALL,
                                           MODEL_ACK_NONE,     MODEL_ACK_FLOW_CONTROL};
-    int i = (int)draw(p, MODEL_CONSUMERS);
+    int i = (int)draw(p, READERS);
     struct reader *r = &p->readers[i];
     struct model_consumer_config c = {.filter = draw_filter(p, false)->set};
     if (p->stream.consumers[i].exists || overlaps_in_work_queue(p, i, c.filter))
@@ -446,7 +445,7 @@ static bool list_may_change(const struct play *p, int i)
 
 bool prepare_consumers_for_restart(struct play *p)
 {
-    for (int i = 0; i < MODEL_CONSUMERS; i++) {
+    for (int i = 0; i < READERS; i++) {
         const struct model_consumer *c = &p->stream.consumers[i];
         struct reader *r = &p->readers[i];
         if (c->exists && list_may_change(p, i))
@@ -463,7 +462,7 @@ bool prepare_consumers_for_restart(struct play *p)
     }
     stop_listening(p);
     check_state(p);
-    for (int i = 0; i < MODEL_CONSUMERS; i++)
+    for (int i = 0; i < READERS; i++)
         p->readers[i].flow[0] = '\0';
     return true;
 }

@@ -108,7 +108,7 @@ static const struct {
     {step_publish, 24}, {step_fetch, 14},  {step_ack, 22},          {step_create_consumer, 7},
     {step_batch, 4},    {step_listen, 3},  {step_reset, 3},         {step_update_consumer, 5},
     {step_purge, 5},    {step_delete, 4},  {step_update_stream, 3}, {step_delete_consumer, 1},
-    {step_tick, 4},     {step_restart, 3}, {step_add_copy, 2},
+    {step_tick, 4},     {step_restart, 3}, {step_add_copy, 2},      {step_change_leader, 3},
 };
 enum { KINDS = sizeof kinds / sizeof kinds[0], ALWAYS = 4 };
 

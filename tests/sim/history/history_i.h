@@ -16,6 +16,8 @@
 
 #define MS INT64_C(1000000)
 
+/* The model's consumers after those of the readers feed the mirror and the source. */
+enum { READERS = MODEL_CONSUMERS - 2 };
 enum { TEXT_MAX = 1024, QUEUE_MAX = 512 };
 
 /* A message or, with seq 0, a status that ends a pull request. */
@@ -43,7 +45,7 @@ struct reader {
 /* The mirror M or the sourcing stream O of the stream S. */
 struct copy {
     bool exists;
-    unsigned filter, position;
+    struct model_consumer *feed;
     struct model_stream model;
 };
 
@@ -54,7 +56,7 @@ struct play {
     char failure[TEXT_MAX];
 
     struct model_stream stream;
-    struct reader readers[MODEL_CONSUMERS];
+    struct reader readers[READERS];
     struct copy mirror, source;
     bool memory;
     bool uses_ids; /* excludes mirrors and sources, which have duplicate windows of their own */
@@ -142,6 +144,7 @@ void step_update_stream(struct play *);
 void step_add_copy(struct play *);
 void step_tick(struct play *);
 void step_restart(struct play *);
+void step_change_leader(struct play *);
 
 /* ---- consumer.c */
 void step_create_consumer(struct play *);
@@ -154,5 +157,7 @@ void step_reset(struct play *);
 void stop_listening(struct play *);
 /* Resolves what a restart is allowed to change. Returns false when the restart has to be left out. */
 bool prepare_consumers_for_restart(struct play *);
+/* The consumers of a work queue must not share a subject. */
+bool overlaps_in_work_queue(const struct play *, int consumer, unsigned filter);
 
 #endif

@@ -89,7 +89,7 @@ void delete_streams(struct play *p)
  * settling them are left out there: those that start in the future, and those with last_per_subject. */
 static bool may_have_interest_retention(const struct play *p)
 {
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++) {
+    for (unsigned i = 0; i < READERS; i++) {
         const struct model_consumer *c = &p->stream.consumers[i];
         if (c->config.deliver == MODEL_DELIVER_LAST_PER_SUBJECT ||
             c->records[p->stream.last + 1].state == MODEL_SKIPPED)
@@ -107,7 +107,7 @@ void step_update_stream(struct play *p)
         return;
     if (which < 4)
         draw_limit(p, &c, which);
-    else if (c.retention == MODEL_INTEREST)
+    else if (c.retention == MODEL_INTEREST && !has_copy(p))
         c.retention = MODEL_LIMITS;
     else if (c.retention == MODEL_LIMITS && may_have_interest_retention(p))
         c.retention = MODEL_INTEREST;
@@ -122,7 +122,10 @@ void step_add_copy(struct play *p)
     struct copy *c = mirror ? &p->mirror : &p->source;
     const struct filter *f = draw_filter(p, true);
     char body[TEXT_MAX] = "";
-    if (c->exists || p->uses_ids || p->stream.config.retention != MODEL_LIMITS)
+    int feed = READERS + mirror;
+    /* An origin that waits for acks frees a message a heartbeat later, which is too slow without ticks. */
+    bool slow = p->stream.config.retention != MODEL_LIMITS && (p->target->tick == 0 || p->target->reference);
+    if (c->exists || p->uses_ids || slow || overlaps_in_work_queue(p, feed, f->set))
         return;
     add_common(p, body, mirror ? "M" : "O");
     add(body, mirror ? ",\"mirror\":{\"name\":\"S\"" : ",\"sources\":[{\"name\":\"S\"");
@@ -134,7 +137,9 @@ void step_add_copy(struct play *p)
         conn_request(p, mirror ? "$JS.API.STREAM.CREATE.M" : "$JS.API.STREAM.CREATE.O", "", body);
     if (reply == NULL || strstr(reply, "did_create") == NULL)
         fail(p, "the copy was not created: %.300s", p->reply);
-    *c = (struct copy){.exists = true, .filter = f->set, .model.now = p->stream.now};
+    *c = (struct copy){.exists = true, .feed = &p->stream.consumers[feed], .model.now = p->stream.now};
+    model_create(&p->stream, c->feed,
+                 (struct model_consumer_config){.filter = f->set, .ack = MODEL_ACK_NONE});
 }
 
 /* ---- publishing ---- */
@@ -293,12 +298,21 @@ void step_tick(struct play *p)
     check_state(p);
 }
 
+/* A consumer looks at its timeouts up to 1.5 s after its start. */
+static void await_timeouts(struct play *p)
+{
+    unsigned due = 0;
+    for (unsigned i = 0; i < READERS; i++)
+        due += model_in_state(&p->stream.consumers[i], MODEL_DUE);
+    if (due > 0)
+        conn_sleep(p, 1600 * MS);
+}
+
 void step_restart(struct play *p)
 {
     const struct history_target *t = p->target;
     enum history_fault fault = t->reference || one_in(p, 3) ? HISTORY_STOP : HISTORY_KILL;
     unsigned dice = draw(p, 6);
-    bool any_due = false;
     if ((p->memory && t->replicas == 1) || !prepare_consumers_for_restart(p))
         return;
     /* A consumer writes its state at most every 100 ms. Operations on the stream get no such grace. */
@@ -315,8 +329,17 @@ void step_restart(struct play *p)
         if ((fault == HISTORY_KILL || t->reference) && !p->stream.msgs[seq].stored)
             p->id_unsure[p->stream.msgs[seq].id] = true;
     }
-    for (unsigned i = 0; i < MODEL_CONSUMERS; i++)
-        any_due |= model_in_state(&p->stream.consumers[i], MODEL_DUE) > 0;
-    if (any_due) /* a consumer looks at its timeouts up to 1.5 s after its start */
-        conn_sleep(p, 1600 * MS);
+    await_timeouts(p);
+}
+
+void step_change_leader(struct play *p)
+{
+    int consumer = (int)draw(p, READERS + 1) - 1;
+    if (p->target->replicas == 1 || !prepare_consumers_for_restart(p) ||
+        (consumer >= 0 && !p->stream.consumers[consumer].exists))
+        return;
+    conn_must(p, consumer < 0 ? "STREAM.LEADER.STEPDOWN" : "CONSUMER.LEADER.STEPDOWN", consumer, "");
+    conn_sleep(p, 1000 * MS);
+    check_state(p);
+    await_timeouts(p);
 }
