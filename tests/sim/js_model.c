@@ -217,7 +217,8 @@ static void append(struct model_stream *s, struct model_msg m, unsigned seq)
         abort();
     s->last = seq;
     s->msgs[seq] = m;
-    enforce_limits(s);
+    if (!m.more)
+        enforce_limits(s);
     if (m.rollup != MODEL_NO_ROLLUP)
         model_purge(s, m.rollup == MODEL_ROLLUP_ALL ? MODEL_ALL : 1u << m.subject, seq, 0);
 }

@@ -42,6 +42,7 @@ struct model_msg {
     unsigned ttl;
     enum model_rollup rollup;
     unsigned born; /* tick */
+    bool more;     /* its atomic batch goes on: limits wait for the last message */
 };
 
 enum model_deliver {

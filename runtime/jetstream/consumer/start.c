@@ -21,7 +21,8 @@ static enum store_rc last_of_each(struct consumer *c, const struct store_state *
     return rc;
 }
 
-/* Over all filters: the highest last match, or the lowest first one that is not below *start. */
+/* Over all filters: the highest last match, or the lowest first match if that is above *start. A filter
+ * with matches on both sides of *start leaves it where it is. */
 static enum store_rc match_at(struct consumer *c, const struct store_state *st, bool last, uint64_t *start)
 {
     const struct store_filter f = filter_of(c);
@@ -33,7 +34,7 @@ static enum store_rc match_at(struct consumer *c, const struct store_state *st, 
             return rc;
         if (match.msgs > 0 && last && match.last > found)
             found = match.last;
-        if (match.msgs > 0 && !last && match.first >= *start && match.first < found)
+        if (match.msgs > 0 && !last && match.last >= *start && match.first < found)
             found = match.first;
     }
     if (last || (found > *start && found < st->last))

@@ -280,7 +280,9 @@ static void draw_start(struct play *p, struct reader *r, struct model_consumer_c
     bool interest = s->config.retention == MODEL_INTEREST; /* see may_have_interest_retention */
     c->deliver = s->config.retention == MODEL_WORKQUEUE ? MODEL_DELIVER_ALL : (enum model_deliver)draw(p, 6);
     c->start_seq = draw_sequence(p);
+    bool go_skips = p->target->reference && filter_by_set(c->filter)->subjects[1] != NULL;
     if ((c->deliver == MODEL_DELIVER_LAST_PER_SUBJECT && interest) ||
+        (c->deliver == MODEL_DELIVER_BY_TIME && go_skips) ||
         (c->deliver == MODEL_DELIVER_BY_TIME && !read_start_time(p, r, c->start_seq)))
         c->deliver = MODEL_DELIVER_ALL;
     r->lasts_through = c->deliver == MODEL_DELIVER_LAST_PER_SUBJECT ? s->last : 0;

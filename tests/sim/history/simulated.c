@@ -1,8 +1,9 @@
-/* Simulated servers as the target of a history. */
+/* Simulated servers as the target of a history. SERVER_LOG=1 prints their logs. */
 #include "sim/history/history.h"
 
 #include "sim/sim_server.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define SECOND INT64_C(1000000000)
@@ -45,6 +46,8 @@ static void open_world(void *ctx, uint64_t seed)
     w->servers[0] = sim_server_with_disk(seed, loops, config_of(w, 0, text));
     for (unsigned i = 1; i < w->target.replicas; i++)
         w->servers[i] = sim_server_beside(w->servers[0], loops, config_of(w, i, text));
+    if (getenv("SERVER_LOG") != NULL)
+        sim_server_log(w->servers[0], stdout);
     connect_to(w, seed);
 }
 

@@ -222,7 +222,7 @@ void step_publish(struct play *p)
     }
 }
 
-/* An atomic batch has the effect of its messages, published one by one, with nothing in between. */
+/* The Go server enforces limits after each message of an atomic batch, midge after the last one. */
 void step_batch(struct play *p)
 {
     unsigned count = 2 + draw(p, BATCH_MAX - 1), name = p->payloads, got = 0, want = 0;
@@ -233,6 +233,7 @@ void step_batch(struct play *p)
         struct outgoing o = {.msg.subject = draw(p, MODEL_SUBJECTS)};
         add(o.headers, "Nats-Batch-Id: b%u\r\nNats-Batch-Sequence: %u\r\n%s", name, i,
             i == count ? "Nats-Batch-Commit: 1\r\n" : "");
+        o.msg.more = i < count && !p->target->reference;
         fill(p, &o);
         got = send_message(p, &o, &duplicate);
         (void)model_publish(&p->stream, o.msg, &want);
