@@ -57,6 +57,9 @@ if [[ $parts == *" simulations "* ]]; then
 fi
 if [[ $parts == *" faults "* ]]; then
     seconds=$((left / 8 < 15 ? 15 : left / 8))
+    campaign histories-midge env SERVER_UNDER_TEST="$build/midge" \
+        "$build/tests/differential_histories" "$first_seed" $((first_seed + minutes))
+    campaign histories-go "$build/tests/differential_histories" "$first_seed" $((first_seed + minutes))
     campaign raft-processes tests/raft_process/soak.sh "$seconds" "$first_seed"
     campaign cluster-processes env SERVER_UNDER_TEST="$build/midge" CERTS="$build/certs" \
         node tests/clients/faults.mjs "$seconds" "$first_seed"

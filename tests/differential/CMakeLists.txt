@@ -19,13 +19,11 @@ foreach(name client_lines permissions)
         ENVIRONMENT "SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge;LOOPS=2;COUNT=${count_${name}}")
 endforeach()
 
-# The histories of tests/sim/history/history.h, on the Go server and on midge.
+# The histories of tests/sim/history/history.h, on a real midge. The soak run plays them on the Go server too.
 midge_warnings_for(histories.c)
 add_executable(differential_histories histories.c)
 target_link_libraries(differential_histories PRIVATE midge-history)
 set_target_properties(differential_histories PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-add_test(NAME differential_histories COMMAND differential_histories WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME differential_histories_midge COMMAND differential_histories WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(differential_histories PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
 set_tests_properties(differential_histories_midge PROPERTIES TIMEOUT 300
     ENVIRONMENT "SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge")
