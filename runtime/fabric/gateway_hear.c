@@ -151,7 +151,10 @@ static void store(struct gateway *g, struct heard *h, const struct codec_fabric_
     char room[KEY_MAX], *longer;
     slice key = key_of(in, room, sizeof room, &longer);
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&g->subs, key);
-    if (gained && h->account == NULL)
+    /* Held interest serves the first local login. An account that only other clusters use is not fetched, as
+     * its JWT would then spread to every resolver, unless its interest comes near the bounds. */
+    if (gained && h->account == NULL &&
+        (h->held.bytes > HELD_ACCOUNT_MAX / 8 || g->held.bytes > HELD_TOTAL_MAX / 4))
         accounts_lookup(g->link.terms->accounts, in->account);
     if (gained && known == NULL && key.len > 0)
         add(g, h, make_sub(g, in->subject, in->queue, key));

@@ -1,5 +1,6 @@
 /* An account's limits hold for all servers together, so each tells the others how many connections it has. */
 #include "server/cull.h"
+#include "server/options.h"
 #include "server/system/system_i.h"
 
 #define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
@@ -8,21 +9,22 @@
  * the newcomer in closes it meanwhile. */
 #define GRACE INT64_C(1000000000)
 
-struct teller {
-    slice id;
+struct sender {
+    slice id, cluster;
 };
 
 struct told {
-    struct teller server;
+    struct sender server;
     bool has_server;
     slice account;
     int64_t clients, leafnodes;
 };
 
 static const struct codec_json_field server_rows[] = {
-    CODEC_JSON_FIELD(struct teller, id, "id", CODEC_JSON_T_STRING, 0)};
+    CODEC_JSON_FIELD(struct sender, id, "id", CODEC_JSON_T_STRING, 0),
+    CODEC_JSON_FIELD(struct sender, cluster, "cluster", CODEC_JSON_T_STRING, 0)};
 static const struct codec_json_table server_table =
-    CODEC_JSON_TABLE("server.ServerInfo", struct teller, server_rows);
+    CODEC_JSON_TABLE("server.ServerInfo", struct sender, server_rows);
 static const struct codec_json_field rows[] = {
     CODEC_JSON_FIELD_OBJECT(struct told, server, has_server, "server", 0, &server_table),
     CODEC_JSON_FIELD(struct told, account, "acc", CODEC_JSON_T_STRING, 0),
@@ -35,6 +37,15 @@ static void on_grace_over(void *ctx)
 {
     struct system *s = ctx;
     cull_accounts(s->config.host);
+}
+
+/* An account that is in use in this cluster is loaded before a login here needs its count. One that only
+ * other clusters use is not: its JWT would spread to every resolver. */
+static bool is_worth_loading(const struct system *s, const struct told *t)
+{
+    const struct options *o = client_settings(s->config.host)->owner;
+    return (t->clients > 0 || t->leafnodes > 0) &&
+           (o->gateway.name.len == 0 || slice_eq(t->server.cluster, o->gateway.name));
 }
 
 void elsewhere_told(struct system *s, const struct letter *l)
@@ -52,8 +63,8 @@ void elsewhere_told(struct system *s, const struct letter *l)
     if (slice_eq_str(t.server.id, s->config.info->identity->id))
         return;
     const struct accounts_ref *accounts = &s->config.host->accounts;
-    struct account *a = t.clients > 0 || t.leafnodes > 0 ? accounts_lookup(accounts, t.account)
-                                                         : accounts_find(accounts_now(accounts), t.account);
+    struct account *a = is_worth_loading(s, &t) ? accounts_lookup(accounts, t.account)
+                                                : accounts_find(accounts_now(accounts), t.account);
     if (a == NULL)
         return; /* system_accounts_changed asks again when it is loaded */
     account_set_place(a, t.server.id, t.clients, t.leafnodes, s->loop->now);
