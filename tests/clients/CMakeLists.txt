@@ -29,7 +29,7 @@ set_tests_properties(client_libnats client_libnats_js client_js client_js_backup
     FIXTURES_REQUIRED certs)
 
 # Operators, accounts and who lets their users in; features of streams on one server and on three.
-foreach(test callout accounts ocsp watching streams)
+foreach(test callout accounts ocsp watching streams guards rolling)
     add_test(NAME client_js_${test} COMMAND node tests/clients/${test}.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(client_js_${test} PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
         FIXTURES_REQUIRED certs)
