@@ -101,9 +101,11 @@ static int64_t leap_days_before(int64_t year)
 /* Month 13 is the next year's January. */
 static int64_t first_of_month(int64_t year, int32_t month)
 {
-    static const int before[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    return (year - 1970) * 365 + leap_days_before(year) - leap_days_before(1970) + before[month - 1] +
-           (month > 2 && is_leap(year));
+    static const int lengths[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    int64_t day = (year - 1970) * 365 + leap_days_before(year) - leap_days_before(1970);
+    for (int32_t m = 1; m < month && m <= 12; m++)
+        day += lengths[m - 1] + (m == 2 && is_leap(year));
+    return day;
 }
 
 static int64_t day_of(const struct zone_change *c, int64_t year)
