@@ -326,12 +326,11 @@ static bool may_answer(struct replica_reads *r, int64_t now)
 void reads_turn(struct replica_reads *r, int64_t now)
 {
     while (r->count > 0 && (r->due || may_answer(r, now))) {
+        hosted_stream_wake(r->stream); /* a batch goes on in the stream's next turn, and this one is over */
         answer_some(r, &r->asked, PIECE, now);
         r->due = r->asked.first != NULL;
-        if (r->due) {
-            hosted_stream_wake(r->stream);
+        if (r->due)
             return;
-        }
     }
     if (r->damaged)
         step_back(r, true);
