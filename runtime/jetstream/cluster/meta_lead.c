@@ -95,6 +95,24 @@ static slice choose_preferred(struct placement_scene *s, const struct peer_set *
     return online.count == 0 ? SLICE_EMPTY : online.ids[placement_chance(s, online.count)];
 }
 
+/* Fills `out` with the clusters that a stream without a placement may go to, the nearest first. A client of a
+ * cluster without JetStream may use any other, even if its server has not named them. */
+static void clusters_for(const struct placement_scene *scene, const struct client_info *client,
+                         struct peer_set *out)
+{
+    struct peer_set all = {0};
+    for (size_t i = 0; i < scene->count; i++) {
+        const struct js_peer *p = scene->members[i].peer;
+        if (p != NULL && p->cluster.len > 0)
+            peer_set_add(&all, p->cluster);
+    }
+    peer_set_add(out, client->cluster);
+    peer_set_add_all(out, &client->alternates);
+    for (size_t i = 0; i < all.count && client->alternates.count == 0 && !peer_set_has(&all, client->cluster);
+         i++)
+        peer_set_add(out, all.ids[i]);
+}
+
 /* In the wished cluster, or else in that of the client, or in the next best for it. */
 bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const struct stream_config *c,
                        const struct stream_assignment *old, struct group_draft *d, struct js_failure *f)
@@ -102,7 +120,7 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const st
     struct placement_scene *scene = &l->scene;
     const struct client_info *client = ask->client;
     bool fixed = c->has_placement && c->placement.cluster.len > 0;
-    size_t clusters = fixed ? 1 : 1 + client->alternates.count;
+    struct peer_set clusters = {0};
     struct placement_refusal why = {0};
     struct asset_count has[PEER_SET_MAX];
     struct placement_wish wish = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
@@ -111,10 +129,12 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const st
                                   .has = has,
                                   .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
     *d = (struct group_draft){.group = {.store = c->storage}};
-    for (size_t i = 0; i < clusters; i++) {
-        wish.cluster = fixed    ? c->placement.cluster
-                       : i == 0 ? client->cluster
-                                : client->alternates.items[i - 1];
+    if (fixed)
+        peer_set_add(&clusters, c->placement.cluster);
+    else
+        clusters_for(scene, client, &clusters);
+    for (size_t i = 0; i < clusters.count; i++) {
+        wish.cluster = clusters.ids[i];
         if (!placement_choose(scene, &wish, &d->peers, &why))
             continue;
         d->group.cluster = wish.cluster;
