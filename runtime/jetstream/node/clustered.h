@@ -151,6 +151,9 @@ void js_clustered_accounts_free(struct js_clustered *); /* after the loops have 
 
 /* The API's tasks in a cluster. */
 void js_clustered_task(void *node, struct js_task *);
+/* Completes an API task that ran on this server. A stream that is assigned but not open here is never
+ * reported as not found. */
+void js_clustered_task_done(struct js_clustered *, struct js_task *, const struct js_answer *);
 /* What members and leaders of groups tell the leader on $SYS.JSC.>. */
 void js_clustered_report(struct js_clustered *, slice subject, slice body);
 void js_clustered_result(struct js_clustered *, slice body); /* clustered_result.c: one of them */

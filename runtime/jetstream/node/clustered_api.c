@@ -60,6 +60,10 @@ enum api_part js_clustered_part(void *ctx, const struct asset_stream *s, const s
         return API_ABSENT;
     const struct js_account *account = js_account_find(c->node, s->account);
     struct hosted_stream *h = account == NULL ? NULL : names_get(&account->streams, s->name);
+    const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
+    if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))
+        return API_FOLLOWS; /* the table is still being read or caught up: the API does not know the stream
+                               yet */
     int64_t since = h == NULL ? 0 : atomic_load(&h->leaderless);
     size_t members = s->now->group.peers.count;
     if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2)) /* nor its consumers */

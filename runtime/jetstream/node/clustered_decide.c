@@ -195,6 +195,19 @@ void js_clustered_task(void *node, struct js_task *t)
     }
 }
 
+void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_answer *a)
+{
+    bool missing = a->failure != NULL && a->failure->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
+    const struct asset_stream *s =
+        missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
+    if (s == NULL || s->now == NULL)
+        answer(c, t, a);
+    else if (s->now->group.peers.count > 1)
+        answer(c, t, &(struct js_answer){.elsewhere = true}); /* another replica leads, or will */
+    else
+        refuse(c, t, JS_ERR_STREAM_OFFLINE);
+}
+
 /* ---- reports ---- */
 
 void js_clustered_report(struct js_clustered *c, slice subject, slice body)

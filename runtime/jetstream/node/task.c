@@ -84,6 +84,8 @@ static void tell(struct js_node *n, struct js_task *t, const struct js_answer *a
 {
     if (t->call == NULL)
         js_clustered_done(n, t, answer);
+    else if (n->clustered != NULL)
+        js_clustered_task_done(n->clustered, t, answer);
     else
         js_api_done(t, answer, env_wall_ns(n->options.env));
 }
