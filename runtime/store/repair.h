@@ -39,6 +39,9 @@ uint64_t store_trusted_first(struct store *);
 /* A peer has a message that this store lacks: it is damaged. */
 void store_repair_mark_damaged(struct store *);
 
+/* The sequences after the store's last, up to `last`, once existed here. The caller skips them next. */
+enum store_rc store_repair_mark_lost_tail(struct store *, uint64_t last);
+
 /* Fills `out` with up to `max` wanted ranges at or above `from`, ascending, and returns their number. With
  * `whole_blocks`, gaps inside one block are left out. Reads no file. */
 size_t store_repair_wanted(struct store *, uint64_t from, bool whole_blocks, struct store_range *out,

@@ -162,6 +162,35 @@ static void the_only_whole_replica_is_waited_for(void)
     rig_close(&rig);
 }
 
+/* After a crash without index.db the stores end earlier than the snapshots say, and no replica can serve a
+ * catch-up.
+ */
+static void an_end_that_all_replicas_lost_does_not_stop_the_stream(void)
+{
+    enum { IN_LAST_BLOCK = MESSAGES % 37, IN_BLOCK = 37 };
+    open_stream();
+    for (unsigned i = 0; i < 3; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < 3; i++) {
+        CU_ASSERT_EQUAL(
+            disk_unlink(sim_disk_base(sim_server_disk(rig.servers[i])), RIG_STREAM_DIR "/msgs/index.db"), 0);
+        CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, MESSAGES / IN_BLOCK, 0));
+        if (i > 0) /* only the first server has the block before it */
+            CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, MESSAGES / IN_BLOCK - 1, 0));
+    }
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(&rig, i);
+    for (unsigned n = MESSAGES - IN_LAST_BLOCK + 1; n <= MESSAGES; n++)
+        present[n] = false;
+    for (unsigned i = 0; i < 3; i++) {
+        CU_ASSERT(rig_await_monitor(&rig, i, "JSZ", "\"lost\":4,"));
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES - IN_LAST_BLOCK));
+    }
+    CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, SIZE));
+    check_messages(1, MESSAGES + 1);
+    rig_close(&rig);
+}
+
 static void remove_stream_files(unsigned server)
 {
     struct sim_disk *disk = sim_server_disk(rig.servers[server]);
@@ -210,6 +239,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_read_that_finds_damage_gets_its_message),
     UNIT_TEST(a_loss_on_all_replicas_is_reported_and_the_stream_goes_on),
     UNIT_TEST(the_only_whole_replica_is_waited_for),
+    UNIT_TEST(an_end_that_all_replicas_lost_does_not_stop_the_stream),
     UNIT_TEST(a_hole_does_not_spread_to_an_empty_replica),
     UNIT_TEST(all_files_of_a_large_stream_come_back),
 };

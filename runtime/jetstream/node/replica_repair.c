@@ -1,5 +1,6 @@
 #include "jetstream/node/replica_repair.h"
 
+#include "jetstream/cluster/stream_group_lost.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/replica.h"
 #include "jetstream/stream/restored.h"
@@ -7,6 +8,7 @@
 
 #include <stdio.h>
 
+#define CATCHUP_STUCK    (20 * RAFT_S)
 #define SCRUB_FIRST      (5 * RAFT_S) /* after the stream was opened */
 #define SCRUB_PAUSE_MIN  (30 * RAFT_S)
 #define SCRUB_PAUSE_MAX  (INT64_C(86400) * RAFT_S)
@@ -194,6 +196,34 @@ bool replica_repair_before(struct replica_repair *r)
     return repair_holds_log(r->engine);
 }
 
+static bool are_all_online(const struct replica_repair *r, const struct repair_view *v)
+{
+    for (size_t i = 0; i < v->member_count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), v->members[i]);
+        if (p == NULL || !p->online)
+            return false;
+    }
+    return true;
+}
+
+/* Without a leader any replica that has the messages serves a catch-up. If none does, none has them all. The
+ * catch-up's own retries bring the turns. */
+static void end_stuck_catchup(struct replica_repair *r, const struct repair_view *v)
+{
+    struct store_state st;
+    if (!r->was_catching_up || v->leader != 0 || !are_all_online(r, v)) {
+        r->stuck_since = 0;
+        return;
+    }
+    store_state(store_of(r), &st);
+    if (r->stuck_since == 0 || st.last != r->stuck_at) {
+        r->stuck_since = v->now;
+        r->stuck_at = st.last;
+    } else if (v->now - r->stuck_since >= CATCHUP_STUCK) {
+        stream_group_abandon_catchup(r->reads->engine, v->wall);
+    }
+}
+
 static void on_time(void *ctx)
 {
     struct replica_repair *r = ctx;
@@ -208,6 +238,7 @@ void replica_repair_after(struct replica_repair *r)
         return;
     bool held = repair_holds_log(r->engine);
     const struct repair_view v = look(r);
+    end_stuck_catchup(r, &v);
     int64_t at = repair_turn(r->engine, &v);
     set_guard(r);
     pass_on_election(r);

@@ -22,6 +22,8 @@ struct replica_repair {
     uint64_t won_term;   /* an election that the stream has not been told of; 0: none */
     uint64_t current_at; /* the store reflects no entry above this index; 0: not known yet */
     bool was_catching_up;
+    int64_t stuck_since; /* it catches up, all members are online, and nobody leads; 0: it is not so */
+    uint64_t stuck_at;   /* the store's last sequence then */
     struct net_timer timer;
     int64_t timer_at;
     struct net_timer scrub;

@@ -164,6 +164,15 @@ void store_repair_mark_damaged(struct store *s)
     file_of(s)->repair.damaged = true;
 }
 
+enum store_rc store_repair_mark_lost_tail(struct store *s, uint64_t last)
+{
+    struct file_store *fs = file_of(s);
+    assert(last > fs->last);
+    enum store_rc rc = fs_repair_note_lost_tail(fs, last);
+    list_lost_tail(fs);
+    return rc;
+}
+
 /* ---- what is wanted ---- */
 
 /* The first gap at or above `from`; its first is above the store's last when there is none. */
