@@ -201,6 +201,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .expected = servers_expected(o),
                        .max_ha_assets = js->limits.max_ha_assets,
                        .unique_tag = js->unique_tag,
+                       .no_stale_reads = !js->stale_reads,
                        .meta_entries = js->meta_compact,
                        .meta_bytes = js->meta_compact_size,
                        .tells_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),

@@ -156,6 +156,7 @@ struct opt_jetstream {
     int64_t max_catchup, max_buffered_size, max_buffered_msgs, request_queue, info_queue; /* 0: the default */
     int64_t max_concurrent_io, meta_compact, meta_compact_size;
     bool meta_compact_sync;
+    bool stale_reads;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------

@@ -168,8 +168,8 @@ static void a_replica_whose_store_failed_is_opened_again(void)
     sim_disk_fail(disk, (struct sim_disk_rule){
                             .ops = SIM_OP(SIM_WRITE), .path = "*/streams/S/msgs/*", .error = -ENOSPC});
     CU_ASSERT(rig_publish(&rig, 0, 1, 300, 1, 2000));
-    rig_run(&rig, 10 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 2, "HEALTHZ"), "\"status\":\"ok\""));
+    CU_ASSERT(rig_await_monitor(&rig, 2, "HEALTHZ", "write"));
+    rig_run(&rig, 10 * RIG_SECOND); /* each reopening holds the messages again, until its next write fails */
     sim_disk_heal(disk);
     CU_ASSERT(rig_await_copy(&rig, 2, 300));
     rig_kill(&rig, 1);

@@ -182,9 +182,9 @@ static void without_a_leader_there_is_an_answer_in_the_end(void)
     for (unsigned i = 0; i < 2 * READ_PATIENCE; i++) /* he is silent, and nobody else leads */
         CU_ASSERT_EQUAL(later(&t), READ_WAIT);
     t.scene.leader = 0;
-    CU_ASSERT_EQUAL(later(&t), READ_NOW);
+    CU_ASSERT_EQUAL(later(&t), READ_STALE);
     asked(&t);
-    CU_ASSERT_EQUAL(turn(&t), READ_NOW); /* and the next at once */
+    CU_ASSERT_EQUAL(turn(&t), READ_STALE); /* and the next at once */
     CU_ASSERT_EQUAL(asked(&t), 0);
     t.scene.leader = 3;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);

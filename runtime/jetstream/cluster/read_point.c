@@ -104,7 +104,7 @@ static void ask(struct read_point *p, const struct read_link *link, const struct
 static enum read_verdict end(struct read_point *p)
 {
     read_point_forget(p);
-    return READ_NOW;
+    return p->blind ? READ_STALE : READ_NOW;
 }
 
 /* The time for an answer is over. */

@@ -12,7 +12,7 @@
  * and only its last answer is one to the last question.
  *
  * Without a leader nobody can tell. Then a replica waits for READ_PATIENCE questions, and from there on it
- * answers with what it has until somebody leads again.
+ * reports READ_STALE until somebody leads again.
  *
  * An engine without I/O. Owner thread: that of the stream. Times: nanoseconds of the Unix epoch. */
 #ifndef JETSTREAM_CLUSTER_READ_POINT_H
@@ -70,8 +70,9 @@ struct read_point {
 
 enum read_verdict {
     READ_WAIT,
-    READ_NOW,  /* all who waited when the question was asked get their answer, from what is here now */
-    READ_LATE, /* the same as wait, but it will be long */
+    READ_NOW,   /* all who waited when the question was asked get their answer, from what is here now */
+    READ_STALE, /* the same, but nobody leads, and what is here may be old */
+    READ_LATE,  /* the same as wait, but it will be long */
 };
 
 /* Somebody waits. Asks when no question is under way. */

@@ -4,6 +4,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/consumer_replica.h"
+#include "jetstream/node/replica_reads.h"
 #include "jetstream/node/transfer.h"
 #include "jetstream/node/view.h"
 #include "jetstream/node/zones.h"
@@ -108,10 +109,16 @@ static slice direct_subject(const struct hosted_stream *h, slice subject)
     return subject.len > skip ? slice_from(subject, skip) : SLICE_EMPTY;
 }
 
-void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+void hosted_stream_get_as(struct hosted_stream *h, const struct stream_message *m,
+                          enum get_freshness freshness, int64_t now)
 {
     slice subject = direct_subject(h, m->subject);
-    stream_direct_get(h->engine, m, subject.len > 0 ? &subject : NULL, now);
+    stream_direct_get_as(h->engine, m, subject.len > 0 ? &subject : NULL, freshness, now);
+}
+
+void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    hosted_stream_get_as(h, m, GET_CURRENT, now);
 }
 
 static bool read_letter(struct letterbox *box, const struct letter *l)

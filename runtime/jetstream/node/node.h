@@ -30,9 +30,10 @@ struct js_node_clustering {
     /* The table of streams takes the place of its log each minute when that has more entries or bytes than
      * these; 0 and 0: always. */
     int64_t meta_entries, meta_bytes;
-    bool tells_sources; /* feature flag js_snapshot_sources */
-    bool no_ranges;     /* feature flag js_raft_delete_range is off: older servers are there */
-    bool has_hub;       /* whose JetStream this server may belong to */
+    bool tells_sources;  /* feature flag js_snapshot_sources */
+    bool no_ranges;      /* feature flag js_raft_delete_range is off: older servers are there */
+    bool no_stale_reads; /* a replica without a leader refuses reads */
+    bool has_hub;        /* whose JetStream this server may belong to */
     /* [any loop] Is there a way to another server? */
     bool (*connected)(void *ctx);
     void *ctx;

@@ -460,6 +460,14 @@ bool replica_ask(struct hosted_stream *h, const struct stream_message *m,
     return true;
 }
 
+void replica_confirm(struct hosted_stream *h, void (*then)(void *ctx, bool current), void *ctx)
+{
+    struct replica *r = h->replica;
+    bool alone = r == NULL || r->group == NULL || r->alone;
+    if (alone || !reads_confirm(&r->reads, then, ctx))
+        then(ctx, alone);
+}
+
 bool replica_is_behind(const struct replica *r)
 {
     return r != NULL && r->reads.behind;

@@ -114,6 +114,9 @@ bool replica_get(struct hosted_stream *, const struct stream_message *);
  * room to wait: answer now. */
 bool replica_ask(struct hosted_stream *, const struct stream_message *,
                  void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now));
+/* For a read that only the leader answers, which may have been replaced without knowing it: see
+ * reads_confirm. */
+void replica_confirm(struct hosted_stream *, void (*then)(void *ctx, bool current), void *ctx);
 /* Others answer them for it. NULL never is. */
 bool replica_is_behind(const struct replica *);
 /* As leader: through the log, which answers. false: not now. */

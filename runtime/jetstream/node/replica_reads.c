@@ -22,6 +22,8 @@ enum {
 struct held_get {
     struct held_get *next;
     void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now);
+    void (*confirmed)(void *ctx, bool current); /* in place of `answer` */
+    void *ctx;
     struct stream_message message; /* into the bytes */
     size_t len;
     uint8_t bytes[];
@@ -53,6 +55,7 @@ bool reads_take(struct replica_reads *r, const struct stream_message *m,
     uint8_t *at = g->bytes;
     g->len = len;
     g->answer = answer;
+    g->confirmed = NULL;
     g->message = (struct stream_message){.subject = keep(&at, m->subject),
                                          .reply = keep(&at, m->reply),
                                          .hdr = keep(&at, m->hdr),
@@ -60,6 +63,15 @@ bool reads_take(struct replica_reads *r, const struct stream_message *m,
     append(&r->later, g);
     r->count++;
     r->bytes += len;
+    return true;
+}
+
+bool reads_confirm(struct replica_reads *r, void (*then)(void *ctx, bool current), void *ctx)
+{
+    if (!reads_take(r, &(struct stream_message){.subject = SLICE_EMPTY}, NULL))
+        return false;
+    r->later.last->confirmed = then;
+    r->later.last->ctx = ctx;
     return true;
 }
 
@@ -76,7 +88,12 @@ static void answer_some(struct replica_reads *r, struct held_gets *list, size_t 
 {
     while (list->first != NULL && count-- > 0) {
         struct held_get *g = list->first;
-        g->answer(r->stream, &g->message, now);
+        if (g->confirmed != NULL)
+            g->confirmed(g->ctx, !r->stale);
+        else if (r->stale && g->answer == hosted_stream_get)
+            hosted_stream_get_as(r->stream, &g->message, GET_STALE, now);
+        else
+            g->answer(r->stream, &g->message, now);
         drop_first(r, list);
     }
 }
@@ -267,7 +284,7 @@ static void step_back(struct replica_reads *r, bool on)
 
 /* Hands the waiting direct gets to the other replicas. What only this one can answer stays, and so does a get
  * while no other replica listens. */
-static void pass_on_list(struct replica_reads *r, struct held_gets *list)
+static void pass_on_list(struct replica_reads *r, struct held_gets *list, bool refuse)
 {
     struct held_gets rest = *list;
     *list = (struct held_gets){NULL, NULL};
@@ -275,8 +292,15 @@ static void pass_on_list(struct replica_reads *r, struct held_gets *list)
         struct held_get *g = rest.first;
         const struct stream_message *m = &g->message;
         const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
-        if (g->answer == hosted_stream_get &&
-            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES) {
+        bool is_get = g->answer == hosted_stream_get;
+        if (refuse && g->confirmed != NULL) {
+            g->confirmed(g->ctx, false);
+            drop_first(r, &rest);
+            continue;
+        }
+        if (is_get && refuse)
+            hosted_stream_get_as(r->stream, m, GET_REFUSED, js_shard_now(r->stream->shard));
+        if (is_get && (refuse || js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES)) {
             drop_first(r, &rest);
             continue;
         }
@@ -288,18 +312,20 @@ static void pass_on_list(struct replica_reads *r, struct held_gets *list)
 static void pass_on(struct replica_reads *r)
 {
     step_back(r, true);
-    pass_on_list(r, &r->asked);
-    pass_on_list(r, &r->later);
+    pass_on_list(r, &r->asked, false);
+    pass_on_list(r, &r->later, false);
     if (r->asked.first == NULL)
         read_point_forget(&r->point);
 }
 
-/* It was far behind, and so nobody asks it. */
+/* A replica that was far behind takes gets again when it has caught up, or when nobody leads: it may be the
+ * only one that is left. */
 static void come_back(struct replica_reads *r)
 {
     struct raft_status s;
     const struct read_scene scene = look(r, &s);
-    if (scene.leads || read_point_reached(&r->point, &scene))
+    r->point.blind = r->point.blind && scene.leader == 0;
+    if (scene.leads || scene.leader == 0 || read_point_reached(&r->point, &scene))
         step_back(r, false);
 }
 
@@ -320,27 +346,34 @@ static bool may_answer(struct replica_reads *r, int64_t now)
     enum read_verdict v = read_point_turn(&r->point, &link, &scene, now);
     if (v == READ_LATE)
         pass_on(r);
-    return v == READ_NOW;
+    r->stale = v == READ_STALE;
+    if (r->stale && r->stream->shard->node->options.clustering.no_stale_reads) {
+        pass_on_list(r, &r->asked, true);
+        pass_on_list(r, &r->later, true);
+        return false;
+    }
+    return v == READ_NOW || r->stale;
 }
 
 void reads_turn(struct replica_reads *r, int64_t now)
 {
     while (r->count > 0 && (r->due || may_answer(r, now))) {
-        hosted_stream_wake(r->stream); /* a batch goes on in the stream's next turn, and this one is over */
         answer_some(r, &r->asked, PIECE, now);
         r->due = r->asked.first != NULL;
-        if (r->due)
+        if (r->due) {
+            hosted_stream_wake(r->stream);
             return;
+        }
     }
     if (r->damaged)
         step_back(r, true);
-    else if (r->behind)
+    else if (r->behind || r->point.blind)
         come_back(r);
 }
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->count > 0 && !r->damaged ? read_point_at(&r->point) : STORE_TIME_NONE;
+    return r->count > 0 && !r->damaged && !r->point.blind ? read_point_at(&r->point) : STORE_TIME_NONE;
 }
 
 /* ---- life ---- */
@@ -361,6 +394,7 @@ void reads_lead(struct replica_reads *r, bool on)
 void reads_close(struct replica_reads *r, bool answer)
 {
     int64_t now = js_shard_now(r->stream->shard);
+    r->stale = false;
     if (answer) {
         answer_some(r, &r->asked, SIZE_MAX, now);
         answer_some(r, &r->later, SIZE_MAX, now);

@@ -6,6 +6,9 @@
  * the answer has his id, his term and an index of the log, eight bytes each, the numbers little-endian. To a
  * leader that does not hear that, $JSC.SI.<account>.<stream> goes, which Go servers answer, too.
  *
+ * Without a leader, a direct get is answered after two seconds with the header Midge-Stale, or refused if
+ * `stale_reads` is off. With that option off, requests to consumers wait for a leader.
+ *
  * Owner: the stream's loop. */
 #ifndef JETSTREAM_REPLICA_READS_H
 #define JETSTREAM_REPLICA_READS_H
@@ -14,6 +17,7 @@
 #include "jetstream/cluster/read_point.h"
 #include "jetstream/cluster/stream_group.h"
 #include "jetstream/node/hosted.h"
+#include "jetstream/stream/direct_stale.h"
 
 #define READS_WAIT_MSGS  100000 /* then the next one waits in the stream's letterbox */
 #define READS_WAIT_BYTES ((size_t)64 << 20)
@@ -39,6 +43,7 @@ struct replica_reads {
 
     struct held_gets asked, later; /* the present question is for the first ones */
     bool due;                      /* they can be answered */
+    bool stale;                    /* ... although no quorum has confirmed that this replica is current */
     size_t count, bytes;
     struct read_point point;
     struct sub *ear, *answers, *terms;
@@ -47,10 +52,17 @@ struct replica_reads {
     bool behind;
 };
 
+/* hosted_stream.c: as hosted_stream_get. */
+void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *, enum get_freshness,
+                          int64_t now);
+
 /* A question has come; copied. Others can answer it, too, if `answer` is hosted_stream_get. false: no room,
  * later. */
 bool reads_take(struct replica_reads *, const struct stream_message *,
                 void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now));
+/* Calls `then` when a quorum has confirmed that this replica is current, or with `current` false when nobody
+ * leads. It is not called if the stream closes first. Returns false when there is no room to wait. */
+bool reads_confirm(struct replica_reads *, void (*then)(void *ctx, bool current), void *ctx);
 /* Answer what can be answered, at the end of a turn of the stream. */
 void reads_turn(struct replica_reads *, int64_t now);
 /* When to call it at the latest; STORE_TIME_NONE: nobody waits. */

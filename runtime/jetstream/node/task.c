@@ -398,6 +398,15 @@ static void get_message(struct work *w)
         stream_after(w->stream->engine, when_done, w, 0);
 }
 
+static void get_if_current(void *ctx, bool current)
+{
+    struct work *w = ctx;
+    if (current)
+        get_message(w);
+    else
+        finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
+}
+
 static void delete_message(struct work *w)
 {
     if (w->stream->replica != NULL) {
@@ -564,7 +573,7 @@ static void carry_out(struct work *w)
             step_down(w, replica_group(w->stream->replica));
         return;
     case JS_MSG_GET:
-        get_message(w);
+        replica_confirm(w->stream, get_if_current, w);
         return;
     case JS_MSG_DELETE:
         delete_message(w);

@@ -5,6 +5,7 @@
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/config/fields.h"
+#include "jetstream/stream/direct_stale.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -80,6 +81,7 @@ struct direct_get {
     struct request request;
     enum step step;
     bool queued; /* something undurable was told: what comes after it must not overtake */
+    bool stale;  /* GET_STALE */
     struct store_cursor cursor;
     uint64_t seq;           /* where to go on */
     uint64_t pending;       /* matches still to come */
@@ -96,6 +98,11 @@ static slice reply_of(const struct direct_get *g)
     return slice_make(g->reply, g->reply_len);
 }
 
+static const char *stale_line(const struct direct_get *g)
+{
+    return g->stale ? "Midge-Stale: true\r\n" : "";
+}
+
 /* At once when what it tells is safe. */
 static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
 {
@@ -110,7 +117,7 @@ static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, 
 static void send_status(struct stream *s, struct direct_get *g, const char *status)
 {
     char hdr[160];
-    int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n\r\n", status);
+    int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
     send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, tell_mark(s) == 0);
 }
 
@@ -123,13 +130,15 @@ static void send_message(struct stream *s, struct direct_get *g, const struct st
         header_put_number(out, "Nats-Num-Pending", g->pending);
         header_put_number(out, "Nats-Last-Sequence", g->last);
     }
+    codec_out_put(out, slice_str(stale_line(g)));
     codec_headers_end(out);
     bool bare = g->request.no_hdr && g->request.multi_last.count == 0;
     if (!bare && !codec_out_ok(out)) {
         send_status(s, g, "500 no memory");
         return;
     }
-    send(s, g, bare ? SLICE_EMPTY : codec_out_slice(out), m->data, m->seq <= stream_visible(s));
+    slice least = g->stale ? SLICE_LIT("NATS/1.0\r\nMidge-Stale: true\r\n\r\n") : SLICE_EMPTY;
+    send(s, g, bare ? least : codec_out_slice(out), m->data, m->seq <= stream_visible(s));
     g->last = m->seq;
     g->sent++;
     g->bytes += (int64_t)(m->subject.len + m->hdr.len + m->data.len);
@@ -150,8 +159,8 @@ static void send_end(struct stream *s, struct direct_get *g, uint64_t up_to)
         snprintf(more, sizeof(more), "Nats-UpTo-Sequence: %" PRIu64 "\r\n", up_to);
     int n = snprintf(hdr, sizeof(hdr),
                      "NATS/1.0 204 EOB\r\nNats-Num-Pending: %" PRIu64 "\r\nNats-Last-Sequence: %" PRIu64
-                     "\r\n%s\r\n",
-                     g->pending, g->last, more);
+                     "\r\n%s%s\r\n",
+                     g->pending, g->last, more, stale_line(g));
     send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, true);
 }
 
@@ -311,6 +320,8 @@ static void work_on(struct stream *s, struct direct_get *g)
     g->next = s->gets;
     s->gets = g;
     s->gets_ready |= rc == STORE_MORE;
+    if (rc == STORE_MORE && !s->in_turn) /* a replica begins its gets after the turn */
+        stream_wake(s, STREAM_NOW);
 }
 
 bool gets_piece(struct stream *s)
@@ -360,6 +371,12 @@ static const char *read_request(struct request *r, const struct stream_message *
 
 void stream_direct_get(struct stream *s, const struct stream_message *m, const slice *subject, int64_t now)
 {
+    stream_direct_get_as(s, m, subject, GET_CURRENT, now);
+}
+
+void stream_direct_get_as(struct stream *s, const struct stream_message *m, const slice *subject,
+                          enum get_freshness freshness, int64_t now)
+{
     size_t more = subject == NULL ? 0 : subject->len;
     struct direct_get *g = m->reply.len == 0 ? NULL : calloc(1, sizeof(*g) + m->reply.len + more);
     if (g == NULL)
@@ -368,6 +385,9 @@ void stream_direct_get(struct stream *s, const struct stream_message *m, const s
     g->reply_len = m->reply.len;
     memcpy(g->reply, m->reply.ptr, m->reply.len);
     const char *refused = read_request(&g->request, m, subject);
+    if (refused == NULL && freshness == GET_REFUSED)
+        refused = "503 No Quorum";
+    g->stale = refused == NULL && freshness == GET_STALE;
     if (refused != NULL) {
         send_status(s, g, refused);
         free_get(s, g);
