@@ -50,11 +50,49 @@ static void test_batch(void)
          DIRECT(NULL, "{\"multi_last\":[\"s.c\"]}", STATUS("404 No Results")));
 }
 
+/* Asks for 300 wildcard subjects that match nothing, and `more`. Returns the turns that the reply took. */
+static int ask_many(struct stream_rig *r, const char *more)
+{
+    char body[STREAM_TEXT];
+    size_t n = (size_t)snprintf(body, sizeof body, "{\"multi_last\":[");
+    for (int i = 0; i < 300; i++)
+        n += (size_t)snprintf(body + n, sizeof body - n, "\"s.*.y%d\",", i);
+    snprintf(body + n, sizeof body - n, "%s]}", more);
+    const struct stream_message request = {.reply = SLICE_LIT("inbox"), .data = slice_str(body)};
+    int turns = 0;
+    r->answer[0] = 0;
+    r->whole = true;
+    stream_direct_get(r->stream, &request, NULL, r->now);
+    for (; r->answer[0] == 0 && turns < 100; turns++)
+        stream_turn(r->stream, r->now);
+    return turns;
+}
+
+static void test_many_wildcards_take_several_turns(void)
+{
+    struct stream_rig r;
+    char subject[32];
+    rig_start(&r, ANY, "memory");
+    for (int i = 1; i <= 2000; i++) {
+        snprintf(subject, sizeof subject, "s.%d.x", i);
+        rig_publish(&r, subject, NULL, "v");
+    }
+    CU_ASSERT(ask_many(&r, "\"s.7.*\",\"*.7.x\",\"s.9.x\"") >= 5);
+    CU_ASSERT_PTR_NOT_NULL(strstr(r.answer, HEAD("s.7.x", 7) "Nats-Num-Pending: 1;"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(r.answer, END(0, 9, "Nats-UpTo-Sequence: 2000;")));
+    ask_many(&r, "\"none\"");
+    CU_ASSERT_STRING_EQUAL(r.answer, STATUS("404 No Results"));
+    ask_many(&r, "\"s.>\"");
+    CU_ASSERT_STRING_EQUAL(r.answer, STATUS("413 Too Many Results"));
+    rig_stop(&r);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
         UNIT_TEST(test_one),
         UNIT_TEST(test_batch),
+        UNIT_TEST(test_many_wildcards_take_several_turns),
     };
     return unit_run("stream_direct", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

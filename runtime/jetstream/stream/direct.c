@@ -6,6 +6,7 @@
 
 #include "jetstream/config/fields.h"
 #include "jetstream/stream/direct_stale.h"
+#include "jetstream/stream/expansion.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -83,10 +84,11 @@ struct direct_get {
     bool queued; /* something undurable was told: what comes after it must not overtake */
     bool stale;  /* GET_STALE */
     struct store_cursor cursor;
-    uint64_t seq;           /* where to go on */
-    uint64_t pending;       /* matches still to come */
-    uint64_t valid_through; /* the stream's last sequence when they were counted */
-    uint64_t last;          /* sequence of the message before */
+    struct expansion expansion; /* of multi_last */
+    uint64_t seq;               /* where to go on */
+    uint64_t pending;           /* matches still to come */
+    uint64_t valid_through;     /* the stream's last sequence when they were counted */
+    uint64_t last;              /* sequence of the message before */
     int64_t sent;
     int64_t bytes;
     size_t reply_len;
@@ -179,6 +181,17 @@ static bool on_multi(void *ctx, const struct store_msg *m, uint64_t remaining)
     return !is_full(x->s, x->g);
 }
 
+/* Gives the filters of multi_last, as literal subjects when they would cost too much for one store call. */
+static enum store_rc filters_of(struct stream *s, struct direct_get *g, struct store_filter *out)
+{
+    const struct store_filter asked = {.subjects = g->request.multi_last.items,
+                                       .count = g->request.multi_last.count};
+    *out = asked;
+    if (g->expansion.next == 0 && !expansion_is_needed(s->store, asked))
+        return STORE_OK;
+    return expansion_step(&g->expansion, s->store, asked, out);
+}
+
 static enum store_rc get_multi(struct stream *s, struct direct_get *g)
 {
     const struct request *r = &g->request;
@@ -196,9 +209,13 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g)
         up_to--;
     }
     up_to = up_to == 0 ? st.last : up_to;
-    const struct store_filter filter = {.subjects = r->multi_last.items, .count = r->multi_last.count};
-    enum store_rc rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
-    if (rc == STORE_AGAIN)
+    struct store_filter filter;
+    enum store_rc rc = filters_of(s, g, &filter);
+    if (rc == STORE_OK)
+        rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
+    else if (rc == STORE_NOT_FOUND)
+        rc = STORE_OK; /* with no results */
+    if (rc == STORE_AGAIN || rc == STORE_MORE)
         return rc;
     if (rc == STORE_OK && total > 0) {
         send_end(s, g, up_to);
@@ -305,6 +322,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g)
 static void free_get(struct stream *s, struct direct_get *g)
 {
     store_abandon(s->store, &g->cursor);
+    expansion_free(&g->expansion);
     js_document_free(&request_table, &g->request);
     free(g);
 }

@@ -1,0 +1,31 @@
+/* expansion.h: turns many wildcard filters into the literal subjects that a store has for them, in steps.
+ *
+ * A filter such as "a.*.b" may have to look at every subject of the stream. Thousands of them in one store
+ * call would hold the loop for seconds. Here each step takes as many filters as cost a bounded time at worst.
+ * A subject that first appears during the expansion may be missed.
+ *
+ * Owner: the store's thread. A zeroed struct is ready. */
+#ifndef JETSTREAM_EXPANSION_H
+#define JETSTREAM_EXPANSION_H
+
+#include "base/names.h"
+#include "store/store.h"
+
+#define EXPANSION_SUBJECTS_MAX 16384
+
+struct expansion {
+    size_t next;        /* the first filter that is not expanded yet */
+    struct names found; /* each value is the memory of its name */
+    slice *subjects;    /* the same names as a list, once complete */
+};
+
+/* Could one store call with these filters take longer than a step? */
+bool expansion_is_needed(struct store *, struct store_filter);
+/* Takes the next step; call it again with the same filters after STORE_MORE and STORE_AGAIN. With STORE_OK,
+ * *literals is valid until expansion_free. STORE_NOT_FOUND: nothing matches. STORE_TOO_MANY: more than
+ * EXPANSION_SUBJECTS_MAX subjects do. */
+enum store_rc expansion_step(struct expansion *, struct store *, struct store_filter,
+                             struct store_filter *literals);
+void expansion_free(struct expansion *);
+
+#endif
