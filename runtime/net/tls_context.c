@@ -1,4 +1,5 @@
 #include "net/tls_internal.h"
+#include "net/tls_name.h"
 #include "net/tls_verify.h"
 
 #include <openssl/err.h>
@@ -109,8 +110,7 @@ static bool has_suite_for(SSL *ssl, EVP_PKEY *key)
 static bool suits(SSL *ssl, SSL_CTX *pair, const char *name)
 {
     X509 *leaf = SSL_CTX_get0_certificate(pair);
-    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-    if (name != NULL && X509_check_host(leaf, name, 0, flags, NULL) != 1)
+    if (name != NULL && !net_tls_name_matches(leaf, name))
         return false;
     /* Not CERT_PKEY_VALID: in TLS 1.2 that wants the client to understand the authority's signature, too, and
      * an RSA certificate of an EC authority would never do for a client that knows RSA alone. */

@@ -1,6 +1,7 @@
 #include "net/tls_verify.h"
 
 #include "net/tls_internal.h"
+#include "net/tls_name.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -180,9 +181,7 @@ static int judge_use(X509_STORE_CTX *store, uint32_t use)
 /* Go looks at the alternative names alone. */
 static int judge_name(X509_STORE_CTX *store, const char *server)
 {
-    X509 *leaf = X509_STORE_CTX_get0_cert(store);
-    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-    bool good = X509_check_ip_asc(leaf, server, 0) == 1 || X509_check_host(leaf, server, 0, flags, NULL) == 1;
+    bool good = net_tls_name_matches(X509_STORE_CTX_get0_cert(store), server);
     return good ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
 }
 
