@@ -187,13 +187,31 @@ static void test_other_answers(void)
     rig_stop(&r);
 }
 
+/* A consumer must not take a stored header for one that a server wrote. */
+static void test_request_info_is_never_stored(void)
+{
+    struct stream_rig r;
+    rig_start(&r, "\"subjects\":[\"s\"]", "memory");
+    rig_publish(&r, "s", "Nats-Request-Info: 1\nA: b\nNats-Request-Info: 2\nNats-Request-Info: 3\n", "x");
+    CU_ASSERT_STRING_EQUAL(rig_ask(&r, &(struct step)GET("1", NULL)), "s|NATS/1.0;A: b;;|x");
+    rig_stop(&r);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_expectations), UNIT_TEST(test_message_ids),   UNIT_TEST(test_duplicate_window),
-        UNIT_TEST(test_discard_old),  UNIT_TEST(test_discard_new),   UNIT_TEST(test_rollup),
-        UNIT_TEST(test_sizes),        UNIT_TEST(test_ttl),           UNIT_TEST(test_stored_headers),
-        UNIT_TEST(test_trace),        UNIT_TEST(test_other_answers),
+        UNIT_TEST(test_request_info_is_never_stored),
+        UNIT_TEST(test_expectations),
+        UNIT_TEST(test_message_ids),
+        UNIT_TEST(test_duplicate_window),
+        UNIT_TEST(test_discard_old),
+        UNIT_TEST(test_discard_new),
+        UNIT_TEST(test_rollup),
+        UNIT_TEST(test_sizes),
+        UNIT_TEST(test_ttl),
+        UNIT_TEST(test_stored_headers),
+        UNIT_TEST(test_trace),
+        UNIT_TEST(test_other_answers),
     };
     return unit_run("stream_publish", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -32,6 +32,12 @@ bool draft_remove_header(struct draft *d, enum header name)
 {
     struct codec_out *out = other_buffer(d);
     codec_headers_remove(out, d->hdr, header_name(name));
+    if (!take(d, out))
+        return false;
+    if (!header_found(&d->headers, name))
+        return true;
+    out = other_buffer(d); /* the publisher has repeated it */
+    codec_headers_strip(out, d->hdr, header_name(name));
     return take(d, out);
 }
 
