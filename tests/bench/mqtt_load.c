@@ -2,6 +2,7 @@
  *
  *     mqtt-load --server PATH [--loops N] [--seconds S] [--list] LOAD...
  *
+ * DIVISOR=N in the environment divides the number of clients or topics by N.
  * The server may be a mosquitto, too. As nats-load (nats_load.h): one epoll thread, frames of one length,
  * lines "LOAD METRIC VALUE". */
 #include "load_line.h"
@@ -19,6 +20,7 @@
 #define FRAMES   4096u /* in a block */
 #define WINDOW   ((uint64_t)4096)
 #define UNACKED  ((uint64_t)500) /* of QoS 1, for each publisher */
+#define BATCH    50u             /* requests or connections at a time */
 #define PATIENCE 60.0            /* seconds for the last answer */
 
 /* ---- clients ---- */
@@ -32,16 +34,21 @@ static size_t put_text(uint8_t *out, const char *text)
     return n + 2;
 }
 
-/* A clean session without keep alive; `number` makes the client id. */
-static void send_connect(int fd, unsigned number)
+/* A CONNECT without keep alive; `number` makes the client id. */
+static void send_connect_with(int fd, unsigned number, uint8_t flags)
 {
-    uint8_t packet[64] = {0x10, 0, 0, 4, 'M', 'Q', 'T', 'T', 4, 2, 0, 0};
+    uint8_t packet[64] = {0x10, 0, 0, 4, 'M', 'Q', 'T', 'T', 4, flags, 0, 0};
     char id[16];
     snprintf(id, sizeof id, "load%u", number);
     size_t n = 12 + put_text(packet + 12, id);
     packet[1] = (uint8_t)(n - 2);
     if (send(fd, packet, n, MSG_NOSIGNAL) != (ssize_t)n)
         fail("send: %s", strerror(errno));
+}
+
+static void send_connect(int fd, unsigned number)
+{
+    send_connect_with(fd, number, 2); /* a clean session */
 }
 
 static void expect(int fd, size_t n)
@@ -232,6 +239,138 @@ static void play_storm(struct run *run, unsigned count)
     close_clients(links, count);
 }
 
+/* ---- loads that wait for each reply ---- */
+
+static void send_all(int fd, const uint8_t *bytes, size_t n)
+{
+    if (send(fd, bytes, n, MSG_NOSIGNAL) != (ssize_t)n)
+        fail("send: %s", strerror(errno));
+}
+
+/* Topics and ids have one length, so that every packet has. Returns that of the packet. */
+static size_t send_publish(int fd, uint8_t first_byte, unsigned number)
+{
+    uint8_t packet[64] = {first_byte};
+    char topic[32];
+    snprintf(topic, sizeof topic, "site/%07u/state", number);
+    size_t n = 2 + put_text(packet + 2, topic);
+    packet[n++] = (uint8_t)(1 + number / 256 % 255);
+    packet[n++] = (uint8_t)number;
+    memcpy(packet + n, PAYLOAD, sizeof PAYLOAD - 1);
+    n += sizeof PAYLOAD - 1;
+    packet[1] = (uint8_t)(n - 2);
+    send_all(fd, packet, n);
+    return n;
+}
+
+/* Publishes one message of QoS 1 to each of `count` topics. Returns the length of a packet. */
+static size_t publish_to_all(struct run *run, unsigned count, bool retain)
+{
+    int fd = link_socket(&run->net);
+    size_t n = 0;
+    send_connect(fd, count);
+    expect(fd, 4);
+    for (unsigned i = 0; i < count + BATCH; i++) {
+        if (i < count)
+            n = send_publish(fd, retain ? 0x33 : 0x32, i);
+        if (i >= BATCH)
+            expect(fd, 4);
+    }
+    close(fd);
+    return n;
+}
+
+static void send_subscribe(int fd, const char *filter, uint8_t qos)
+{
+    uint8_t packet[64] = {0x82, 0, 0, 1};
+    size_t n = 4 + put_text(packet + 4, filter);
+    packet[n++] = qos;
+    packet[1] = (uint8_t)(n - 2);
+    send_all(fd, packet, n);
+}
+
+static void report_phase(const struct run *run, const char *phase, struct clocked c)
+{
+    char metric[32];
+    snprintf(metric, sizeof metric, "%s_seconds", phase);
+    report(run->name, metric, now_seconds() - c.started);
+    snprintf(metric, sizeof metric, "%s_cpu_s", phase);
+    report(run->name, metric, cpu_seconds(&run->subject) - c.cpu);
+}
+
+/* `count` retained topics are stored, and a new subscriber gets all of them. */
+static void play_retained(struct run *run, unsigned count)
+{
+    struct clocked clock = start_clock(run);
+    size_t frame = publish_to_all(run, count, true) - 2; /* they arrive with QoS 0, without an id */
+    report_phase(run, "store", clock);
+    int fd = link_socket(&run->net);
+    send_connect(fd, 0);
+    expect(fd, 4);
+    clock = start_clock(run);
+    send_subscribe(fd, "site/#", 0);
+    expect(fd, 5);
+    struct link *link = watch(&run->net, fd);
+    link->in_frame = frame;
+    while (link_received(link) < count) {
+        net_turn(&run->net, 10);
+        if (now_seconds() > clock.started + PATIENCE)
+            fail("retained messages are missing");
+    }
+    report_phase(run, "subscribe", clock);
+    report(run->name, "rss_mib", (double)rss_bytes(&run->subject) / 1048576);
+    link_close(link);
+}
+
+/* Connects BATCH persistent sessions at a time. Each subscribes, or gets a message of `frame` bytes, and
+ * leaves. */
+static void visit_sessions(struct run *run, unsigned count, size_t frame)
+{
+    for (unsigned first = 0; first < count; first += BATCH) {
+        unsigned n = count - first < BATCH ? count - first : BATCH;
+        uint8_t packet[64];
+        char filter[32];
+        int fds[BATCH];
+        for (unsigned i = 0; i < n; i++) {
+            fds[i] = link_socket(&run->net);
+            send_connect_with(fds[i], first + i, 0);
+        }
+        for (unsigned i = 0; i < n; i++) {
+            expect(fds[i], 4);
+            snprintf(filter, sizeof filter, "site/%07u/state", first + i);
+            if (frame == 0)
+                send_subscribe(fds[i], filter, 1);
+        }
+        for (unsigned i = 0; i < n; i++) {
+            if (frame == 0) {
+                expect(fds[i], 5);
+            } else if (recv(fds[i], packet, frame, MSG_WAITALL) == (ssize_t)frame) {
+                const uint8_t *id = packet + 4 + packet[3];
+                send_all(fds[i], (const uint8_t[]){0x40, 2, id[0], id[1]}, 4);
+            } else {
+                fail("a session has lost its message");
+            }
+            send_all(fds[i], (const uint8_t[]){0xe0, 0}, 2);
+            close(fds[i]);
+        }
+    }
+}
+
+/* `count` sessions subscribe with QoS 1 and leave; each is sent a message, and comes back for it. */
+static void play_sessions(struct run *run, unsigned count)
+{
+    struct clocked clock = start_clock(run);
+    visit_sessions(run, count, 0);
+    report_phase(run, "subscribe", clock);
+    clock = start_clock(run);
+    size_t frame = publish_to_all(run, count, false);
+    report_phase(run, "publish", clock);
+    clock = start_clock(run);
+    visit_sessions(run, count, frame);
+    report_phase(run, "resume", clock);
+    report(run->name, "rss_mib", (double)rss_bytes(&run->subject) / 1048576);
+}
+
 static const struct {
     struct load_title title;
     void (*play)(struct run *run, unsigned count);
@@ -241,6 +380,8 @@ static const struct {
     {{"publish-qos1-8", "8 publishers, QoS 1, acknowledged"}, play_publish, 8},
     {{"idle-clients", "5000 clients that say nothing"}, play_idle, 5000},
     {{"reconnect-storm", "5000 clients connect at once"}, play_storm, 5000},
+    {{"retained-topics", "50,000 retained topics, stored and sent to a subscriber"}, play_retained, 50000},
+    {{"persistent-sessions", "5000 sessions subscribe, leave and resume"}, play_sessions, 5000},
 };
 enum { LOADS = sizeof all / sizeof all[0] };
 
@@ -263,7 +404,9 @@ static void play(size_t at, const char *server, unsigned loops, double seconds)
             port);
     subject_start_with(&run.subject, server, loops, config);
     net_open(&run.net, port, NULL);
-    all[at].play(&run, all[at].count);
+    const char *divisor = getenv("DIVISOR");
+    unsigned long by = divisor == NULL ? 1 : strtoul(divisor, NULL, 10);
+    all[at].play(&run, by > 1 && by <= all[at].count ? all[at].count / (unsigned)by : all[at].count);
     net_close(&run.net);
     subject_stop(&run.subject);
     close(holder);
