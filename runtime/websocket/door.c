@@ -172,6 +172,11 @@ static void on_secured(struct net_conn *c, const char *error)
     }
     peer_text(d, peer);
     log_err(d->host->log, "websocket: TLS handshake error from %s: %s", peer, error);
+    if (strstr(error, "does not look like a TLS handshake") != NULL && c->pipe != NULL) {
+        static char text[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS: use wss://.\n";
+        const struct iovec iov = {.iov_base = text, .iov_len = sizeof text - 1};
+        (void)env_pipe_writev(c->pipe, &iov, 1); /* the connection ends either way */
+    }
     end(d, 0);
 }
 
