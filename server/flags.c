@@ -332,6 +332,7 @@ static void apply_mqtt(const struct flags *f, struct options *o)
                  o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
     if (!f->values[FLAG_MQTT].set || f->values[FLAG_MQTT].number == 0)
         return;
+    o->mqtt.by_flag = true;
     o->mqtt.l.port = opt_port(f->values[FLAG_MQTT].number);
     o->jetstream.enabled = o->jetstream.enabled || o->mqtt.js_domain.len == 0;
     apply_text(f, FLAG_HOST, &o->mqtt.l.host);

@@ -14,6 +14,7 @@
 struct mqtt_server {
     struct client_host *clients;
     struct mqtt_host *host;
+    bool alone;
     struct net_listener *listener; /* NULL: it does not listen */
 };
 
@@ -69,6 +70,7 @@ struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options 
     if (s == NULL)
         return NULL;
     s->clients = h;
+    s->alone = settings.alone;
     s->host = mqtt_host_new(h, &settings);
     if (s->host != NULL)
         return s;
@@ -115,6 +117,8 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
     }
     log_inf(s->clients->log, "Listening for MQTT clients on %s://%.*s:%d", l->tls != NULL ? "tls" : "mqtt",
             LOG_SLICE(l->host), net_addr_port(&bound));
+    if (o->mqtt.by_flag && o->jetstream.enabled && s->alone)
+        mqtt_host_prepare(s->host);
     return net_addr_port(&bound);
 }
 

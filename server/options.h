@@ -229,6 +229,7 @@ struct opt_mqtt {
     int64_t consumer_inactive_ns;
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t version;        /* 5: clients of both versions; 3: only 3.1.1 */
+    bool by_flag;           /* --mqtt */
     slice server_reference; /* where clients go when the server ends */
 };
 

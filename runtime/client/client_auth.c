@@ -404,6 +404,8 @@ void client_reloaded(struct client *c)
     struct codec_connect o = client_options_so_far(c);
     const struct principal_claim claim = {.user = o.user, .nkey = o.nkey, .proxy = c->proxy};
     enum principal_review review = principal_review(&c->principal, t, &claim);
+    if (review == PRINCIPAL_GONE && c->speech != NULL && c->speech->removed != NULL)
+        c->speech->removed(c);
     if (review == PRINCIPAL_STAYS)
         client_stays(c);
     else if (review == PRINCIPAL_GONE)

@@ -50,6 +50,8 @@ struct client_speech {
     /* Optional. A reload, a JWT update or a new login may have changed its permissions or limits; the
      * subscriptions in `subs` have been checked already. It may close the client. */
     void (*reauthorized)(struct client *c);
+    /* Optional. A reload has removed its user or account; it is closed next. */
+    void (*removed)(struct client *c);
     void (*last_words)(struct client *c, enum close_reason why); /* it will close: this still goes out */
     void (*leaving)(struct client *c, enum close_reason why);    /* it closes; still bound to its account */
     void (*free)(struct client *c);

@@ -392,6 +392,11 @@ bool mqtt_has_part(struct mqtt_js_answer *a, bool there)
     return !a->has_error && (there || fail(a, "incomplete response from JetStream"));
 }
 
+bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_answer *answer)
+{
+    return a->host->alone && answer->error.err_code == MQTT_JS_NO_STREAM;
+}
+
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX])
 {
     int n =

@@ -226,8 +226,9 @@ static size_t on_bytes(struct client *c, slice all)
             on_error(c, &ev, before);
             break;
         }
-        if (rc == CODEC_EVENT && ev.type == CODEC_MQTT_PUBLISH && is_partial_publish(before)) {
-            m->parser = parser; /* from its beginning when the rest has come */
+        if (rc == CODEC_EVENT && ev.type == CODEC_MQTT_PUBLISH &&
+            (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish))) {
+            m->parser = parser; /* it is read again from its beginning */
             in = before;
             break;
         }
@@ -328,6 +329,7 @@ static void on_leaving(struct client *c, enum close_reason why)
     mqtt_proof_free(c);
     if (m->session == NULL)
         return;
+    mqtt_set_subscribing(c, false);
     mqtt_session_close(m->session);
     if (m->greeted)
         mqtt_will_on_close(c, m->session, why);
@@ -344,6 +346,7 @@ static void on_free(struct client *c)
 {
     mqtt_free_will(c);
     mqtt_proof_free(c);
+    free(mqtt_of(c)->staged);
     mqtt_aliases_free(mqtt_of(c)->aliases);
     mqtt_aliases_free(mqtt_of(c)->own_aliases);
     free(c->own);
@@ -353,6 +356,7 @@ static const struct client_speech speech = {.bytes = on_bytes,
                                             .let_in = on_let_in,
                                             .refused = on_refused,
                                             .reauthorized = on_reauthorized,
+                                            .removed = mqtt_free_will,
                                             .last_words = last_words,
                                             .leaving = on_leaving,
                                             .free = on_free};

@@ -27,6 +27,10 @@ static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writ
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w)
 {
     const struct mqtt_consumer *c = &f->consumer;
+    if (f->config != NULL && !brief && f->state != MQTT_FEED_CREATE) {
+        codec_json_raw(w, slice_str(f->config));
+        return;
+    }
     codec_json_object(w);
     codec_json_put_string(w, "durable_name", slice_str(c->durable));
     if (!brief) {
@@ -85,7 +89,7 @@ static void take_info(struct mqtt_feed *f, const struct mqtt_js_answer *info)
         (f->cursor == 0 || f->was_lost))
         f->cursor = f->accepted = info->delivered.stream_seq;
     f->was_lost = false;
-    if (s->uncertain && !s->active)
+    if (s->uncertain && f->listener == NULL)
         f->maybe_sent = info->delivered.stream_seq;
     f->next_delivery = info->delivered.consumer_seq + 1;
     /* A connected feed is checked after a gap, when deliveries may be under way: it is always rewound. */
@@ -147,7 +151,7 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
     struct mqtt_session *s = f->session;
     char why[MQTT_ERROR_MAX];
     int64_t code = answer->error.err_code;
-    if (answer->has_error && code != MQTT_JS_NO_CONSUMER && code != MQTT_JS_NO_STREAM) {
+    if (answer->has_error && code != MQTT_JS_NO_CONSUMER && !mqtt_stream_is_gone(s->account, answer)) {
         s->abandoned = true;
         if (!s->loop->stopping)
             log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),

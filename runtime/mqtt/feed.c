@@ -120,6 +120,7 @@ static void drop(struct mqtt_feed *f)
     if (atomic_fetch_sub_explicit(&f->refs, 1, memory_order_acq_rel) != 1)
         return;
     mqtt_session_drop(f->session);
+    free(f->config);
     free(f);
 }
 

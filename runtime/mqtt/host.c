@@ -69,6 +69,29 @@ struct mqtt_account *mqtt_first_account(struct mqtt_host *h)
     return a;
 }
 
+static void on_prepared(void *ctx)
+{
+    (void)ctx; /* after a failure the first login tries again, and reports it */
+}
+
+static void prepare(void *ctx)
+{
+    struct mqtt_host *h = ctx;
+    struct net_loop *l = h->prepare.loop;
+    const struct accounts *t = accounts_now(&h->clients->accounts);
+    struct mqtt_account *a =
+        l->stopping || accounts_has_users(t) ? NULL : mqtt_account_of(h, accounts_global(t), &l->reader);
+    h->prepare.fn = on_prepared;
+    if (a != NULL)
+        mqtt_account_ready(a, l, &h->prepare);
+}
+
+void mqtt_host_prepare(struct mqtt_host *h)
+{
+    h->prepare = (struct mqtt_waiter){.loop = &h->clients->loops->loops[0], .fn = prepare, .ctx = h};
+    mqtt_wake(&h->prepare);
+}
+
 static void check_end(void *ctx)
 {
     struct mqtt_host *h = ctx;

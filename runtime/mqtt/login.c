@@ -162,6 +162,8 @@ static void update_threshold(struct mqtt_feed *f)
     if (f->shared || f->consumer.inactive == 0 || f->consumer.inactive == wanted)
         return;
     f->consumer.inactive = wanted;
+    free(f->config);
+    f->config = NULL;
     f->state = MQTT_FEED_CREATE;
     f->session->changes++;
 }

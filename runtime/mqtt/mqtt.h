@@ -48,6 +48,10 @@ void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *c
 /* [each loop, when its last connection is gone] Nothing more is waited for. */
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l);
 
+/* [any, once] Creates the streams of the global account now, so that the first client need not wait for that.
+ */
+void mqtt_host_prepare(struct mqtt_host *h);
+
 /* [the loop that is to own it] */
 void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe);
 /* [from websocket_door_host.open] */

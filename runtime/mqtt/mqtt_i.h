@@ -125,6 +125,9 @@ slice mqtt_last_on(slice subject, struct codec_out *out);
 bool mqtt_read_answer(const struct mqtt_reply *r, struct mqtt_js_answer *a);
 /* Behind mqtt_read_answer: an answer without the part that is wanted is an error, too. */
 bool mqtt_has_part(struct mqtt_js_answer *a, bool there);
+/* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
+ * started gives the same error for streams that it has not recovered yet. */
+bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_answer *answer);
 /* The error as logs have it: with its number, if it has one. Returns out. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
@@ -167,6 +170,7 @@ struct mqtt_account {
     struct mqtt_table sessions;     /* those that this server has open, by hash; under the lock */
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
+    atomic_uint subscribing;        /* connections whose `subscribing` is set */
     atomic_uint reaping;            /* sessions that the reaper has open */
     bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
     char domain[MQTT_NAME];       /* of the JetStream that is asked; "": the one at hand */
@@ -220,6 +224,7 @@ struct mqtt_host {
     bool alone;                                 /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
     atomic_uint open_sessions;
+    struct mqtt_waiter prepare; /* of mqtt_host_prepare */
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
@@ -277,9 +282,13 @@ struct mqtt {
     struct mqtt_proof *proof;         /* that is being asked for: prove.c; NULL: none */
     bool proved;                      /* its login was by enhanced authentication */
     bool named;                       /* by this server */
-    bool bridge;    /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool held_back; /* parked for the window of acknowledgements */
-    uint8_t reason; /* why it ends, for MQTT 5; 0: follows from how it is closed */
+    atomic_bool subscribing;          /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
+    int64_t waits_since,
+        may_wait_at; /* as a publisher, for such a SUBSCRIBE; waits_since is 0 when it does not */
+    uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
+    bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool held_back;  /* parked for the window of acknowledgements */
+    uint8_t reason;  /* why it ends, for MQTT 5; 0: follows from how it is closed */
 };
 
 static inline struct mqtt *mqtt_of(const struct client *c)
@@ -393,6 +402,10 @@ void mqtt_proved_again(struct client *c);
 void mqtt_proof_free(struct client *c);
 /* subscribe.c */
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
+/* Sets or clears `subscribing`. */
+void mqtt_set_subscribing(struct client *c, bool subscribing);
+/* Returns true, with the connection parked for a moment, when a PUBLISH should be read again later. */
+bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p);
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 
 #endif

@@ -220,6 +220,17 @@ static void put_line(struct codec_out *out, const char *name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
+/* Notes whether this connection has staged a packet id, and returns what was noted before. */
+static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
+{
+    uint8_t bit = (uint8_t)(1u << (id & 7));
+    if (m->staged == NULL && (!staged || (m->staged = calloc((UINT16_MAX + 1) / 8, 1)) == NULL))
+        return false; /* JetStream refuses a second copy anyway */
+    bool before = m->staged[id / 8] & bit;
+    m->staged[id / 8] = (uint8_t)(staged ? m->staged[id / 8] | bit : m->staged[id / 8] & ~bit);
+    return before;
+}
+
 /* `said`: the subject before it was mapped. */
 static void stage(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject,
                   slice lines)
@@ -232,6 +243,11 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
             refusal->reason = MQTT_NOT_AUTHORIZED;
             send_acks(c);
         }
+        return;
+    }
+    if (swap_staged(mqtt_of(c), p->packet_id, true)) { /* a retransmission */
+        if (add_ack(c, CODEC_MQTT_PUBREC, p->packet_id) != NULL)
+            send_acks(c);
         return;
     }
     mqtt_of(c)->session->has_staged = true;
@@ -332,6 +348,7 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
 void mqtt_on_pubrel(struct client *c, uint16_t id)
 {
     struct codec_out body = {.grow = delivery_text_grow};
+    swap_staged(mqtt_of(c), id, false);
     for (const struct mqtt_ack *a = mqtt_of(c)->acks; a != NULL; a = a->next) {
         if (a->type == CODEC_MQTT_PUBREC && a->id == id) {
             mqtt_fail(c, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", id);

@@ -209,7 +209,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     char *id =
         mqtt_has_part(&answer, answer.has_message) ? mqtt_record_life(answer.message.data, &life) : NULL;
     bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
-                  answer.error.err_code != MQTT_JS_NO_STREAM;
+                  !mqtt_stream_is_gone(w->reaper->account, &answer);
     if (failed)
         schedule(w, RETRY);
     if (!w->again || w->reaper->loop->now >= w->delayed.due)
@@ -274,7 +274,7 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
         r->scanned = answer.message.seq;
         consider(r, &answer.message);
         scan_next(r);
-    } else if (answer.error.err_code != MQTT_JS_NO_MESSAGE && answer.error.err_code != MQTT_JS_NO_STREAM) {
+    } else if (answer.error.err_code != MQTT_JS_NO_MESSAGE && !mqtt_stream_is_gone(r->account, &answer)) {
         r->changed = true;
     }
     free(answer.memory);

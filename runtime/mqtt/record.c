@@ -324,7 +324,10 @@ static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind
         return false;
     memcpy(c.consumer.durable, c.durable.ptr, c.durable.len);
     memcpy(c.consumer.deliver, c.deliver.ptr, c.deliver.len);
-    return mqtt_feed_new(r->session, kind, filter, &c.consumer) != NULL;
+    struct mqtt_feed *f = mqtt_feed_new(r->session, kind, filter, &c.consumer);
+    if (f != NULL && r->session->feed_count <= FULL_CONFIGS_MAX)
+        f->config = strndup((const char *)json.ptr, json.len);
+    return f != NULL;
 }
 
 /* `key` has two writable bytes after it, at least. */

@@ -8,6 +8,8 @@
 
 #define REAPER_RETRY MQTT_SECOND
 
+enum { SAVE_RETRIES = 16 };
+
 /* ---- lifetime ---- */
 
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id)
@@ -251,7 +253,13 @@ static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_answ
         s->seq = answer->seq;
         s->saved = s->saving_changes;
         s->bound = true;
+        s->save_retries = 0;
         mqtt_session_check_rival(s);
+    } else if (answer->error.err_code == MQTT_JS_SEQUENCE_IN_FLIGHT && s->bound &&
+               ++s->save_retries < SAVE_RETRIES) {
+        s->save_required =
+            s->save_required || required != NULL; /* the write in flight may be this session's own */
+        s->save_again = true;
     } else {
         on_save_failed(s, &answer->error, required != NULL);
     }
@@ -290,7 +298,7 @@ static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_answer 
     int64_t code = answer->error.err_code;
     (void)ctx;
     if (answer->has_error && code != MQTT_JS_NO_MESSAGE && code != MQTT_JS_NO_SEQUENCE &&
-        code != MQTT_JS_NO_STREAM)
+        !mqtt_stream_is_gone(s->account, answer))
         s->abandoned = true;
 }
 

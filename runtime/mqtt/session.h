@@ -70,6 +70,7 @@ struct mqtt_feed {
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* the last one that left the waiting part of the queue */
     uint64_t maybe_sent;    /* messages up to here may have been sent by a server that could not record it */
+    char *config;           /* the consumer's JSON as the record had it; NULL: write it from `consumer` */
     struct mqtt_consumer {
         int64_t ack_wait, inactive, max_pending;
         bool in_memory;
@@ -251,7 +252,8 @@ struct mqtt_session {
     struct net_timer timer;
     mqtt_step *next;
     uint32_t awaited; /* requests that the next step waits for */
-    unsigned tries;   /* that the login has left */
+    unsigned save_retries;
+    unsigned tries; /* that the login has left */
     bool scheduled, claimed, finished, asked_handover, starting_requests;
     bool present;    /* there was a record */
     bool bound;      /* this server has saved the record, and owns the session */

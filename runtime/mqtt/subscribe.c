@@ -196,6 +196,7 @@ static void check_consumers(struct mqtt_session *s)
             f->qos = f->qos == 2 ? 1 : f->qos;
         }
     }
+    mqtt_set_subscribing(s->client, false);
     if (has_failed(s->pubrel)) {
         mqtt_feed_delete(s->pubrel);
         b->must_save = true;
@@ -277,6 +278,8 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
         mqtt_fail(s->client, "out of memory");
     if (!s->closed)
         mqtt_filter_authorize(f);
+    if (!s->closed && s->feed_count > feeds)
+        mqtt_set_subscribing(s->client, true);
     s->changes += changed;
     if (s->feed_count != feeds || (changed && (!s->life.clean || s->filters.count <= FILTERS_SAVED)))
         s->batch->must_save = true;
