@@ -233,7 +233,7 @@ static enum stream_applied store_it(struct stream *s, struct draft *d, int64_t n
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
     accepted(s, d, *seq);
-    expiry_stored(s, d->ttl, is_replicated(s) && d->now < now ? d->now : now);
+    expiry_stored(s, d->ttl, d->now < now ? d->now : now);
     members_stored(&s->members, *seq, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, now);
     roll_up(s, d, *seq);
