@@ -73,11 +73,9 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
 /* A skip entry may carry consumer_state.lasts_through after its sequence. Go servers ignore those bytes. */
 static uint64_t lasts_through_of(slice skip_entry)
 {
-    struct byte_reader r = byte_reader_of(skip_entry);
-    (void)take_u8(&r);
-    (void)take_u64(&r);
-    uint64_t through = take_u64(&r);
-    return r.bad || through > STORE_SEQUENCE_MAX ? 0 : through;
+    const size_t at = 1 + sizeof(uint64_t); /* the op and the sequence */
+    uint64_t through = skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
+    return through > STORE_SEQUENCE_MAX ? 0 : through;
 }
 
 static void take_entry(struct consumer_group *g, slice bytes, int64_t now)

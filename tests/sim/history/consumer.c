@@ -411,6 +411,8 @@ void step_reset(struct play *p)
     /* A work queue keeps skipped jobs only until its next sweep. */
     if (s->config.retention == MODEL_WORKQUEUE && (seq > lowest_needed(p, c) || (seq == 0 && c->gave_up)))
         return;
+    if (p->target->reference) /* the Go server drops the write of a reset while another one is under way */
+        conn_sleep(p, p->consumer_changed + 500 * MS - p->target->now(p->target->ctx));
     add(body, "{\"seq\":%u}", seq);
     struct json *reply = conn_api(p, "CONSUMER.RESET", i, body);
     unsigned at = (unsigned)json_u64(json_get(reply, "reset_seq"));

@@ -131,6 +131,7 @@ void check_messages(struct play *);
 
 /* ---- reference.c */
 bool go_mishandles_purge(const struct play *, bool filtered);
+bool go_miscounts_purge(const struct play *, unsigned filter, unsigned below, unsigned keep);
 bool go_mishandles_removal(const struct play *);
 
 /* ---- stream.c */

@@ -20,6 +20,16 @@ bool go_mishandles_purge(const struct play *p, bool filtered)
     return wrong && p->target->reference;
 }
 
+/* After a purge of exactly one message, num_pending may still count that message. */
+bool go_miscounts_purge(const struct play *p, unsigned filter, unsigned below, unsigned keep)
+{
+    static struct model_stream trial;
+    if (!p->target->reference)
+        return false;
+    trial = p->stream;
+    return model_purge(&trial, filter, below, keep) == 1;
+}
+
 /* The removal of a pending message counts as its ack, which with these policies settles earlier ones too. */
 bool go_mishandles_removal(const struct play *p)
 {

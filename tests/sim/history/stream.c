@@ -253,7 +253,7 @@ void step_purge(struct play *p)
     unsigned below = kind == 0 ? 1 + draw(p, p->stream.last + (f->set == MODEL_ALL ? 1 : 8)) : 0;
     unsigned keep = kind == 1 || kind == 2 ? 1 + draw(p, 5) : 0;
     char body[TEXT_MAX] = "";
-    if (go_mishandles_purge(p, f->set != MODEL_ALL))
+    if (go_mishandles_purge(p, f->set != MODEL_ALL) || go_miscounts_purge(p, f->set, below, keep))
         return;
     add(body, "{\"seq\":%u,\"keep\":%u,\"filter\":\"%s\"}", below, keep,
         f->set == MODEL_ALL ? "" : f->subjects[0]);
