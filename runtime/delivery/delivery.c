@@ -219,7 +219,7 @@ static struct sub *requeue_to(struct delivery *d, const struct origin *from, con
             continue;
         if (atomic_load_explicit(&peer_of(s)->requeues, memory_order_relaxed))
             return s;
-        other = other == NULL ? s : other;
+        other = other == NULL || (const void *)peer_of(other) == from->self ? s : other; /* the sender last */
     }
     return other;
 }

@@ -56,7 +56,7 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
 
 bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here)
 {
-    for (size_t i = 0; from->requeued && to->id != NULL && i < from->group_count; i++) {
+    for (size_t i = 0; to->id != NULL && i < from->group_count; i++) {
         if (peers_is_tried_mark(from->groups[i]) &&
             slice_eq_str(slice_from(from->groups[i], sizeof PEERS_TRIED - 1), to->id))
             return false;

@@ -38,7 +38,8 @@ static void pace(struct origin *from, size_t waits, const struct message *m)
         from->stall = ORIGIN_REST;
 }
 
-static bool send_frame(struct delivery *d, struct origin *from, struct account *a,
+/* `mark` goes before the queue groups; it may be empty. */
+static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *whole)
 {
     struct route *r = route_of(link_of_peer(to->peer));
@@ -60,7 +61,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
                                    .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
-    size_t waits = frame_fill(&e, &texts, to, frame_via(from), m) ? link_send(&r->link, d, &e, m) : 0;
+    size_t waits = frame_fill(&e, &texts, to, mark, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, m);
     if (waits > 0)
@@ -68,11 +69,36 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     return waits > 0;
 }
 
+#define MARK_MAX (sizeof PEERS_TRIED + ROUTE_TEXT)
+
+static slice own_mark(const struct delivery_frame *to, char text[MARK_MAX])
+{
+    snprintf(text, MARK_MAX, PEERS_TRIED "%.*s",
+             LOG_SLICE(fabric_of(route_of(link_of_peer(to->peer)))->options.info.server_id));
+    return slice_str(text);
+}
+
+/* Returns whether the publisher is itself a member of a queue group for the subject. */
+static bool is_member(struct delivery *d, const struct origin *from, struct account *a, slice subject)
+{
+    bool found = false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return true;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; !found && i < r->group_count; i++) {
+        for (uint32_t k = 0; !found && k < r->groups[i].count; k++)
+            found = (const void *)r->groups[i].members[k]->target == from->self;
+    }
+    d->depth--;
+    return found;
+}
+
 /* Sends a message that no queue member here has taken, with the servers that have failed so far (peers.h). */
 static bool requeue(struct delivery *d, struct origin *from, struct account *a,
                     const struct delivery_frame *to, struct message *m)
 {
-    char own[sizeof PEERS_TRIED + ROUTE_TEXT];
+    char own[MARK_MAX];
     struct delivery_frame marked = *to;
     slice *groups = malloc((to->group_count + from->group_count + 1) * sizeof *groups);
     if (groups == NULL)
@@ -82,11 +108,9 @@ static bool requeue(struct delivery *d, struct origin *from, struct account *a,
         if (peers_is_tried_mark(from->groups[i]))
             groups[marked.group_count++] = from->groups[i];
     }
-    snprintf(own, sizeof own, PEERS_TRIED "%.*s",
-             LOG_SLICE(fabric_of(route_of(link_of_peer(to->peer)))->options.info.server_id));
-    groups[marked.group_count++] = slice_str(own);
+    groups[marked.group_count++] = own_mark(to, own);
     marked.groups = groups;
-    bool sent = send_frame(d, from, a, &marked, m);
+    bool sent = send_frame(d, from, a, frame_via(from), &marked, m);
     free(groups);
     return sent;
 }
@@ -94,10 +118,15 @@ static bool requeue(struct delivery *d, struct origin *from, struct account *a,
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    if (from->from == FROM_ROUTE && !to->plain &&
-        atomic_load_explicit(&to->peer->requeues, memory_order_relaxed))
+    char own[MARK_MAX];
+    bool marks = to->group_count > 0 && atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
+    if (marks && from->from == FROM_ROUTE && !to->plain)
         return requeue(d, from, a, to, m);
-    return send_frame(d, from, a, to, m);
+    /* A message that came back would no longer be known as the publisher's own, which wants no echo. A mark
+     * at the start of the list keeps it away without making the frame a requeued one. */
+    if (marks && from->no_echo && is_member(d, from, a, m->subject))
+        return send_frame(d, from, a, own_mark(to, own), to, m);
+    return send_frame(d, from, a, frame_via(from), to, m);
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)

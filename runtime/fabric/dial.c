@@ -217,7 +217,7 @@ static void resolve(void *ctx)
 /* Connects to the next address of the name: 0, or -errno. */
 static int connect_next(struct dial *d)
 {
-    d->addr_at = (d->addr_at + 1) % d->found;
+    d->addr_at = d->addr_at + 1 < d->found ? d->addr_at + 1 : 0;
     d->addrs_left--;
     d->addr = d->addrs[d->addr_at];
     if (d->kind->connecting != NULL)
