@@ -4,7 +4,7 @@
  * an env. There are two: the real one (net/env_uv.h: libuv, sockets, threads) and the simulated one
  * (tests/sim/sim_env.h: virtual time, in-memory pipes, disks that fail, every loop of every server in one
  * thread, all order drawn from one seed). Code below server/ must give the same behaviour on both, so it
- * keeps no thread- local and no global state and takes no order from a pointer.
+ * keeps no global or thread-local state outside the real env, and takes no order from a pointer.
  *
  * Threads. A loop is a thread of control. Calls marked [loop] are made on the loop that owns the object,
  * those marked [any] from any thread. Everything that the env calls back runs on the loop named in the call.

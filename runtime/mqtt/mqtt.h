@@ -2,7 +2,7 @@
  *
  * They are clients (client/client.h) that speak another language: accounts, permissions, limits, reload and
  * monitoring are the same. Topics are subjects (topic.h), so both kinds talk to each other.
- * Facts: docs/spec/mqtt.md; docs/mqtt.md follows a message through these files. */
+ * Facts: docs/spec/mqtt.md; docs/internals/mqtt.md follows a message through these files. */
 #ifndef MQTT_MQTT_H
 #define MQTT_MQTT_H
 

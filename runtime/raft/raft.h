@@ -2,7 +2,7 @@
  *
  * It is what the Go server calls a node of NRG: leader election, a replicated log, membership, snapshots, in
  * that server's messages and timing (docs/spec/raft.md), stricter where the Go server can lose what it has
- * acknowledged (docs/differences/raft.md). docs/raft.md tells the rules and the invariants.
+ * acknowledged (docs/differences/raft.md). docs/internals/raft.md has the rules and the invariants.
  *
  *     event  --> raft_step() --> effects
  *

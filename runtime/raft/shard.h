@@ -1,10 +1,10 @@
 /* shard.h: raft groups at work: the bridge from nodes (node.h) to loops, timers and threads.
  *
- * A shard is a loop (net/loop.h) that owns groups instead of connections. All that a group does happens on
- * its shard: messages and proposals reach it through the loop's inbox, its deadline is one of the loop's
- * timers, and what it sends goes to the transport at once. A shard may block for a moment on a cold read; it
- * never waits for a sync. For those it has storage loops (a thread each, which does nothing else): what the
- * groups ask for while one sync is in work is gathered and done by the next, many groups in one go.
+ * A shard is a loop (net/loop.h) that owns groups; in the server it also serves connections. All that a group
+ * does happens on its shard: messages and proposals arrive through the loop's inbox, its deadline is a timer
+ * of the loop, and what it sends goes to the transport at once. A shard blocks on cold reads, and on the
+ * fsync of peers.idx and of some snapshots. The fsyncs of the logs run on storage threads: what the groups
+ * request during one fsync is gathered and made durable by the next, for many groups at once.
  *
  *     connections --raft_group_message--> inbox --> node --> transport (outboxes of peers)
  *     upper layer --raft_group_propose--> inbox --> node --> upper layer (apply)

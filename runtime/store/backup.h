@@ -2,7 +2,7 @@
  *
  * What is written is what the Go server writes since 2.15: an S2 stream of an archive ("NATSARC1",
  * state.json, consumers, messages, an end mark). What is read is that, and the tar archives of servers before
- * (docs/storage.md, Backups). Always plain, whatever the store is.
+ * (docs/internals/storage.md). A backup is never encrypted, even if the store is.
  *
  * Writing pulls: each backup_next appends a piece and holds at most one batch of messages. Reading pushes:
  * pieces of any size go to restore_feed, which holds at most one entry of the archive. A restore builds the

@@ -1,6 +1,6 @@
 /* file_store.h: the message store in the Go server's file format.
  *
- * The contract is store.h, the format docs/storage.md. A store lives in one folder
+ * The contract is store.h, the format docs/internals/storage.md. A store lives in one directory
  * (<store_dir>/jetstream/ACCOUNT/ streams/STREAM): meta.inf, meta.sum, meta.key and msgs/. It opens from
  * index.db when that fits the blocks and from the blocks alone otherwise; damaged records are isolated,
  * reported and kept aside, what is sound stays.

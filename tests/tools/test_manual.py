@@ -69,7 +69,7 @@ def check_comments() -> None:
     """Comments in the source refer to pages, too."""
     for top in ("runtime", "server", "tests", "tools", "cmake"):
         for file in (ROOT / top).rglob("*"):
-            if file.suffix in (".c", ".sh", ".mjs", ".cmake"):
+            if file.suffix in (".c", ".h", ".sh", ".mjs", ".cmake"):
                 for path in set(re.findall(r"\bdocs/[\w/-]+\.md", file.read_text(errors="replace"))):
                     check(path_exists(path), f"{file.relative_to(ROOT)}: path {path}")
 

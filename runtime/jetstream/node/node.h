@@ -4,7 +4,7 @@
  * by mailboxes, and what it stores is synced by one storage thread for all. Which streams there are, and what
  * clients ask on $JS.API.>, is decided on one loop (meta's), which gives the shards tasks.
  *
- * docs/jetstream.md follows a message through the files of this folder.
+ * docs/internals/jetstream.md follows a message through the files of this directory.
  *
  * Life. js_node_new, then js_node_start; js_node_end before the loops stop, js_node_loop_stop on each of
  * them, and js_node_free when they are gone. */

@@ -4,7 +4,7 @@
  * (known message ids, schedules, positions of sources, open batches). It reads no clock, opens no file and
  * touches no socket: it is given events and the time, and calls a struct stream_sink for its effects. The
  * facts stand in docs/spec/jetstream-semantics.md, the way of a message through the files in
- * docs/jetstream.md.
+ * docs/internals/jetstream.md.
  *
  * Admit, apply, tell. stream_apply is the only thing that changes a stream. With one replica a message is
  * applied at once. With more it is first admitted (asked against what is proposed and not yet applied), then
