@@ -41,19 +41,8 @@ static struct sim_node *victim(struct world *w, const struct raft_action *a)
     return &w->nodes[a->node / 3 % w->plan->nodes];
 }
 
-/* A server that lost its disk and one that never was in the group look the same. A group that boots from
- * nothing elects its first leader by all the servers that it expects, whoever they are; so as many empty ones
- * as that would form a second group when they are cut off from the first. The operator of such a group
- * therefore adds servers only while none is lost. */
-static bool has_newcomers(struct world *w)
-{
-    for (uint32_t i = 0; i < w->plan->nodes; i++) {
-        if (w->nodes[i].newcomer)
-            return true;
-    }
-    return false;
-}
-
+/* As many empty servers as a meta group expects would found a second one when they are cut off from the
+ * first. So the operator adds none while a member has lost its state. */
 static bool has_damaged(struct world *w)
 {
     for (uint32_t i = 0; i < w->plan->nodes; i++) {
@@ -69,13 +58,13 @@ static bool may_damage(struct world *w, const struct sim_node *n, size_t fewer)
     struct sim_node *list[RAFT_SIM_NODES];
     size_t count = members(w, list), damaged = 0, least = count;
     /* A minority of the members that anybody may know of: who is down may have missed the last change. */
-    if (!w->plan->managed && has_newcomers(w))
-        return false;
     for (uint32_t i = 0; i < w->plan->nodes; i++) {
         struct sim_node *x = &w->nodes[i];
         if (x->life == NODE_ABSENT)
             continue;
-        damaged += x->damaged && x != n;
+        /* A server that joins a meta group is added without a log. Until it has caught up it looks like a
+         * member that has lost its disk, and counts against the same minority. */
+        damaged += (x->damaged || (x->newcomer && !w->plan->managed)) && x != n;
         uint32_t known = x->life == NODE_UP ? node_status(x).peers.count : x->fewest;
         if (known < least)
             least = known;
