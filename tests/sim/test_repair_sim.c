@@ -191,6 +191,24 @@ static void an_end_that_all_replicas_lost_does_not_stop_the_stream(void)
     rig_close(&rig);
 }
 
+/* These stores are unverified and have gaps, and they are ahead of a log that never had their messages. */
+static void a_store_that_is_older_than_its_log_gets_a_leader(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.T",
+                        "{\"name\":\"T\",\"num_replicas\":3,\"first_seq\":10}", "did_create"));
+    CU_ASSERT(rig_await(&rig, 0, "T", "", "\"seq\":10}"));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                              "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":10}", "did_create"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 20, 1, SIZE));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.UPDATE.S",
+                        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":10,\"num_replicas\":3}",
+                        "\"num_replicas\":3"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, 10));
+    rig_close(&rig);
+}
+
 static void remove_stream_files(unsigned server)
 {
     struct sim_disk *disk = sim_server_disk(rig.servers[server]);
@@ -240,6 +258,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_loss_on_all_replicas_is_reported_and_the_stream_goes_on),
     UNIT_TEST(the_only_whole_replica_is_waited_for),
     UNIT_TEST(an_end_that_all_replicas_lost_does_not_stop_the_stream),
+    UNIT_TEST(a_store_that_is_older_than_its_log_gets_a_leader),
     UNIT_TEST(a_hole_does_not_spread_to_an_empty_replica),
     UNIT_TEST(all_files_of_a_large_stream_come_back),
 };

@@ -145,8 +145,7 @@ static struct repair_view look(struct replica_repair *r)
                                 .processed = g.processed,
                                 .begun = g.begun,
                                 .complete = complete,
-                                .current =
-                                    r->current_at != 0 && !g.replaying && g.processed >= r->current_at};
+                                .current = r->current_at != 0 && g.processed >= r->current_at};
 }
 
 static void open_engine(struct replica_repair *r)
