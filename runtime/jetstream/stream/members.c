@@ -345,7 +345,8 @@ void members_rewound(struct stream *s, uint64_t last, int64_t now)
 void members_tell(struct stream *s, int64_t now)
 {
     stream_tell_removals(s, now);
-    s->view.visible = stream_visible(s);
+    /* Until recovery is over the store may hold messages that limits had evicted, or half a batch. */
+    s->view.visible = s->ready ? stream_visible(s) : 0;
     if (s->members.news != NULL)
         wake(&s->members, s->view.visible);
 }
