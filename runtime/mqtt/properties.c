@@ -160,7 +160,8 @@ void mqtt_properties_expose(slice lines, mqtt_trace_check *may_trace, void *ctx,
 {
     const uint8_t *end;
     while (lines.len > 0 && (end = memchr(lines.ptr, '\n', lines.len)) != NULL) {
-        slice line = slice_first(lines, (size_t)(end - lines.ptr) + 1), name, value;
+        slice line = slice_first(lines, (size_t)(end - lines.ptr) + 1), name = SLICE_EMPTY,
+              value = SLICE_EMPTY;
         void *memory = NULL;
         if (slice_starts(line, SLICE_LIT(ESCAPED)))
             memory = unescape(slice_from(slice_first(line, line.len - 2), sizeof ESCAPED - 1), &name, &value);

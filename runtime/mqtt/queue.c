@@ -107,7 +107,7 @@ static void take_out(struct mqtt_queue *q, struct mqtt_entry *e)
         unlink_entry(list_of(q, e), e);
         return;
     }
-    assert(q->heap[0] == e);
+    assert(q->heap[0] == e && e->source.feed != NULL);
     q->heap[0] = q->heap[--q->heap_count];
     if (q->heap_count > 0)
         sift_down(q, 0);

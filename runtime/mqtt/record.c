@@ -406,8 +406,9 @@ static void set_cursor(struct mqtt_feed *f, int64_t cursor)
         f->cursor = f->accepted = (uint64_t)cursor;
 }
 
-static bool read_entry(struct record *r, const int64_t n[FLIGHT_NUMBERS], size_t *topics)
+static bool read_entry(struct record *r, size_t at, size_t *topics)
 {
+    const int64_t *n = r->delivery.flight.items + at;
     int64_t flags = n[1];
     bool released = flags & FLIGHT_RELEASED, retained = !released && (flags & FLIGHT_RETAINED);
     if (n[0] < 1 || n[0] > UINT16_MAX || (flags & FLIGHT_QOS) % 3 == 0 || n[2] < 0 || n[3] < 0 ||
@@ -437,7 +438,7 @@ static bool read_delivery(struct record *r)
     for (size_t i = 0; i < 2 * r->filter_count; i++)
         set_cursor(r->filters[i / 2]->feeds[i % 2], d->cursors.items[1 + i]);
     for (size_t i = 0; i < d->flight.count; i += FLIGHT_NUMBERS) {
-        if (!read_entry(r, &d->flight.items[i], &topics))
+        if (!read_entry(r, i, &topics))
             return false;
     }
     for (size_t i = 0; i < d->retained.count; i++) {
@@ -459,14 +460,16 @@ static bool apply(struct record *r, struct mqtt_session *s)
     s->adopted = !r->has_delivery;
     s->uncertain = r->life.left == 0;
     r->session = s;
+    r->filter_count = 0;
     r->filters =
         calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *)); /* a member takes more than four bytes */
     bool ok = r->filters != NULL && read_members(r, r->subs, read_sub) &&
               read_members(r, r->options, read_options) && read_members(r, r->cons, read_cons) &&
               read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
-    for (size_t i = 0; ok && i < r->filter_count; i++) {
-        if (r->filters[i]->group.len > 0)
-            ok = mqtt_filter_adjust_feeds(s, r->filters[i]);
+    EACH_FILTER(s, f)
+    {
+        if (f->group.len > 0)
+            ok = ok && mqtt_filter_adjust_feeds(s, f);
     }
     ok = ok && (!r->has_delivery || read_delivery(r));
     free(r->filters);

@@ -234,12 +234,13 @@ static void save_filters(struct mqtt_session *s)
         save_if_needed(s, create_consumers);
 }
 
-/* The record travels as one message, so its size is a limit too. */
+/* Between servers the record travels as one message, so its size is a limit too. */
 static bool has_room(struct mqtt_session *s, const struct item *item, bool is_new)
 {
     uint32_t max_filters = mqtt_settings_now(s->account->host).max_filters;
     size_t max_payload = (size_t)client_settings(s->client->host)->info.max_payload;
-    size_t max_bytes = (max_payload > RECORD_MAX ? max_payload : RECORD_MAX) / 3 * 2;
+    size_t least = s->account->host->alone ? 8 * RECORD_MAX : RECORD_MAX;
+    size_t max_bytes = (max_payload > least ? max_payload : least) / 3 * 2;
     if ((!is_new || s->filters.count < max_filters) &&
         s->filter_bytes + 3 * item->key.len + FILTER_COST <= max_bytes)
         return true;

@@ -18,13 +18,18 @@ static bool needs_escape(slice topic, size_t at)
     return (at == 0 || topic.ptr[at - 1] == '/') && (at + 1 == topic.len || topic.ptr[at + 1] == '/');
 }
 
+static unsigned hex_value(uint8_t digit)
+{
+    return digit >= '0' && digit <= '9'   ? digit - 0u - '0'
+           : digit >= 'A' && digit <= 'F' ? digit - 0u - 'A' + 10
+                                          : 256;
+}
+
 /* Returns the byte for which the two digits at the front stand, or 0 when they are no escape. */
 static uint8_t escaped_byte(slice digits)
 {
-    const char *high = digits.len < 2 ? NULL : memchr(hex_digits, digits.ptr[0], 16);
-    const char *low = high == NULL ? NULL : memchr(hex_digits, digits.ptr[1], 16);
-    uint8_t b = low == NULL ? 0 : (uint8_t)((high - hex_digits) << 4 | (low - hex_digits));
-    return is_white(b) || b == '*' || b == '>' ? b : 0;
+    unsigned b = digits.len < 2 ? 0 : hex_value(digits.ptr[0]) << 4 | hex_value(digits.ptr[1]);
+    return b < 256 && (is_white((uint8_t)b) || b == '*' || b == '>') ? (uint8_t)b : 0;
 }
 
 /* A separator: between two levels a dot, and an empty level beside it is a slash. */

@@ -346,12 +346,6 @@ static unsigned any_server(struct game *g)
     return (unsigned)sched_below(g->sched, g->server_count);
 }
 
-/* No power cut on a single server: it does not fsync the state files of its consumers. */
-static enum sim_end any_end(struct game *g)
-{
-    return (enum sim_end)sched_below(g->sched, g->server_count > 1 ? SIM_END_POWER + 1 : SIM_END_KILL + 1);
-}
-
 static void restart(struct game *g, unsigned server, enum sim_end how)
 {
     note(g, NULL, "restarts", server + 1, how);
@@ -412,7 +406,7 @@ static void step(struct game *g, bool with_failures)
         if (dice < 993 && g->server_count > 1)
             cut_off(g, any_server(g));
         else
-            restart(g, any_server(g), any_end(g));
+            restart(g, any_server(g), (enum sim_end)sched_below(g->sched, SIM_END_POWER + 1));
         recover(g);
     }
     g->to_publish += g->to_publish < 5;
