@@ -166,31 +166,10 @@ static int listen_on(struct leaf_nodes *n)
     return 0;
 }
 
-/* Permissions that are too narrow for the system account break JetStream in ways that are hard to trace. */
-static void log_remote(const struct leaf_options *o, const struct leaf_remote *r)
-{
-    const struct account *system = accounts_system(accounts_now(o->terms.accounts));
-    if (system == NULL || !slice_eq(system->name, r->account)) {
-        if (r->creds.len > 0)
-            log_inf(o->terms.log, "LeafNode Remote for Account %.*s uses credentials file \"%.*s\"",
-                    LOG_SLICE(r->account), LOG_SLICE(r->creds));
-        return;
-    }
-    if (r->deny_exports.count > 0)
-        log_inf(o->terms.log, "Remote for System Account uses restricted export permissions");
-    if (r->deny_imports.count > 0)
-        log_inf(o->terms.log, "Remote for System Account uses restricted import permissions");
-    if (r->creds.len > 0)
-        log_inf(o->terms.log, "LeafNode Remote for System Account uses credentials file \"%.*s\"",
-                LOG_SLICE(r->creds));
-}
-
 int leaf_nodes_start(struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
     fabric_accounts_changed(n->fabric); /* they come into accounts that it knows */
-    for (size_t i = 0; i < o->remote_count; i++)
-        log_remote(o, &o->remotes[i]);
     int rc = o->host == NULL ? 0 : listen_on(n);
     if (rc == 0)
         leaf_nodes_set(n, o->remotes, o->remote_count);
