@@ -1,123 +1,28 @@
-/* /metrics: the server for Prometheus and what else reads its text format.
+/* /metrics: runs a scrape, and writes the series that need no JSON view.
  *
- * Names and labels are those of the NATS exporter for Prometheus, so that dashboards made for it go on: every
- * number of /varz, /subsz and /accstatz as gnatsd_ENDPOINT_NAME, all of them gauges. The number of series is
- * bounded: nothing is told of single connections, and of METRICS_ACCOUNTS accounts at most. */
+ * Names and labels are those of the NATS exporter for Prometheus, so that its dashboards work. The number of
+ * series is bounded: single connections have none, and at most METRICS_ACCOUNTS accounts have theirs. */
 #include "server/monitor/metrics.h"
+#include "server/monitor/jsz.h"
 #include "server/monitor/subsz.h"
-#include "server/monitor/varz.h"
 
+#include "base/arena.h"
 #include "base/float_text.h"
 
 #define METRICS_ACCOUNTS 256
-
-struct metrics {
-    struct text *text;
-    slice server_id;
-};
-
-/* ---- the text format ---- */
-
-static void put_value(struct text *t, slice s)
-{
-    for (size_t i = 0; i < s.len; i++) {
-        char c = (char)s.ptr[i];
-        if (c == '\\' || c == '"')
-            codec_out_byte(&t->out, '\\');
-        codec_out_put(&t->out, c == '\n' ? SLICE_LIT("\\n") : slice_make(&s.ptr[i], 1));
-    }
-}
-
-void metrics_put_label(struct text *t, const char *name, slice value)
-{
-    text_printf(t, "%s=\"", name);
-    put_value(t, value);
-    codec_out_byte(&t->out, '"');
-}
-
-static void begin_metric(const struct metrics *m, const char *name, const char *help)
-{
-    text_printf(m->text, "# HELP gnatsd_%s %s\n# TYPE gnatsd_%s gauge\n", name, help, name);
-}
-
-static void begin_sample(const struct metrics *m, const char *name)
-{
-    text_printf(m->text, "gnatsd_%s{", name);
-    metrics_put_label(m->text, "server_id", m->server_id);
-}
-
-static void end_sample(const struct metrics *m, double value)
-{
-    char text[FLOAT_TEXT_MAX];
-    text_printf(m->text, "} %s\n", float_text(value, text));
-}
-
-static void put_number(const struct metrics *m, const char *name, const char *help, double value)
-{
-    begin_metric(m, name, help);
-    begin_sample(m, name);
-    end_sample(m, value);
-}
-
-/* A word as the label of a gauge that is always 1. */
-static void put_word(const struct metrics *m, const char *name, const char *help, slice value)
-{
-    begin_metric(m, name, help);
-    begin_sample(m, name);
-    codec_out_byte(&m->text->out, ',');
-    metrics_put_label(m->text, "value", value);
-    end_sample(m, 1);
-}
-
-/* ---- varz ---- */
-
-static void put_varz_state(const struct metrics *m, const struct varz *v)
-{
-    const struct {
-        const char *name, *help;
-        double value;
-    } rows[] = {
-        {"varz_mem", "Resident memory in bytes.", (double)v->mem},
-        {"varz_cpu", "Processor time in percent of one core.", v->cpu},
-        {"varz_cores", "Processors of the host.", v->cores},
-        {"varz_connections", "Open client connections.", (double)v->connections},
-        {"varz_total_connections", "Client connections since the start.", (double)v->total_connections},
-        {"varz_routes", "Open route connections.", (double)v->routes},
-        {"varz_remotes", "Other servers of the cluster.", (double)v->remotes},
-        {"varz_leafnodes", "Open leaf node connections.", (double)v->leafs},
-        {"varz_in_msgs", "Messages received.", (double)v->in_msgs},
-        {"varz_in_bytes", "Bytes of messages received.", (double)v->in_bytes},
-        {"varz_out_msgs", "Messages delivered.", (double)v->out_msgs},
-        {"varz_out_bytes", "Bytes of messages delivered.", (double)v->out_bytes},
-        {"varz_slow_consumers", "Times that a connection did not read fast enough.",
-         (double)v->slow_consumers},
-        {"varz_stale_connections", "Connections closed because they did not reply to PINGs.",
-         (double)v->stale},
-        {"varz_stalled_clients", "Times that a fast producer was held back.", (double)v->stalled},
-        {"varz_subscriptions", "Subscriptions of all accounts.", (double)v->subscriptions},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
-        put_number(m, rows[i].name, rows[i].help, rows[i].value);
-}
-
-static void put_varz_limits(const struct metrics *m, const struct options *o)
-{
-    put_number(m, "varz_max_connections", "Client connections allowed.", (double)o->max_connections);
-    put_number(m, "varz_max_payload", "Bytes that a message may have.", o->max_payload);
-    put_number(m, "varz_max_pending", "Bytes that may wait for one connection.", (double)o->max_pending);
-    put_number(m, "varz_max_control_line", "Bytes that a protocol line may have.", o->max_control_line);
-}
+#define PREFIX_MAX       64 /* bytes */
 
 /* ---- subsz ---- */
 
 static void put_subsz(const struct metrics *m, const struct sublist_stats *s, uint64_t cached)
 {
-    put_number(m, "subsz_num_subscriptions", "Subscriptions of all accounts.", (double)s->count);
-    put_number(m, "subsz_num_cache", "Subjects in the match cache.", (double)cached);
-    put_number(m, "subsz_num_inserts", "Subscriptions added since the start.", (double)s->inserts);
-    put_number(m, "subsz_num_removes", "Subscriptions removed since the start.", (double)s->removes);
-    put_number(m, "subsz_num_matches", "Subjects looked up since the start.", (double)s->matches);
-    put_number(m, "subsz_max_fanout", "Most subscriptions that one message matched.", (double)s->fanout_max);
+    metrics_put_number(m, "subsz_num_subscriptions", "Subscriptions of all accounts.", (double)s->count);
+    metrics_put_number(m, "subsz_num_cache", "Subjects in the match cache.", (double)cached);
+    metrics_put_number(m, "subsz_num_inserts", "Subscriptions added since the start.", (double)s->inserts);
+    metrics_put_number(m, "subsz_num_removes", "Subscriptions removed since the start.", (double)s->removes);
+    metrics_put_number(m, "subsz_num_matches", "Subjects looked up since the start.", (double)s->matches);
+    metrics_put_number(m, "subsz_max_fanout", "Most subscriptions that one message matched.",
+                       (double)s->fanout_max);
 }
 
 /* ---- accstatz ---- */
@@ -136,6 +41,24 @@ static double number_of(const struct account *a, size_t which)
     return all[which];
 }
 
+/* Prefers the accounts that have connections. Returns how many it chose; *total is the number of all. */
+static size_t choose_accounts(const struct accounts *t, const struct account *chosen[METRICS_ACCOUNTS],
+                              size_t *total)
+{
+    const struct account *a, *idle[METRICS_ACCOUNTS];
+    size_t count = 0, idle_count = 0;
+    for (*total = 0; (a = accounts_at(t, *total)) != NULL; ++*total) {
+        bool used = account_clients(a) > 0 || ledger_used(&a->leafnodes) > 0;
+        if (used && count < METRICS_ACCOUNTS)
+            chosen[count++] = a;
+        else if (!used && idle_count < METRICS_ACCOUNTS)
+            idle[idle_count++] = a;
+    }
+    for (size_t i = 0; i < idle_count && count < METRICS_ACCOUNTS; i++)
+        chosen[count++] = idle[i];
+    return count;
+}
+
 static void put_accounts(const struct metrics *m, const struct accounts *t)
 {
     static const char *const rows[][2] = {
@@ -149,17 +72,19 @@ static void put_accounts(const struct metrics *m, const struct accounts *t)
         {"accstatz_received_bytes", "Bytes of messages received in the account."},
         {"accstatz_slow_consumers", "Times that a connection of the account did not read fast enough."},
     };
-    const struct account *a;
+    const struct account *chosen[METRICS_ACCOUNTS];
+    size_t total, count = choose_accounts(t, chosen, &total);
     for (size_t row = 0; row < sizeof rows / sizeof rows[0]; row++) {
-        begin_metric(m, rows[row][0], rows[row][1]);
-        for (size_t i = 0; i < METRICS_ACCOUNTS && (a = accounts_at(t, i)) != NULL; i++) {
-            begin_sample(m, rows[row][0]);
-            static const char *const labels[] = {",account", ",account_id", ",account_name"};
-            for (int k = 0; k < 3; k++)
-                metrics_put_label(m->text, labels[k], a->name);
-            end_sample(m, number_of(a, row));
+        metrics_declare(m, rows[row][0], rows[row][1]);
+        for (size_t i = 0; i < count; i++) {
+            metrics_begin_sample(m, rows[row][0]);
+            metrics_put_label(m, "account", chosen[i]->name);
+            metrics_put_label(m, "account_id", chosen[i]->name);
+            metrics_put_label(m, "account_name", accounts_tag(t, chosen[i]));
+            metrics_end_sample(m, number_of(chosen[i], row));
         }
     }
+    metrics_put_number(m, "accstatz_omitted_accounts", "Accounts without series.", (double)(total - count));
 }
 
 /* ---- the disk ---- */
@@ -174,58 +99,184 @@ static void put_syncs(const struct metrics *m, const struct disk *disk)
     if (!disk_sync_times(disk, &t))
         return;
     text_printf(m->text,
-                "# HELP gnatsd_%s Duration of fsync calls.\n"
-                "# TYPE gnatsd_%s histogram\n",
-                name, name);
+                "# HELP %s_%s Duration of fsync calls.\n"
+                "# TYPE %s_%s histogram\n",
+                m->prefix, name, m->prefix, name);
     for (size_t i = 0; i <= DISK_SYNC_BOUNDS; i++) {
         bool last = i == DISK_SYNC_BOUNDS;
         count += t.counts[i];
-        begin_sample(m, "disk_sync_seconds_bucket");
-        codec_out_byte(&m->text->out, ',');
-        metrics_put_label(m->text, "le",
+        metrics_begin_sample(m, "disk_sync_seconds_bucket");
+        metrics_put_label(m, "le",
                           slice_str(last ? "+Inf" : float_text((double)disk_sync_bounds[i] / 1e9, text)));
-        end_sample(m, (double)count);
+        metrics_end_sample(m, (double)count);
     }
-    begin_sample(m, "disk_sync_seconds_sum");
-    end_sample(m, (double)t.total_ns / 1e9);
-    begin_sample(m, "disk_sync_seconds_count");
-    end_sample(m, (double)count);
+    metrics_begin_sample(m, "disk_sync_seconds_sum");
+    metrics_end_sample(m, (double)t.total_ns / 1e9);
+    metrics_begin_sample(m, "disk_sync_seconds_count");
+    metrics_end_sample(m, (double)count);
 }
 
-/* ---- the whole ---- */
+/* ---- a scrape ---- */
 
-static void put_all(struct ask *a)
+static const struct {
+    enum monitor_view view;
+    void (*put)(const struct metrics *m, slice json);
+} views[] = {
+    {MONITOR_VARZ, metrics_put_varz},   {MONITOR_HEALTHZ, metrics_put_healthz},
+    {MONITOR_CONNZ, metrics_put_connz}, {MONITOR_ROUTEZ, metrics_put_routez},
+    {MONITOR_LEAFZ, metrics_put_leafz}, {MONITOR_GATEWAYZ, metrics_put_gatewayz},
+};
+enum { VIEWS = sizeof views / sizeof views[0] };
+
+/* Lives in its own arena, from the request until the text is written. */
+struct scrape {
+    struct arena *arena;
+    struct ask *ask;
+    struct metrics server, jetstream; /* they differ in the default prefix */
+    slice server_name, domain;        /* copies, since a reload may free the settings */
+    const char *trailer;
+    struct body *answers[VIEWS];
+    size_t answered;
+    struct jsz *jsz; /* NULL without JetStream */
+};
+
+static void free_scrape(struct scrape *s)
 {
-    struct monitor *monitor = a->monitor;
-    struct client_host *h = monitor->config.host;
-    const struct client_settings *s = client_settings(h);
-    const struct metrics m = {.text = &a->text, .server_id = s->info.server_id};
-    struct varz v;
+    for (size_t i = 0; i < s->answered; i++)
+        body_drop(s->answers[i]);
+    if (s->jsz != NULL)
+        jsz_free(s->jsz);
+    arena_free(s->arena);
+}
+
+/* [job] */
+static void write_views(void *ctx)
+{
+    struct scrape *s = ctx;
+    for (size_t i = 0; i < VIEWS; i++)
+        views[i].put(&s->server, slice_make(s->answers[i]->bytes, s->answers[i]->len));
+    metrics_put_jetstream(&s->jetstream, s->server_name, s->domain, s->jsz);
+    codec_out_put(&s->ask->text.out, slice_str(s->trailer));
+    free_scrape(s);
+}
+
+static void on_jetstream(struct jsz *z, struct net_loop *here)
+{
+    ask_end_in_job(z->ask, here, write_views, z->ask->view_options);
+}
+
+static void gather_jetstream(struct ask *a)
+{
+    static const struct jsz_options all = {
+        .accounts = true, .streams = true, .consumers = true, .config = true, .raft = true, .limit = -1};
+    struct scrape *s = a->view_options;
+    s->jsz = jsz_new(a, &all);
+    if (s->jsz != NULL)
+        jsz_gather(s->jsz, on_jetstream);
+    else
+        free_scrape(s); /* jsz_new has ended the request */
+}
+
+static void on_view(void *ctx, const struct monitor_answer *answer);
+
+/* The scrape becomes a heavy request only after the last view. Scrapes that held every slot would otherwise
+ * wait for ever for /connz, which needs one too. */
+static void request_next(struct scrape *s)
+{
+    struct ask *a = s->ask;
+    if (s->answered < VIEWS)
+        monitor_ask(a->monitor, a->home,
+                    &(struct monitor_question){
+                        .view = views[s->answered].view, .form = MONITOR_JSON, .done = on_view, .ctx = s});
+    else if (a->monitor->jetstream != NULL)
+        ask_heavy(a, gather_jetstream);
+    else
+        ask_end_in_job(a, a->home, write_views, s);
+}
+
+static void on_view(void *ctx, const struct monitor_answer *answer)
+{
+    struct scrape *s = ctx;
+    struct ask *a = s->ask;
+    bool valid = answer->status == 200 || views[s->answered].view == MONITOR_HEALTHZ;
+    if (answer->text != NULL)
+        s->answers[s->answered++] = answer->text;
+    if (valid && answer->text != NULL) {
+        request_next(s);
+        return;
+    }
+    free_scrape(s);
+    ask_fail(a, a->home, 500, "a monitoring view failed with status %d", answer->status);
+}
+
+/* Writes what only a loop may read. */
+static void put_local(const struct metrics *m, struct ask *a)
+{
+    struct client_host *h = a->monitor->config.host;
     struct sublist_stats stats;
-    int64_t start_ms = monitor->start / 1000000;
-    varz_gather(monitor, &v);
-    subsz_gather(monitor, &stats);
-    put_word(&m, "varz_server_name", "Name of the server.", s->info.server_name);
-    put_word(&m, "varz_version", "Version of nats-server that midge is compatible with.", s->info.version);
-    put_number(&m, "varz_start", "Time of the start in milliseconds of Unix time.", (double)start_ms);
-    put_varz_state(&m, &v);
-    put_varz_limits(&m, s->owner);
-    put_subsz(&m, &stats, subsz_cached(h));
-    put_accounts(&m, accounts_now(&h->accounts));
-    put_syncs(&m, h->env->disk);
-    put_number(&m, "healthz_status", "0: the server is healthy.", healthz_ok(monitor) ? 0 : 1);
+    subsz_gather(a->monitor, &stats);
+    metrics_put_number(m, "varz_max_connections", "Client connections allowed.",
+                       (double)ask_server_options(a)->max_connections);
+    put_subsz(m, &stats, subsz_cached(h));
+    put_accounts(m, accounts_now(&h->accounts));
+    put_syncs(m, h->env->disk);
+}
+
+static bool is_prefix(slice s)
+{
+    for (size_t i = 0; i < s.len; i++) {
+        uint8_t c = s.ptr[i];
+        if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
+              (i > 0 && c >= '0' && c <= '9')))
+            return false;
+    }
+    return s.len <= PREFIX_MAX;
+}
+
+static void scrape(struct ask *a, const char *trailer)
+{
+    struct query q = {.text = a->options, .arena = &a->arena};
+    slice prefix = query_string(&q, "prefix");
+    if (q.error[0] != '\0' || !is_prefix(prefix)) {
+        ask_fail(a, a->home, 400,
+                 "prefix must be at most %d letters, digits and underscores, and not begin with a digit",
+                 PREFIX_MAX);
+        return;
+    }
+    struct arena *arena = arena_new(0);
+    struct scrape *s = arena == NULL ? NULL : arena_alloc(arena, sizeof *s);
+    char *name = s == NULL ? NULL : arena_alloc(arena, PREFIX_MAX + 1);
+    if (name != NULL) {
+        const struct client_settings *settings = client_settings(a->monitor->config.host);
+        slice id = slice_str(a->monitor->config.identity->id);
+        memcpy(name, slice_ptr(prefix), prefix.len);
+        name[prefix.len] = '\0';
+        *s = (struct scrape){.arena = arena,
+                             .ask = a,
+                             .server = {&a->text, prefix.len > 0 ? name : "gnatsd", id},
+                             .jetstream = {&a->text, prefix.len > 0 ? name : "jetstream", id},
+                             .server_name = arena_copy(arena, settings->info.server_name),
+                             .domain = arena_copy(arena, ask_server_options(a)->jetstream.domain),
+                             .trailer = trailer};
+    }
+    if (name == NULL || arena_failed(arena)) {
+        arena_free(arena);
+        ask_fail(a, a->home, 500, "out of memory");
+        return;
+    }
+    a->view_options = s;
+    put_local(&s->server, a);
+    request_next(s);
 }
 
 void ask_metrics(struct ask *a)
 {
-    put_all(a);
     a->type = "text/plain; version=0.0.4; charset=utf-8";
-    metrics_end_with_jetstream(a, "");
+    scrape(a, "");
 }
 
 void ask_openmetrics(struct ask *a)
 {
-    put_all(a);
     a->type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    metrics_end_with_jetstream(a, "# EOF\n");
+    scrape(a, "# EOF\n");
 }

@@ -1,13 +1,49 @@
-/* metrics.h: the part of /metrics that JetStream has; for metrics.c and metrics_jetstream.c. */
+/* metrics.h: /metrics in the Prometheus text format; shared by the metrics*.c files only.
+ *
+ * metrics.c runs a scrape: it requests the JSON views one after another, and a job converts them to series.
+ * A `struct metrics` belongs to the thread that holds the request. Write errors stay in the text, and the
+ * request then ends with status 500. */
 #ifndef SERVER_MONITOR_METRICS_H
 #define SERVER_MONITOR_METRICS_H
 
 #include "server/monitor/ask.h"
 
-/* A label's value: backslash, quote and line end are escaped; a client may have chosen it. */
-void metrics_put_label(struct text *t, const char *name, slice value);
+#define METRICS_NAME_MAX 128 /* bytes of a name without its prefix, with the NUL */
 
-/* [a->home] Behind what a->text has: the metrics of JetStream, and `last`; then the question ends. */
-void metrics_end_with_jetstream(struct ask *a, const char *last);
+struct metrics {
+    struct text *text;
+    const char *prefix; /* of every name, without the underscore */
+    slice server_id;
+};
+
+/* ---- metrics_text.c ---- */
+
+/* Writes the HELP and TYPE lines. All samples of the metric must follow before the next one is declared. */
+void metrics_declare(const struct metrics *m, const char *name, const char *help);
+/* Writes the name and the label server_id. Further labels and metrics_end_sample follow. */
+void metrics_begin_sample(const struct metrics *m, const char *name);
+/* Escapes the value, which a client may have chosen. */
+void metrics_put_label(const struct metrics *m, const char *name, slice value);
+void metrics_end_sample(const struct metrics *m, double value);
+/* Writes a whole metric with one sample. */
+void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value);
+/* The same, with `word` as the label "value". */
+void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value);
+
+/* ---- metrics_views.c [job]: each converts the JSON of one view ---- */
+
+void metrics_put_varz(const struct metrics *m, slice json);
+void metrics_put_healthz(const struct metrics *m, slice json);
+void metrics_put_connz(const struct metrics *m, slice json);
+void metrics_put_routez(const struct metrics *m, slice json);
+void metrics_put_leafz(const struct metrics *m, slice json);
+void metrics_put_gatewayz(const struct metrics *m, slice json);
+
+/* ---- metrics_jetstream.c [job] ---- */
+
+struct jsz;
+/* `z` has all accounts, streams and consumers with their configuration and Raft groups. It is NULL for a
+ * server without JetStream. */
+void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, const struct jsz *z);
 
 #endif

@@ -1,253 +1,287 @@
-/* Streams and consumers for Prometheus, with the names and labels of the NATS exporter (jetstream_...).
+/* The JetStream series of /metrics, with the names and labels of the NATS exporter.
  *
- * They are read from the documents that /jsz shows, so both tell the same. All samples of a metric must stand
- * together: the documents are read once, and written metric by metric. Bounded: METRICS_ROWS streams, and as
- * many consumers. */
-#include "server/monitor/jsz.h"
+ * They come from the documents that /jsz shows. All samples of a metric must be adjacent, so the documents
+ * are read once and written metric by metric. At most METRICS_ROWS accounts, streams, consumers and sources
+ * have series, in the order of account and stream names; the server_omitted_* series count the rest. */
 #include "server/monitor/metrics.h"
+#include "server/monitor/metrics_rows.h"
 
 #include "base/arena.h"
-#include <inttypes.h>
+
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define METRICS_ROWS 1000
-
-struct position {
-    uint64_t consumer, stream;
-};
-
-struct consumer_row {
-    slice name;
-    struct position delivered, floor;
-    uint64_t ack_pending, redelivered, waiting, pending;
-    bool has_delivered, has_floor;
-};
-
-struct stream_state {
-    uint64_t messages, bytes, first, last;
-};
-
-struct repair_row {
-    uint64_t missing, repaired, lost;
-    bool damaged;
-};
-
-struct cluster_row {
-    struct repair_row repair;
-    bool has_repair;
-};
-
-struct stream_row {
-    struct cluster_row cluster;
-    bool has_cluster;
-    slice account, name;
-    struct stream_state state;
-    struct codec_json_array consumers;
-    bool has_state;
-};
-
-/* ---- documents ---- */
-
-#define NUMBER(T, member, key) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_UINT, 0)
-static const struct codec_json_field position_fields[] = {
-    NUMBER(struct position, consumer, "consumer_seq"),
-    NUMBER(struct position, stream, "stream_seq"),
-};
-static const struct codec_json_table position_table =
-    CODEC_JSON_TABLE("position", struct position, position_fields);
-
-static const struct codec_json_field consumer_fields[] = {
-    CODEC_JSON_FIELD(struct consumer_row, name, "name", CODEC_JSON_T_STRING, 0),
-    CODEC_JSON_FIELD_OBJECT(struct consumer_row, delivered, has_delivered, "delivered", 0, &position_table),
-    CODEC_JSON_FIELD_OBJECT(struct consumer_row, floor, has_floor, "ack_floor", 0, &position_table),
-    NUMBER(struct consumer_row, ack_pending, "num_ack_pending"),
-    NUMBER(struct consumer_row, redelivered, "num_redelivered"),
-    NUMBER(struct consumer_row, waiting, "num_waiting"),
-    NUMBER(struct consumer_row, pending, "num_pending"),
-};
-static const struct codec_json_table consumer_table =
-    CODEC_JSON_TABLE("consumer", struct consumer_row, consumer_fields);
-
-static const struct codec_json_field state_fields[] = {
-    NUMBER(struct stream_state, messages, "messages"),
-    NUMBER(struct stream_state, bytes, "bytes"),
-    NUMBER(struct stream_state, first, "first_seq"),
-    NUMBER(struct stream_state, last, "last_seq"),
-};
-static const struct codec_json_table state_table =
-    CODEC_JSON_TABLE("state", struct stream_state, state_fields);
-
-static const struct codec_json_field repair_fields[] = {
-    CODEC_JSON_FIELD(struct repair_row, damaged, "damaged", CODEC_JSON_T_BOOL, 0),
-    NUMBER(struct repair_row, missing, "missing"),
-    NUMBER(struct repair_row, repaired, "repaired"),
-    NUMBER(struct repair_row, lost, "lost"),
-};
-static const struct codec_json_table repair_table =
-    CODEC_JSON_TABLE("repair", struct repair_row, repair_fields);
-
-static const struct codec_json_field cluster_fields[] = {
-    CODEC_JSON_FIELD_OBJECT(struct cluster_row, repair, has_repair, "repair", 0, &repair_table),
-};
-static const struct codec_json_table cluster_table =
-    CODEC_JSON_TABLE("cluster", struct cluster_row, cluster_fields);
-
-static const struct codec_json_field stream_fields[] = {
-    CODEC_JSON_FIELD_OBJECT(struct stream_row, cluster, has_cluster, "cluster", 0, &cluster_table),
-    CODEC_JSON_FIELD(struct stream_row, name, "name", CODEC_JSON_T_STRING, 0),
-    CODEC_JSON_FIELD_OBJECT(struct stream_row, state, has_state, "state", 0, &state_table),
-    CODEC_JSON_FIELD_OBJECTS(struct stream_row, consumers, "consumer_detail", 0, &consumer_table),
-};
-static const struct codec_json_table stream_table =
-    CODEC_JSON_TABLE("stream", struct stream_row, stream_fields);
-
-/* false: out of memory. */
-static bool read_document(struct arena *arena, const struct jsz_stream *d, struct stream_row *row)
-{
-    slice text = codec_out_slice(&d->document.out);
-    struct codec_json_error error;
-    struct codec_arena room = {.cap = 0};
-    for (int i = 0; i < 2; i++) { /* the first time tells how much room it takes */
-        struct codec_json_options o = {.arena = &room, .borrow = true};
-        *row = (struct stream_row){.account = d->account};
-        if (codec_json_read(&stream_table, row, text, &o, &error))
-            return true;
-        void *block = arena_alloc(arena, room.used + 64);
-        if (block == NULL)
-            return false;
-        room = codec_arena_on(block, room.used + 64);
-    }
-    return false;
-}
-
-/* ---- metrics ---- */
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 struct writer {
-    struct text *out;
+    const struct metrics *m;
     const struct jsz *z;
-    const struct stream_row *rows;
+    slice server_name, domain;
+    bool clustered;
+    struct group_row meta;
+    struct stream_row *rows; /* their consumers and sources are cut to the limit */
     size_t count;
+    size_t omitted_streams, omitted_consumers, omitted_sources;
+    const char *declared; /* the name of the metric that is being written */
 };
-
-static void put_server_labels(const struct writer *w)
-{
-    const struct client_settings *s = client_settings(w->z->ask->monitor->config.host);
-    const char *const names[] = {"server_id", ",server_name", ",cluster", ",domain", ",meta_leader"};
-    const slice values[] = {s->info.server_id, s->info.server_name, SLICE_EMPTY,
-                            ask_server_options(w->z->ask)->jetstream.domain, SLICE_EMPTY};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        metrics_put_label(w->out, names[i], values[i]);
-    text_printf(w->out, ",is_meta_leader=\"true\"");
-}
-
-static void begin_metric(const struct writer *w, const char *name, const char *help)
-{
-    text_printf(w->out, "# HELP jetstream_%s %s\n# TYPE jetstream_%s gauge\n", name, help, name);
-}
-
-static void put_server(const struct writer *w)
-{
-    const struct jsz *z = w->z;
-    const struct {
-        const char *name, *help;
-        int64_t value;
-    } rows[] = {
-        {"server_jetstream_disabled", "1: the server has no JetStream.", 0},
-        {"server_total_streams", "Streams of all accounts.", (int64_t)z->streams},
-        {"server_total_consumers", "Consumers of all streams.", (int64_t)z->consumers},
-        {"server_total_messages", "Messages in all streams.", (int64_t)z->messages},
-        {"server_total_message_bytes", "Bytes of the messages in all streams.", (int64_t)z->bytes},
-        {"server_max_memory", "Bytes of memory that streams may take.", js_view_max(z->node, true)},
-        {"server_max_storage", "Bytes on disk that streams may take.", js_view_max(z->node, false)},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        begin_metric(w, rows[i].name, rows[i].help);
-        text_printf(w->out, "jetstream_%s{", rows[i].name);
-        put_server_labels(w);
-        text_printf(w->out, "} %" PRId64 "\n", rows[i].value);
-    }
-}
-
-static void begin_sample(const struct writer *w, const char *name, const struct stream_row *r)
-{
-    text_printf(w->out, "jetstream_%s{", name);
-    put_server_labels(w);
-    metrics_put_label(w->out, ",account", r->account);
-    metrics_put_label(w->out, ",account_id", r->account);
-    metrics_put_label(w->out, ",stream_name", r->name);
-    text_printf(w->out, ",stream_leader=\"\",is_stream_leader=\"true\"");
-}
-
-static uint64_t number_at(const void *row, size_t offset)
-{
-    uint64_t n;
-    memcpy(&n, (const char *)row + offset, sizeof n);
-    return n;
-}
 
 struct metric {
     const char *name, *help;
-    size_t offset; /* of the number in its row */
+    size_t offset; /* of the double in its row, where a table of metrics reads one */
 };
 
-static void put_streams(const struct writer *w)
+static double number_at(const void *row, const struct metric *metric)
+{
+    double n;
+    memcpy(&n, (const char *)row + metric->offset, sizeof n);
+    return n;
+}
+
+static size_t at_most(size_t n, size_t limit)
+{
+    return n < limit ? n : limit;
+}
+
+/* ---- labels ---- */
+
+/* A standalone server leads everything that it has. */
+static bool leads(const struct writer *w, const struct group_row *g)
+{
+    return !w->clustered || (g->leader.len > 0 && slice_eq(g->leader, w->server_name));
+}
+
+static void put_leader(const struct writer *w, const char *name, const char *flag, const struct group_row *g)
+{
+    metrics_put_label(w->m, name, g->leader);
+    metrics_put_label(w->m, flag, leads(w, g) ? SLICE_LIT("true") : SLICE_LIT("false"));
+}
+
+/* Declares the metric before its first sample. */
+static void begin_server_sample(struct writer *w, const struct metric *metric)
+{
+    if (w->declared != metric->name)
+        metrics_declare(w->m, metric->name, metric->help);
+    w->declared = metric->name;
+    metrics_begin_sample(w->m, metric->name);
+    metrics_put_label(w->m, "server_name", w->server_name);
+    metrics_put_label(w->m, "cluster", w->meta.name);
+    metrics_put_label(w->m, "domain", w->domain);
+    put_leader(w, "meta_leader", "is_meta_leader", &w->meta);
+}
+
+static void begin_account_sample(struct writer *w, const struct metric *metric, slice id, slice name)
+{
+    begin_server_sample(w, metric);
+    metrics_put_label(w->m, "account_name", name);
+    metrics_put_label(w->m, "account", id);
+    metrics_put_label(w->m, "account_id", id);
+}
+
+static void begin_stream_sample(struct writer *w, const struct metric *metric, const struct stream_row *r)
+{
+    begin_account_sample(w, metric, r->account, r->account_name);
+    metrics_put_label(w->m, "stream_name", r->name);
+    put_leader(w, "stream_leader", "is_stream_leader", &r->group);
+    metrics_put_label(w->m, "stream_raft_group", r->raft_group);
+}
+
+/* ---- the server and its accounts ---- */
+
+static void put_server_number(struct writer *w, const char *name, const char *help, double value)
+{
+    begin_server_sample(w, &(struct metric){.name = name, .help = help});
+    metrics_end_sample(w->m, value);
+}
+
+static void put_server(struct writer *w)
+{
+    const struct jsz *z = w->z;
+    put_server_number(w, "server_total_streams", "Streams of all accounts.", (double)z->streams);
+    put_server_number(w, "server_total_consumers", "Consumers of all streams.", (double)z->consumers);
+    put_server_number(w, "server_total_messages", "Messages in all streams.", (double)z->messages);
+    put_server_number(w, "server_total_message_bytes", "Bytes of the messages in all streams.",
+                      (double)z->bytes);
+    put_server_number(w, "server_max_memory", "Bytes of memory that streams may take.",
+                      (double)js_view_max(z->node, true));
+    put_server_number(w, "server_max_storage", "Bytes on disk that streams may take.",
+                      (double)js_view_max(z->node, false));
+    put_server_number(w, "server_omitted_accounts", "JetStream accounts without series.",
+                      (double)(z->stats.accounts - at_most(z->account_count, METRICS_ROWS)));
+    put_server_number(w, "server_omitted_streams", "Streams without series.", (double)w->omitted_streams);
+    put_server_number(w, "server_omitted_consumers", "Consumers without series.",
+                      (double)w->omitted_consumers);
+    put_server_number(w, "server_omitted_sources", "Stream sources without series.",
+                      (double)w->omitted_sources);
+}
+
+static void put_accounts(struct writer *w)
 {
     static const struct metric all[] = {
-        {"stream_total_messages", "Messages in the stream.", offsetof(struct stream_state, messages)},
-        {"stream_total_bytes", "Bytes of the messages in the stream.", offsetof(struct stream_state, bytes)},
-        {"stream_first_seq", "Sequence of the first message.", offsetof(struct stream_state, first)},
-        {"stream_last_seq", "Sequence of the last message.", offsetof(struct stream_state, last)},
+        {"account_memory_used", "Bytes of memory that the account's streams use.", 0},
+        {"account_storage_used", "Bytes on disk that the account's streams use.", 0},
+        {"account_max_memory", "Bytes of memory that the account may use; -1: no limit.", 0},
+        {"account_max_storage", "Bytes on disk that the account may use; -1: no limit.", 0},
     };
-    for (size_t m = 0; m < sizeof all / sizeof all[0]; m++) {
-        begin_metric(w, all[m].name, all[m].help);
-        for (size_t i = 0; i < w->count; i++) {
-            begin_sample(w, all[m].name, &w->rows[i]);
-            text_printf(w->out, "} %" PRIu64 "\n", number_at(&w->rows[i].state, all[m].offset));
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < at_most(w->z->account_count, METRICS_ROWS); i++) {
+            const struct js_account_view *a = &w->z->accounts[i];
+            const double values[] = {(double)a->memory, (double)a->storage, (double)a->max_memory,
+                                     (double)a->max_storage};
+            begin_account_sample(w, &all[m], a->name, a->tag);
+            metrics_end_sample(w->m, values[m]);
         }
     }
 }
 
-/* Only for the streams that have had damage: the others have no samples. */
-static void put_repairs(const struct writer *w)
+/* ---- streams ---- */
+
+static void put_streams(struct writer *w)
 {
-    static const char *const all[][2] = {
-        {"stream_damaged", "1: this replica lacks messages because of damage, and is being repaired."},
-        {"stream_missing_messages", "Messages that this replica is known to lack, at most."},
-        {"stream_repaired_messages", "Messages restored from other replicas since the stream was opened."},
-        {"stream_lost_messages", "Damaged messages that no replica had, at most."},
+#define AT(member) offsetof(struct stream_row, member)
+    static const struct metric all[] = {
+        {"stream_total_messages", "Messages in the stream.", AT(state.messages)},
+        {"stream_total_bytes", "Bytes of the messages in the stream.", AT(state.bytes)},
+        {"stream_first_seq", "Sequence of the first message.", AT(state.first)},
+        {"stream_last_seq", "Sequence of the last message.", AT(state.last)},
+        {"stream_subject_count", "Subjects that have messages.", AT(state.subjects)},
+        {"stream_consumer_count", "Consumers of the stream.", AT(state.consumers)},
+        {"stream_limit_messages", "Messages that the stream may hold; -1: no limit.", AT(limits.messages)},
+        {"stream_limit_bytes", "Bytes that the stream may hold; -1: no limit.", AT(limits.bytes)},
     };
-    for (size_t m = 0; m < sizeof all / sizeof all[0]; m++) {
-        bool begun = false;
+#undef AT
+    for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->count; i++) {
-            const struct repair_row *r = &w->rows[i].cluster.repair;
-            const uint64_t values[] = {r->damaged, r->missing, r->repaired, r->lost};
-            if (!w->rows[i].cluster.has_repair)
+            begin_stream_sample(w, &all[m], &w->rows[i]);
+            metrics_end_sample(w->m, number_at(&w->rows[i], &all[m]));
+        }
+    }
+}
+
+/* Only streams that have had damage have samples. */
+static void put_repairs(struct writer *w)
+{
+    static const struct metric all[] = {
+        {"stream_damaged", "1: this replica lacks messages because of damage, and is being repaired.", 0},
+        {"stream_missing_messages", "Messages that this replica is known to lack, at most.", 0},
+        {"stream_repaired_messages", "Messages restored from other replicas since the stream was opened.", 0},
+        {"stream_lost_messages", "Damaged messages that no replica had, at most.", 0},
+    };
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            const struct repair_row *r = &w->rows[i].group.repair;
+            const double values[] = {r->damaged, r->missing, r->repaired, r->lost};
+            if (!w->rows[i].group.has_repair)
                 continue;
-            if (!begun)
-                begin_metric(w, all[m][0], all[m][1]);
-            begun = true;
-            begin_sample(w, all[m][0], &w->rows[i]);
-            text_printf(w->out, "} %" PRIu64 "\n", values[m]);
+            begin_stream_sample(w, &all[m], &w->rows[i]);
+            metrics_end_sample(w->m, values[m]);
         }
     }
 }
 
-static void put_consumer_metric(const struct writer *w, const struct metric *m)
+enum replica_value { REPLICA_LAG, REPLICA_CURRENT, REPLICA_OFFLINE, REPLICA_VALUES };
+
+/* Only the leader knows how far its followers are. `stream` is NULL for the meta group. */
+static void put_followers(struct writer *w, const struct metric *all, size_t which,
+                          const struct stream_row *stream)
 {
-    size_t left = METRICS_ROWS;
-    begin_metric(w, m->name, m->help);
-    for (size_t i = 0; i < w->count; i++) {
-        const struct consumer_row *c = w->rows[i].consumers.items;
-        for (size_t k = 0; k < w->rows[i].consumers.count && left > 0; k++, left--) {
-            begin_sample(w, m->name, &w->rows[i]);
-            metrics_put_label(w->out, ",consumer_name", c[k].name);
-            text_printf(w->out, ",consumer_leader=\"\",is_consumer_leader=\"true\"} %" PRIu64 "\n",
-                        number_at(&c[k], m->offset));
+    const struct group_row *g = stream != NULL ? &stream->group : &w->meta;
+    const struct replica_row *r = g->replicas.items;
+    for (size_t i = 0; leads(w, g) && i < g->replicas.count; i++) {
+        const double values[REPLICA_VALUES] = {r[i].lag, r[i].current, r[i].offline};
+        if (stream != NULL)
+            begin_stream_sample(w, &all[which], stream);
+        else
+            begin_server_sample(w, &all[which]);
+        metrics_put_label(w->m, "replica", r[i].name);
+        metrics_end_sample(w->m, values[which]);
+    }
+}
+
+static void put_replicas(struct writer *w)
+{
+    static const struct metric meta[REPLICA_VALUES] = {
+        {"meta_replica_lag", "Raft entries that the follower is behind the meta leader.", 0},
+        {"meta_replica_current", "1: the follower is up to date and responds.", 0},
+        {"meta_replica_offline", "1: the follower's server is offline.", 0},
+    };
+    static const struct metric stream[REPLICA_VALUES] = {
+        {"stream_replica_lag", "Raft entries that the follower is behind the stream leader.", 0},
+        {"stream_replica_current", "1: the follower is up to date and responds.", 0},
+        {"stream_replica_offline", "1: the follower's server is offline.", 0},
+    };
+    for (size_t m = 0; m < REPLICA_VALUES; m++) {
+        put_followers(w, meta, m, NULL);
+        for (size_t i = 0; i < w->count; i++)
+            put_followers(w, stream, m, &w->rows[i]);
+    }
+}
+
+static void put_mirrors(struct writer *w)
+{
+    static const struct metric all[] = {
+        {"stream_mirror_lag", "Messages that the mirror is behind.", offsetof(struct origin_row, lag)},
+        {"stream_mirror_active_duration_ns", "Nanoseconds since the mirrored stream responded; -1: never.",
+         offsetof(struct origin_row, active)},
+    };
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            const struct origin_row *o = &w->rows[i].mirror;
+            if (!w->rows[i].has_mirror)
+                continue;
+            begin_stream_sample(w, &all[m], &w->rows[i]);
+            metrics_put_label(w->m, "mirror_name", o->name);
+            metrics_put_label(w->m, "mirror_api", o->external.api);
+            metrics_put_label(w->m, "mirror_deliver", o->external.deliver);
+            metrics_end_sample(w->m, number_at(o, &all[m]));
         }
     }
 }
 
-static void put_consumers(const struct writer *w)
+static void put_sources(struct writer *w)
+{
+    static const struct metric all[] = {
+        {"stream_source_lag", "Messages of the source that were not copied yet.",
+         offsetof(struct origin_row, lag)},
+        {"stream_source_active_duration_ns", "Nanoseconds since the source responded; -1: never.",
+         offsetof(struct origin_row, active)},
+    };
+    char index[24]; /* keeps apart the sources that read one stream with different filters */
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            const struct origin_row *o = w->rows[i].sources.items;
+            for (size_t k = 0; k < w->rows[i].sources.count; k++) {
+                snprintf(index, sizeof index, "%zu", k);
+                begin_stream_sample(w, &all[m], &w->rows[i]);
+                metrics_put_label(w->m, "source_name", o[k].name);
+                metrics_put_label(w->m, "source_api", o[k].external.api);
+                metrics_put_label(w->m, "source_deliver", o[k].external.deliver);
+                metrics_put_label(w->m, "source_index", slice_str(index));
+                metrics_end_sample(w->m, number_at(&o[k], &all[m]));
+            }
+        }
+    }
+}
+
+/* ---- consumers ---- */
+
+static void put_consumer_metric(struct writer *w, const struct metric *metric,
+                                const struct stream_row *stream)
+{
+    const struct consumer_row *c = stream->consumers.items;
+    for (size_t i = 0; i < stream->consumers.count; i++) {
+        double value = number_at(&c[i], metric);
+        if (isnan(value))
+            continue;
+        begin_stream_sample(w, metric, stream);
+        metrics_put_label(w->m, "consumer_name", c[i].name);
+        put_leader(w, "consumer_leader", "is_consumer_leader", &c[i].group);
+        metrics_end_sample(w->m, value);
+    }
+}
+
+static void put_consumers(struct writer *w)
 {
 #define AT(member) offsetof(struct consumer_row, member)
     static const struct metric all[] = {
@@ -260,53 +294,91 @@ static void put_consumers(const struct writer *w)
         {"consumer_num_redelivered", "Messages delivered more than once.", AT(redelivered)},
         {"consumer_num_waiting", "Pull requests that wait for messages.", AT(waiting)},
         {"consumer_num_pending", "Messages not delivered yet.", AT(pending)},
+        {"consumer_last_delivery_seconds", "Seconds since the last delivery.", AT(delivered.age)},
+        {"consumer_last_ack_seconds", "Seconds since the last acknowledgement.", AT(floor.age)},
     };
 #undef AT
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
-        put_consumer_metric(w, &all[i]);
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++)
+            put_consumer_metric(w, &all[m], &w->rows[i]);
+    }
 }
 
-/* ---- the question ---- */
+/* ---- choosing the rows ---- */
 
-/* [job] */
-static void write_all(void *ctx)
+static int by_name(const void *x, const void *y)
 {
-    struct jsz *z = ctx;
-    struct ask *a = z->ask;
-    const char *last = a->view_options;
-    struct stream_row *rows = arena_array(z->arena, METRICS_ROWS, sizeof *rows);
-    struct writer w = {.out = &a->text, .z = z, .rows = rows};
-    for (const struct jsz_stream *d = z->documents; rows != NULL && d != NULL && w.count < METRICS_ROWS;
-         d = d->next)
-        w.count += read_document(z->arena, d, &rows[w.count]);
-    put_server(&w);
-    put_streams(&w);
-    put_repairs(&w);
-    put_consumers(&w);
-    codec_out_put(&a->text.out, slice_str(last));
-    jsz_free(z);
+    const struct stream_row *a = x, *b = y;
+    int c = slice_cmp(a->account, b->account);
+    return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-static void on_gathered(struct jsz *z, struct net_loop *here)
+/* Shortens the array to what `*room` allows. Returns how many items it lost. */
+static size_t cut(struct codec_json_array *array, size_t *room)
 {
-    ask_end_in_job(z->ask, here, write_all, z);
+    size_t kept = at_most(array->count, *room), lost = array->count - kept;
+    array->count = kept;
+    *room -= kept;
+    return lost;
 }
 
-static void begin(struct ask *a)
+/* Sorts the rows, so that every scrape chooses the same ones, and applies the limits. */
+static void choose_rows(struct writer *w)
 {
-    struct jsz *z =
-        jsz_new(a, &(struct jsz_options){.accounts = true, .streams = true, .consumers = true, .limit = -1});
-    if (z != NULL)
-        jsz_gather(z, on_gathered);
+    const struct jsz *z = w->z;
+    size_t consumers = METRICS_ROWS, sources = METRICS_ROWS, account = 0; /* z->accounts is sorted too */
+    qsort(w->rows, w->count, sizeof *w->rows, by_name);
+    for (size_t i = 0; i < w->count; i++) {
+        struct stream_row *r = &w->rows[i];
+        while (account < z->account_count && slice_cmp(z->accounts[account].name, r->account) < 0)
+            account++;
+        r->account_name = account < z->account_count ? z->accounts[account].tag : r->account;
+        if (i == METRICS_ROWS)
+            consumers = sources = 0;
+        w->omitted_consumers += cut(&r->consumers, &consumers);
+        w->omitted_sources += cut(&r->sources, &sources);
+    }
+    w->count = at_most(w->count, METRICS_ROWS);
+    w->omitted_streams = (size_t)z->streams - w->count;
 }
 
-void metrics_end_with_jetstream(struct ask *a, const char *last)
+/* Returns false when memory ran out. */
+static bool read_rows(struct writer *w)
 {
-    if (a->monitor->jetstream == NULL) {
-        codec_out_put(&a->text.out, slice_str(last));
-        ask_end(a, a->home);
+    const struct jsz *z = w->z;
+    if (z->stats.meta != NULL && !metrics_read_group(z->arena, z->stats.meta, &w->meta))
+        return false;
+    w->rows = arena_array(z->arena, (size_t)z->streams + 1, sizeof *w->rows);
+    if (w->rows == NULL)
+        return false;
+    for (const struct jsz_stream *d = z->documents; d != NULL; d = d->next) {
+        if (!metrics_read_stream(z->arena, d, z->now, &w->rows[w->count++]))
+            return false;
+    }
+    choose_rows(w);
+    return true;
+}
+
+void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, const struct jsz *z)
+{
+    struct writer w = {.m = m,
+                       .z = z,
+                       .server_name = server_name,
+                       .domain = domain,
+                       .clustered = z != NULL && js_node_cluster(z->node) != NULL};
+    if (z != NULL && !read_rows(&w)) {
+        codec_out_room(&m->text->out, TEXT_MAX + 1); /* fails the text */
         return;
     }
-    a->view_options = (void *)(uintptr_t)last;
-    ask_heavy(a, begin);
+    put_server_number(&w, "server_jetstream_disabled", "1: the server has no JetStream.", z == NULL);
+    if (z == NULL)
+        return;
+    put_server(&w);
+    put_accounts(&w);
+    put_streams(&w);
+    put_repairs(&w);
+    put_replicas(&w);
+    put_mirrors(&w);
+    put_sources(&w);
+    put_consumers(&w);
 }

@@ -4,6 +4,7 @@
 #include "unit.h"
 
 #include <ctype.h>
+#include <math.h>
 
 static struct config_folder folder;
 static struct peer midge = {.name = "midge", .config = "server.conf"};
@@ -118,35 +119,147 @@ static void make(struct peer *p, const char *subject, const char *body)
     read_until(p->clients[0], "}\r\n");
 }
 
+/* The value of the first sample of `name` whose line contains `labels`; NAN if there is none. */
+static double sample(const char *page, const char *name, const char *labels)
+{
+    char start[160];
+    snprintf(start, sizeof start, "\n%s{", name);
+    for (const char *at = strstr(page, start); at != NULL; at = strstr(at + 1, start)) {
+        const char *end = strchr(at + 1, '\n');
+        if (memmem(at, (size_t)(end - at), labels, strlen(labels)) != NULL)
+            return strtod(memrchr(at, ' ', (size_t)(end - at)), NULL);
+    }
+    return NAN;
+}
+
+struct expected {
+    const char *name, *labels;
+    double min, max;
+};
+
+static void expect(const char *page, const struct expected *e)
+{
+    for (; e->name != NULL; e++) {
+        double value = sample(page, e->name, e->labels);
+        bool ok = value >= e->min && value <= e->max;
+        CU_ASSERT_TRUE(ok);
+        if (!ok)
+            printf("\n  %s{%s} is %g\n", e->name, e->labels, value);
+    }
+}
+
+static void start_jetstream(struct peer *p, const char *more)
+{
+    char text[8192];
+    snprintf(text, sizeof text,
+             "server_name: one\nlisten: \"127.0.0.1:-1\"\nhttp: \"127.0.0.1:-1\"\n"
+             "jetstream { max_memory_store: 3000000, max_file_store: 4000000 }\nno_auth_user: a\n"
+             "accounts { A { users: [{user: a, password: a}], jetstream { max_mem: 2000000 } }\n%s }\n",
+             more);
+    config_folder_text(p->config, text);
+    start(p);
+    say(p, 0, CONNECT("") "SUB in.box 1\r\n");
+}
+
 /* Streams and consumers, with the names of the exporter. */
 static void test_stream_metrics(void)
 {
-    static const char *const samples[] = {
-        "\njetstream_server_total_streams{server_id=\"N",
-        (",account=\"$G\",account_id=\"$G\",stream_name=\"S\",stream_leader=\"\",is_stream_leader=\"true\"} "
-         "2\n"),
-        "\njetstream_consumer_num_pending{server_id=\"N",
-        ",consumer_name=\"c\",consumer_leader=\"\",is_consumer_leader=\"true\"} 2\n",
+    static const struct expected samples[] = {
+        {"gnatsd_healthz_status", "", 0, 0},
+        {"gnatsd_varz_jetstream_config_max_storage", "", 4000000, 4000000},
+        {"gnatsd_varz_jetstream_stats_storage", "", 6, 1000},
+        {"gnatsd_varz_start", "", 1e12, 1e13},
+        {"gnatsd_connz_total", "", 1, 1},
+        {"gnatsd_connz_in_msgs", "", 5, 5},
+        {"gnatsd_routez_num_routes", "", 0, 0},
+        {"gnatsd_leafz_conn_nodes_total", "", 0, 0},
+        {"gnatsd_gatewayz_num_connections", "", 0, 0},
+        {"jetstream_server_total_streams", "meta_leader=\"\",is_meta_leader=\"true\"", 1, 1},
+        {"jetstream_server_omitted_consumers", "", 0, 0},
+        {"jetstream_account_max_memory", "account_name=\"A\"", 2000000, 2000000},
+        {"jetstream_account_storage_used", "account=\"A\"", 6, 1000},
+        {"jetstream_stream_total_messages",
+         "account=\"A\",account_id=\"A\",stream_name=\"S\",stream_leader=\"one\",is_stream_leader=\"true\"",
+         2, 2},
+        {"jetstream_stream_limit_messages", "", 7, 7},
+        {"jetstream_stream_consumer_count", "", 1, 1},
+        {"jetstream_consumer_num_pending",
+         "consumer_name=\"c\\\"<\",consumer_leader=\"\",is_consumer_leader=\"true\"", 1, 1},
+        {"jetstream_consumer_last_delivery_seconds", "", 0, 1e6},
+        {0},
+    };
+    static const struct expected origins[] = {
+        {"nats_varz_connections", "", 1, 1},
+        {"nats_disk_sync_seconds_count", "", 0, 1e6},
+        {"nats_stream_mirror_lag", "mirror_name=\"S\"", 0, 2},
+        {"nats_stream_source_lag", "source_index=\"1\"", 0, 2},
+        {"nats_stream_source_active_duration_ns", "source_name=\"S\"", -1, 1e15},
+        {0},
     };
     struct peer p = {.name = "metrics-js", .program = midge.program, .config = "js.conf"};
-    config_folder_text("js.conf", "listen: \"127.0.0.1:-1\"\nhttp: \"127.0.0.1:-1\"\njetstream: enabled\n");
-    start(&p);
-    say(&p, 0, CONNECT("") "SUB in.box 1\r\n");
-    make(&p, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s\"]}");
-    make(&p, "$JS.API.CONSUMER.CREATE.S.c",
-         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
-    make(&p, "s", "one");
-    make(&p, "s", "two");
+    start_jetstream(&p, "");
+    make(&p, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s\",\"t\"],\"max_msgs\":7}");
+    make(&p, "$JS.API.CONSUMER.CREATE.S.c\"<",
+         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\\\"<\",\"ack_policy\":\"explicit\"}}");
+    make(&p, "s", "{}");
+    make(&p, "s", "{}");
+    make(&p, "$JS.API.CONSUMER.MSG.NEXT.S.c\"<", "1");
     char *answer = peer_get(&p, "/metrics");
     judge(body_of(answer));
-    for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
-        bool there = strstr(answer, samples[i]) != NULL;
-        CU_ASSERT_TRUE(there);
-        if (!there)
-            printf("\n  %s\n%s\n", samples[i], answer);
-    }
+    expect(answer, samples);
+    CU_ASSERT(isnan(sample(answer, "jetstream_consumer_last_ack_seconds", "")));
+    free(answer);
+    make(&p, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}");
+    make(&p, "$JS.API.STREAM.CREATE.T",
+         "{\"name\":\"T\",\"sources\":[{\"name\":\"S\",\"filter_subject\":\"s\"},"
+         "{\"name\":\"S\",\"filter_subject\":\"t\"}]}");
+    answer = peer_get(&p, "/metrics?prefix=nats");
+    expect(answer, origins);
+    CU_ASSERT_PTR_NULL(strstr(answer, "gnatsd"));
+    CU_ASSERT_PTR_NULL(strstr(answer, "\njetstream"));
     free(answer);
     stop(&p);
+}
+
+/* What exceeds the limits on series is counted. */
+static void test_omitted(void)
+{
+    static const struct expected samples[] = {
+        {"m_accstatz_omitted_accounts", "", 3 + 300 - 256, 3 + 300 - 256}, /* with A, $G and $SYS */
+        {"m_accstatz_current_connections", "account=\"A\"", 1, 1},
+        {"m_server_omitted_streams", "", 2, 2},
+        {"m_server_omitted_consumers", "", 1, 1},
+        {0},
+    };
+    char accounts[4096] = "", subject[64], body[128];
+    struct peer p = {.name = "metrics-many", .program = midge.program, .config = "many.conf"};
+    for (size_t i = 0, len = 0; i < 300; i++)
+        len += (size_t)snprintf(accounts + len, sizeof accounts - len, "B%zu {}\n", i);
+    start_jetstream(&p, accounts);
+    for (int i = 0; i < 1002; i++) {
+        snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%04d", i);
+        snprintf(body, sizeof body, "{\"name\":\"S%04d\",\"storage\":\"memory\"}", i);
+        make(&p, subject, body);
+    }
+    make(&p, "$JS.API.CONSUMER.CREATE.S1001.c",
+         "{\"stream_name\":\"S1001\",\"config\":{\"durable_name\":\"c\"}}");
+    char *answer = peer_get(&p, "/metrics?prefix=m"); /* the first megabyte, which has the counts */
+    expect(answer, samples);
+    free(answer);
+    stop(&p);
+}
+
+static void test_bad_prefix(void)
+{
+    static const char *const prefixes[] = {
+        "1a", "a%0Ab", "a-b", "a%00", "a1234567890123456789012345678901234567890123456789012345678901234"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        char path[128];
+        snprintf(path, sizeof path, "/ops/<x>/metrics?prefix=%s", prefixes[i]);
+        char *answer = peer_get(&midge, path);
+        CU_ASSERT_EQUAL(strncmp(answer, "HTTP/1.0 400 ", 13), 0);
+        free(answer);
+    }
 }
 
 static void test_openmetrics(void)
@@ -213,7 +326,8 @@ static void test_secrets(void)
 
 static const struct unit_test tests[] = {UNIT_TEST(test_metrics),        UNIT_TEST(test_openmetrics),
                                          UNIT_TEST(test_stream_metrics), UNIT_TEST(test_dashboard),
-                                         UNIT_TEST(test_root),           UNIT_TEST(test_secrets)};
+                                         UNIT_TEST(test_root),           UNIT_TEST(test_secrets),
+                                         UNIT_TEST(test_omitted),        UNIT_TEST(test_bad_prefix)};
 
 int main(int argc, char **argv)
 {

@@ -1,0 +1,68 @@
+/* The Prometheus text format, in the subset that is also valid OpenMetrics. */
+#include "server/monitor/metrics.h"
+
+#include "base/float_text.h"
+
+/* Prometheus reserves these endings for counters and histograms. */
+static bool has_reserved_suffix(const char *name)
+{
+    const char *last = strrchr(name, '_');
+    return last != NULL && (strcmp(last, "_total") == 0 || strcmp(last, "_count") == 0);
+}
+
+void metrics_declare(const struct metrics *m, const char *name, const char *help)
+{
+    text_printf(m->text, "# HELP %s_%s %s\n", m->prefix, name, help);
+    if (!has_reserved_suffix(name)) /* the exporter has such names; they stay untyped */
+        text_printf(m->text, "# TYPE %s_%s gauge\n", m->prefix, name);
+}
+
+static void put_quoted(struct codec_out *out, slice s)
+{
+    codec_out_byte(out, '"');
+    for (size_t i = 0; i < s.len; i++) {
+        char c = (char)s.ptr[i];
+        if (c == '\\' || c == '"' || c == '\n')
+            codec_out_byte(out, '\\');
+        codec_out_put(out, c == '\n' ? SLICE_LIT("n") : slice_make(&s.ptr[i], 1));
+    }
+    codec_out_byte(out, '"');
+}
+
+void metrics_begin_sample(const struct metrics *m, const char *name)
+{
+    text_printf(m->text, "%s_%s{server_id=", m->prefix, name);
+    put_quoted(&m->text->out, m->server_id);
+}
+
+void metrics_put_label(const struct metrics *m, const char *name, slice value)
+{
+    codec_out_byte(&m->text->out, ',');
+    codec_out_put(&m->text->out, slice_str(name));
+    codec_out_byte(&m->text->out, '=');
+    put_quoted(&m->text->out, value);
+}
+
+void metrics_end_sample(const struct metrics *m, double value)
+{
+    char text[FLOAT_TEXT_MAX];
+    if (value > -1e18 && value < 1e18 && value == (double)(long long)value)
+        text_printf(m->text, "} %lld\n", (long long)value);
+    else
+        text_printf(m->text, "} %s\n", float_text(value, text));
+}
+
+void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value)
+{
+    metrics_declare(m, name, help);
+    metrics_begin_sample(m, name);
+    metrics_end_sample(m, value);
+}
+
+void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value)
+{
+    metrics_declare(m, name, help);
+    metrics_begin_sample(m, name);
+    metrics_put_label(m, "value", word);
+    metrics_end_sample(m, value);
+}
