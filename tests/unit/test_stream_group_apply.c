@@ -331,6 +331,24 @@ static void a_marker_spares_a_new_value(void)
     stop(&w);
 }
 
+/* The old leader's store had set the message aside for a marker that was never committed. */
+static void a_message_expires_everywhere_when_markers_end(void)
+{
+    begin(SUBJECTS
+          ",\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,\"subject_delete_marker_ttl\":1000000000",
+          true);
+    store_one(0, "s.a", "Nats-TTL: 1\n");
+    w.full = true;
+    pass(2);
+    configure(1, SUBJECTS ",\"allow_msg_ttl\":true", 2);
+    choose(&w, 1, 2);
+    w.full = false;
+    commit(&w);
+    IS(&w.replicas[0], "0 2 1");
+    equal(&w);
+    stop(&w);
+}
+
 static void a_firing_schedule_spares_its_replacement(void)
 {
     begin(SUBJECTS ",\"allow_msg_schedules\":true,\"allow_rollup_hdrs\":true", true);
@@ -410,6 +428,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_leader_checks_the_expected_id),
     UNIT_TEST(a_replica_that_lost_the_id_keeps_the_numbering),
     UNIT_TEST(a_marker_spares_a_new_value),
+    UNIT_TEST(a_message_expires_everywhere_when_markers_end),
     UNIT_TEST(a_firing_schedule_spares_its_replacement),
     UNIT_TEST(a_snapshot_remembers_messages_that_are_gone),
     UNIT_TEST(a_catch_up_revives_no_old_value),

@@ -221,8 +221,12 @@ static enum store_rc set_limits(struct file_store *fs, const struct store_limits
     fs->age_from = 0;
     if (old.max_msgs <= 0 && old.max_bytes <= 0) /* it may have been opened without its limits */
         fs_suspect_front(fs);
-    if (l->allow_ttl && !old.allow_ttl)
-        rc = fs_recover_ttl(fs, true);
+    /* Messages that wait for a marker were put off; without markers they are due at their own time again. */
+    bool waited = l->marker_ttl_ns <= 0 && fs->handed_up.count > 0;
+    if (waited)
+        seqmap_free(&fs->handed_up);
+    if (l->allow_ttl && (!old.allow_ttl || waited))
+        rc = fs_recover_ttl(fs, !waited);
     else if (!l->allow_ttl)
         expiry_heap_free(&fs->ttl);
     fs_changed(fs);

@@ -256,9 +256,13 @@ static enum store_rc set_limits(struct mem_store *ms, const struct store_limits 
     ms->totals_due = true;
     ms->subjects_due = ms->subjects != NULL && l->max_per_subject > 0 &&
                        (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject);
-    if (!l->allow_ttl)
+    /* Messages that wait for a marker were put off; without markers they are due at their own time again. */
+    bool waited = l->marker_ttl_ns <= 0 && ms->handed_up.count > 0;
+    if (waited)
+        seqmap_free(&ms->handed_up);
+    if (!l->allow_ttl || waited)
         expiry_heap_free(&ms->ttl);
-    return l->allow_ttl && !old.allow_ttl ? collect_ttls(ms) : STORE_OK;
+    return l->allow_ttl && (!old.allow_ttl || waited) ? collect_ttls(ms) : STORE_OK;
 }
 
 enum store_rc mem_update(struct store *s, const struct store_limits *l, slice meta, int64_t now,
