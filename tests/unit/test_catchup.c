@@ -75,8 +75,8 @@ static void test_request(void)
     catchup_fetch_begin(&f, &link, r.stream, "BXScrY9i", 40, 50, r.now);
     catchup_fetch_turn(&f, SLICE_LIT(SYNC), r.now);
     sent(&w, SYNC " ($JSC.R.AAAAAAAA) "
-                  "{\"peer\":\"BXScrY9i\",\"first_seq\":13,\"last_seq\":40,\"delete_ranges\":true,\"min_"
-                  "applied\":50}\n");
+                  "{\"peer\":\"BXScrY9i\",\"midge_deletes\":true," /* which a Go server ignores */
+                  "\"first_seq\":13,\"last_seq\":40,\"delete_ranges\":true,\"min_applied\":50}\n");
     CU_ASSERT_EQUAL(w.hears, 1);
     catchup_fetch_end(&f);
     CU_ASSERT_EQUAL(w.hears, 0);
