@@ -11,6 +11,8 @@
 #define REPEATS_MAX 100000
 #define MODEL_MAX   4000
 
+enum { NEXT, PREV, LAST, BATCH };
+
 struct rig {
     struct fixture f; /* first: the hooks' ctx */
     struct sched *sched;
@@ -22,7 +24,7 @@ struct rig {
     struct store *s;
     char dir[128];
     /* The search under way: */
-    enum { NEXT, PREV, LAST, BATCH } call;
+    int call;
     slice filter;
     uint64_t from, found, repeats;
     enum store_rc rc;
