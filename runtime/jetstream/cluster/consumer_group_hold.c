@@ -221,7 +221,9 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
 {
     struct consumer_group *g = ctx;
     const struct consumer_message m = {.to = to, .reply = reply, .hdr = hdr};
-    if (is_told_at_once(g, g->decided))
+    /* A status, such as a flow control request, keeps its place among deliveries that do not wait. The reply
+     * to an ack has no header, and always waits for the log. */
+    if (is_told_at_once(g, g->decided) || (g->options.at_once && hdr.len > 0))
         g->real->answer(g->real_ctx, to, reply, hdr);
     else
         (void)hold(g, HELD_ANSWER, g->decided, &m); /* whoever gets none asks again */
