@@ -421,6 +421,6 @@ bool mqtt_read_answer(const struct mqtt_reply *r, struct mqtt_js_answer *a)
     const struct codec_json_options options = {.arena = &arena};
     struct codec_json_error error;
     if (!codec_json_read(&answer_table, a, r->data, &options, &error))
-        return fail(a, "answer cannot be read");
+        return fail(a, "reply cannot be read");
     return !a->has_error;
 }

@@ -76,8 +76,8 @@ static void link_subscribe(void *ctx, slice subject, bool on)
     struct sub *sub = s == NULL ? NULL : letterbox_subscribe(&r->box, r->system, subject, SLICE_EMPTY, 0);
     if (sub == NULL) {
         free(s); /* nothing comes, and it is tried again */
-        log_err(node_of(r)->options.log, "out of memory: stream %s does not hear \"%.*s\"", r->stream->name,
-                LOG_SLICE(subject));
+        log_err(node_of(r)->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
+                r->stream->name, LOG_SLICE(subject));
         return;
     }
     *s = (struct link_sub){r->subs, sub};

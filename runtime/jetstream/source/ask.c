@@ -394,7 +394,7 @@ static void refused(struct intake *in, const struct answer *a, int64_t now)
     } else {
         js_fail_text(&in->error, setup_error(in), "%s", "invalid consumer create response");
     }
-    source_log(s, 2, "JetStream stream '%.*s > %.*s' gets no consumer for its %s '%.*s': %s",
+    source_log(s, 2, "JetStream stream '%.*s > %.*s' cannot create a consumer for its %s '%.*s': %s",
                (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
                (const char *)s->config->name.ptr, intake_is_mirror(in) ? "mirror" : "source",
                (int)in->config->name.len, (const char *)in->config->name.ptr, in->error.text);
