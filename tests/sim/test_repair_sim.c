@@ -52,6 +52,13 @@ static void damage_heals(void)
     CU_ASSERT_EQUAL(sim_seeds_play(REPAIR_SEEDS, repair_game_play), 0);
 }
 
+/* A compressed block could not be read and was removed; its subjects still counted, and evicted restored
+ * messages. */
+static void a_seed_that_found_a_fault(void)
+{
+    CU_ASSERT_PTR_NULL(repair_game_play(122, NULL));
+}
+
 static void the_game_finds_ignored_damage(void)
 {
     mistake = IGNORE_DAMAGE;
@@ -251,6 +258,7 @@ static void all_files_of_a_large_stream_come_back(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(damage_heals),
+    UNIT_TEST(a_seed_that_found_a_fault),
     UNIT_TEST(the_game_finds_ignored_damage),
     UNIT_TEST(the_game_finds_an_unchecked_restart),
     UNIT_TEST(the_scrub_finds_damage_that_nobody_reads),

@@ -255,6 +255,14 @@ bool store_repair_overlaps(struct store *s, const struct store_range *ranges, si
 
 /* ---- the end ---- */
 
+enum store_rc fs_repair_check_subjects(struct file_store *fs)
+{
+    uint64_t msgs = 0, subjects;
+    if (fs->subjects != NULL && fs->repair.damaged)
+        subject_index_totals(fs->subjects, NULL, 0, &msgs, &subjects);
+    return msgs > fs->msg_count ? fs_recount(fs) : STORE_OK;
+}
+
 /* Rewrites the damaged blocks. If one of them still counts a message that nobody had, all is counted again.
  */
 static enum store_rc clean_blocks(struct file_store *fs)
@@ -280,6 +288,8 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
     enum store_rc rc = any ? fs_settle(fs) : STORE_OK;
     if (rc == STORE_OK && any)
         rc = clean_blocks(fs);
+    if (rc == STORE_OK)
+        rc = fs_repair_check_subjects(fs);
     if (rc != STORE_OK)
         return rc;
     if (deleted)

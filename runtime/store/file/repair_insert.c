@@ -339,7 +339,9 @@ enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs,
     struct file_store *fs = fs_of(s);
     size_t lacking = 0;
     assert(s->kind == STORE_FILE);
-    enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_settle(fs);
+    enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_repair_check_subjects(fs);
+    if (rc == STORE_OK)
+        rc = fs_settle(fs);
     struct store_msg *list = malloc((count + 1) * sizeof *list);
     if (list == NULL)
         return STORE_NO_MEMORY;

@@ -27,6 +27,9 @@ bool fs_repair_is_pending(const struct file_store *);
 /* Returns a sequence below `below` that the store still counts although its record is damaged; 0: there is
  * none. */
 uint64_t fs_repair_unreadable_below(const struct file_store *, uint64_t below);
+/* Counts all again if the subjects' totals are wrong. They are when a block was removed that could not be
+ * read. */
+enum store_rc fs_repair_check_subjects(struct file_store *);
 /* Rewrites a damaged block with its intact records. *whole: it has a record for every message that it counts.
  */
 enum store_rc fs_repair_clean_block(struct block *, bool *whole);
