@@ -97,8 +97,10 @@ static void test_schedule_with_a_missing_zone_is_kept(void)
         CU_ASSERT_EQUAL(state_of(&r).msgs, 1);
         CU_ASSERT_EQUAL(fired(&r), 0);
         CU_ASSERT_PTR_NOT_NULL(strstr(r.log, "schedule 's.a' of stream ' > S' cannot be read, and is kept"));
+        CU_ASSERT(slice_eq_str(stream_unreadable_schedule(r.stream), "s.a"));
         r.has_zones = true;
         rig_pass(&r, 65 * SECOND);
+        CU_ASSERT_EQUAL(stream_unreadable_schedule(r.stream).len, 0);
         CU_ASSERT(fired(&r) >= 3);
         stream_config_free(&c);
         rig_stop(&r);

@@ -78,14 +78,18 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
     return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
 }
 
-/* Returns the reason why the stream's store cannot write, or NULL. */
-static const char *write_error(const struct hosted_stream *h, char text[128])
+/* Returns the reason why the stream cannot write or cannot fire a schedule, or NULL. */
+static const char *stream_trouble(const struct hosted_stream *h, char text[128])
 {
     struct store_status st;
     store_status(stream_store(h->engine), &st);
-    if (st.failure == STORE_OK)
+    slice schedule = stream_unreadable_schedule(h->engine);
+    if (st.failure != STORE_OK)
+        snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
+    else if (schedule.len > 0)
+        snprintf(text, 128, "has a schedule that cannot be read: %.*s", LOG_SLICE(schedule));
+    else
         return NULL;
-    snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
     return text;
 }
 
@@ -103,7 +107,7 @@ void js_view_behind(const struct js_node *n, const struct net_loop *l,
         else if (h->replica != NULL)
             why = replica_trouble(h->replica);
         if (why == NULL && h->open)
-            why = write_error(h, text);
+            why = stream_trouble(h, text);
         if (why != NULL) {
             fn(ctx, &name, why);
             continue;

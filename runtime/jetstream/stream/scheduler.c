@@ -167,9 +167,12 @@ static void warn_kept(struct stream *s, slice subject, const char *what, const c
 /* Reports a stored schedule that cannot be read, such as one whose zone this machine lacks, and returns when
  * to read it again. That time is not a whole second, which tells it from a time at which a cron pattern
  * fires. */
-static int64_t keep_unreadable(struct stream *s, slice subject, enum js_error why, int64_t now)
+static int64_t keep_unreadable(struct stream *s, const struct store_msg *m, enum js_error why, int64_t now)
 {
-    warn_kept(s, subject, "cannot be read", js_error_text(why), now);
+    warn_kept(s, m->subject, "cannot be read", js_error_text(why), now);
+    buf_free(&s->unreadable_subject);
+    buf_slice(&s->unreadable_subject, m->subject);
+    s->unreadable_seq = m->seq;
     return (now + UNREADABLE) / NS_PER_S * NS_PER_S + 1;
 }
 
@@ -183,11 +186,21 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     *out = (struct schedule_message){.seq = m->seq, .subject = m->subject, .move_to = STORE_TIME_NONE};
     enum js_error error = read_schedule(r->s, &h, m->ts, r->now, &out->next);
     if (error != JS_OK && header_value(&h, HEADER_SCHEDULE).len > 0)
-        out->next = keep_unreadable(r->s, m->subject, error, r->now);
+        out->next = keep_unreadable(r->s, m, error, r->now);
     out->scheduler = header_value(&h, HEADER_SCHEDULER);
     out->purge = slice_eq_str(next, "purge");
     if (next.len > 0 && !out->purge && js_time_read(next, &t))
         out->move_to = js_time_ns(t);
+}
+
+slice stream_unreadable_schedule(const struct stream *s)
+{
+    uint64_t held;
+    int64_t next;
+    slice subject = buf_view(&s->unreadable_subject);
+    bool still_stored = s->unreadable_seq != 0 && s->schedules != NULL &&
+                        schedule_table_find(s->schedules, subject, &held, &next) && held == s->unreadable_seq;
+    return s->leads && still_stored ? subject : SLICE_EMPTY;
 }
 
 bool schedule_is_needed(const struct stream *s, slice hdr)
@@ -413,11 +426,12 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
         return STORE_NOT_FOUND;
     bool once = slice_starts(pattern, SLICE_LIT("@at "));
     enum js_error error = read_schedule(s, &h, due, now, &next);
+    if (error == JS_OK && seq == s->unreadable_seq)
+        s->unreadable_seq = 0;
     bool was_unreadable = header_found(&h, HEADER_SCHEDULE_ZONE) && due % NS_PER_S != 0;
     if (error == JS_OK && !was_unreadable)
         return make_message(s, &schedule, &h, once ? STORE_TIME_NONE : next, now);
-    put_back(s, schedule.subject, seq,
-             error == JS_OK ? next : keep_unreadable(s, schedule.subject, error, now));
+    put_back(s, schedule.subject, seq, error == JS_OK ? next : keep_unreadable(s, &schedule, error, now));
     return STORE_OK;
 }
 

@@ -222,6 +222,7 @@ void stream_free(struct stream *s)
     inflight_free(&s->inflight);
     free(s->fetchers);
     buf_free(&s->expired);
+    buf_free(&s->unreadable_subject);
     mappings_free(&s->mappings);
     members_free(&s->members);
     msg_ids_free(&s->ids);

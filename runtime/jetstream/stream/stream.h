@@ -216,6 +216,9 @@ struct store_limits stream_replica_store_limits(const struct stream_config *);
  * until stream_ready nothing may be published. */
 void stream_open(struct stream *, struct store *, int64_t now);
 bool stream_ready(const struct stream *);
+/* Returns the subject of a stored schedule that the leader cannot read and therefore cannot fire, or an empty
+ * slice. The slice is valid until the stream's next turn. */
+slice stream_unreadable_schedule(const struct stream *);
 
 /* The end of a turn, or a time that wake_at has named. */
 void stream_turn(struct stream *, int64_t now);

@@ -125,6 +125,9 @@ struct stream {
     struct codec_out copy_hdr;
     struct codec_out firing; /* a schedule, and the data of what it makes */
     struct codec_out fired;
+    /* The schedule that was last found unreadable. The sequence is 0 if there is none. */
+    struct byte_buf unreadable_subject;
+    uint64_t unreadable_seq;
     struct codec_out subject;
     struct codec_out hdr[2];
     struct codec_out data;
