@@ -32,9 +32,10 @@ count_tests() {
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:abort_on_error=0}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
+jobs=${TEST_JOBS:-$(($(nproc) + 1))} # most of the long tests wait for timers
 rc=0
 rm -f "$log"
-ctest --test-dir "$dir" -j "${TEST_JOBS:-$(nproc)}" --no-tests=error --output-on-failure "$@" || rc=$?
+ctest --test-dir "$dir" -j "$jobs" --no-tests=error --output-on-failure "$@" || rc=$?
 grep -aE '^SKIP' "$log" || true
 show_failures
 # A test that starts a server may not look at its exit code. A sanitizer's report fails the run all the same.

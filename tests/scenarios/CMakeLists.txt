@@ -45,11 +45,19 @@ foreach(loops ${loop_counts})
     add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
         COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops ${loops} --certs ${CMAKE_BINARY_DIR}/certs
             --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios)
-    set_tests_properties(${test} PROPERTIES TIMEOUT 1500 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
+    set_tests_properties(${test} PROPERTIES TIMEOUT 1500 COST 300 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
     if(MIDGE_SANITIZE)
         set_tests_properties(${test} PROPERTIES ENVIRONMENT "SCENARIO_TIMEOUT_SCALE=4")
     endif()
 endforeach()
+
+# A fixed sample of the topology matrix; `./build.sh soak` plays all of it.
+if(NOT MIDGE_SANITIZE)
+    add_test(NAME matrix_sample WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+        COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops 2 --topologies cluster,operator,leaf,gateway --sample 6
+            --known tests/scenarios/known_failures.txt tests/scenarios)
+    set_tests_properties(matrix_sample PROPERTIES TIMEOUT 900 COST 100)
+endif()
 
 # A few quick files for `./build.sh check`. A full run has played them already.
 add_test(NAME scenarios_quick CONFIGURATIONS Quick WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/scenarios
@@ -63,7 +71,7 @@ foreach(first midge go)
     add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
         COMMAND tests/scenarios/peers.sh ${first} $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge
             --certs ${CMAKE_BINARY_DIR}/certs --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios/fabric)
-    set_tests_properties(${test} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
+    set_tests_properties(${test} PROPERTIES TIMEOUT 900 COST 200 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
     if(MIDGE_SANITIZE)
         set_tests_properties(${test} PROPERTIES ENVIRONMENT "SCENARIO_TIMEOUT_SCALE=4")
     endif()

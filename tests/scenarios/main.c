@@ -509,7 +509,7 @@ int main(int argc, char **argv)
     r->scale = scale == NULL ? 1 : (unsigned)strtoul(scale, NULL, 10);
     if (r->scale == 0)
         r->scale = 1;
-    r->jobs = (cpus < 1 ? 1 : cpus > 8 ? 8 : (unsigned)cpus) * (r->scale > 1 ? 2 : 3); /* most of them wait */
+    r->jobs = (cpus < 1 ? 1 : cpus > 8 ? 8 : (unsigned)cpus) * (r->scale > 1 ? 3 : 4); /* most of them wait */
     r->topologies = 1u << TOPOLOGY_SINGLE;
     if (!parse_flags(r, argc, argv, &server, &other, &kind))
         return free(r), usage();
