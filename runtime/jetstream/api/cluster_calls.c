@@ -79,7 +79,13 @@ void start_cancel_move(struct js_call *call)
 
 void start_step_down(struct js_call *call)
 {
-    if (begin(call))
+    if (!begin(call))
+        return;
+    /* The meta leader answers for an unknown consumer, and may have no replica of the stream to run a task.
+     */
+    if (call->consumer.len > 0 && call_stream(call) != NULL && call_consumer(call) == NULL)
+        call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
+    else
         call_step_down(call);
 }
 
