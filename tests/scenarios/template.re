@@ -289,8 +289,9 @@ enum template_result template_match(const struct template *t, slice in, size_t *
         size_t n = part->len;
         if (part->capture) {
             const struct template_part *next = i + 1 < t->count ? part + 1 : NULL;
-            n = captured_length(rest, next != NULL && !next->capture && t->bytes.ptr[next->at] == '"');
-            if (n == rest.len)
+            bool one_byte = slice_starts(slice_make(t->bytes.ptr + part->at, part->len), SLICE_LIT("byte"));
+            n = one_byte ? 1 : captured_length(rest, next != NULL && !next->capture && t->bytes.ptr[next->at] == '"');
+            if (n >= rest.len + one_byte)
                 return TEMPLATE_MORE;
             if (n == 0)
                 return TEMPLATE_NO;

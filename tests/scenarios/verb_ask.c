@@ -68,7 +68,10 @@ static bool ask_on(struct play *p, struct question *q)
         if (io_now_ms() >= next + (q->in_flight ? grace : 0)) {
             ask(q);
             next = io_now_ms() + pause;
-            pause *= q->body.len > 0 ? 2 : 1; /* an order takes its time: the next one begins anew */
+            /* A request with a body may restart the work of the one before, so those come ever more seldom.
+             */
+            if (q->body.len > 0 && pause < p->options->timeout_ms / 8)
+                pause *= 2;
         }
         if (!play_wait(p, deadline + 1000, "an answer"))
             return false;

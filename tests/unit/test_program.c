@@ -134,7 +134,7 @@ static void test_texts(void)
     CHECK(rows);
     static struct outcome o;
     run(midge, "-h", &o);
-    CU_ASSERT_EQUAL(strlen(o.out), 3576);
+    CU_ASSERT_EQUAL(strlen(o.out), 3665);
 }
 
 /* covers: CF-65 CF-66 CF-67 CF-68 CF-70 CF-75 */
