@@ -1,6 +1,8 @@
 /* Between the store and the storage: one job at a time, a run of bytes of one block each. */
 #include "store/file/fs.h"
 
+#include "store/file/doubt.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -135,6 +137,22 @@ static void on_done(struct storage_job *job, int rc)
         submit_next(fs);
 }
 
+static void on_marked_done(struct storage_job *job, int rc)
+{
+    const struct block *b = ((struct commit *)job)->block;
+    doubt_synced(b->fs, b->index, rc);
+    on_done(job, rc);
+}
+
+/* Returns true if only a marker could tell the next start that the block's fsync failed. A start replaces the
+ * last block and those in the journal anyway. The process before this one may have had a sync_interval. */
+static bool needs_marker(const struct block *b)
+{
+    const struct file_store *fs = b->fs;
+    bool starting = fs->quiet && fs->generation == 0;
+    return b->needs_sync && !is_last(b) && (fs->sync != STORE_SYNC_ALWAYS || starting);
+}
+
 /* The bytes of the block from `handed` to `end`, as they go to the file. */
 static bool fill_write(struct commit *c, struct block *b, uint64_t end)
 {
@@ -178,13 +196,20 @@ static enum store_rc begin_sync(struct block *b)
             return rc == -ENOENT ? STORE_NOT_FOUND : files_rc(rc);
     }
     assert(!c->out && b->handed == b->raw);
+    bool marked = needs_marker(b);
+    enum store_rc rc = marked ? doubt_mark(fs, b->index) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
     c->write = (struct storage_write){.file = b->file};
     c->block = b;
     c->end = b->raw;
     c->named = last_block(fs)->index;
     c->out = true;
-    c->job = (struct storage_job){
-        .writes = &c->write, .write_count = 1, .sync = true, .direct = true, .done = on_done};
+    c->job = (struct storage_job){.writes = &c->write,
+                                  .write_count = 1,
+                                  .sync = true,
+                                  .direct = true,
+                                  .done = marked ? on_marked_done : on_done};
     c->job.new_names = b->new_name ? fs->msgs : NULL;
     storage_submit(fs->host.port, &c->job);
     return STORE_OK;
@@ -209,6 +234,7 @@ enum store_rc fs_renew_block(struct file_store *fs, uint32_t number, uint64_t si
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         return rc;
     storage_renewed(fs->host.port, fs->dir, number);
+    doubt_clear(fs, number);
     if (rc == STORE_OK && b != NULL && b->file != NULL) { /* that is the old one */
         storage_file_release(b->file);
         b->file = NULL;
@@ -408,30 +434,12 @@ enum store_rc fs_commit_and_wait(struct file_store *fs)
     return rc;
 }
 
-/* At a start: the block that a killed process wrote last. Its sync may have failed, and the next one would
- * say nothing of that. (All before it was synced, or the journal has it.) */
-static struct block *in_doubt(const struct file_store *fs)
-{
-    size_t i = fs->block_count;
-    while (i > 0 && fs->blocks[i - 1]->raw == 0)
-        i--;
-    return fs->quiet && fs->generation == 0 && i > 0 ? fs->blocks[i - 1] : NULL;
-}
-
 enum store_rc fs_sync_blocks(struct file_store *fs)
 {
     enum store_rc rc = fs_renew_suspects(fs);
-    const struct block *doubtful = in_doubt(fs);
     for (size_t i = 0; rc == STORE_OK && i < fs->block_count; i++) {
         struct block *b = fs->blocks[i];
-        if ((!b->needs_sync && !b->new_name) || b->handed != b->raw)
-            continue;
-        if (b == doubtful && b->needs_sync && b->file == NULL)
-            rc = fs_renew_block(fs, b->index, UINT64_MAX);
-        /* Damage, which is reported elsewhere; or a full disk, where streams must open to be emptied. */
-        if (rc == STORE_NOT_FOUND || files_full(rc))
-            rc = STORE_OK;
-        if (rc == STORE_OK)
+        if ((b->needs_sync || b->new_name) && b->handed == b->raw)
             rc = sync_block(b);
     }
     return rc;

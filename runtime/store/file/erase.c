@@ -4,6 +4,8 @@
  * finds a damaged record that a tombstone explains. A compressed block is rewritten whole. */
 #include "store/file/fs.h"
 
+#include "store/file/doubt.h"
+
 /* Turns the message record into an erased one of the same size, with random content. */
 static enum store_rc scramble(struct block *b, uint8_t *record, size_t size)
 {
@@ -26,7 +28,7 @@ static enum store_rc write_in_place(struct block *b, slice record, uint64_t at)
     if (rc < 0)
         return files_rc(rc);
     ssize_t n = disk_pwrite(f, record.ptr, record.len, at);
-    rc = n < 0 ? (int)n : storage_sync_own(fs->host.port, fs->dir, b->index, f);
+    rc = n < 0 ? (int)n : doubt_sync_file(fs, b->index, f);
     disk_close(f);
     return files_rc(rc);
 }

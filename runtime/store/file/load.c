@@ -1,6 +1,8 @@
 /* From a block's file to its image. */
 #include "store/file/fs.h"
 
+#include "store/file/doubt.h"
+
 #include "store/file/salvage.h"
 #include "store/format/bytes.h"
 #include "store/format/envelope.h"
@@ -157,7 +159,7 @@ static void heal(const struct block *b, const struct image *m, size_t at, size_t
         rc = disk_open(fs->host.disk, path, DISK_WRITE, &f);
     if (f != NULL) {
         ssize_t n = disk_pwrite(f, bytes, size, at);
-        rc = n < 0 ? (int)n : storage_sync_own(fs->host.port, fs->dir, b->index, f);
+        rc = n < 0 ? (int)n : doubt_sync_file(fs, b->index, f);
         disk_close(f);
     }
     free(bytes);

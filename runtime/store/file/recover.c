@@ -1,6 +1,8 @@
 /* Opening: what lies on disk becomes the state in memory. */
 #include "store/file/fs.h"
 
+#include "store/file/doubt.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -213,7 +215,10 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     struct store_state told = {0};
     struct block_numbers n;
     bool fits;
+    bool starting = fs->generation == 0 && !blocks_alone;
     enum store_rc rc = tidy_folder(fs);
+    if (rc == STORE_OK && starting)
+        rc = doubt_renew_marked(fs);
     if (rc == STORE_OK)
         rc = fs_list_blocks(fs, &n);
     if (rc != STORE_OK)
@@ -222,6 +227,8 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     if (told.last > prior->last)
         *prior = told;
     fs->from_index = fits = fits && !blocks_alone;
+    if (rc == STORE_OK && starting && !fits)
+        rc = doubt_renew_last(fs, &n);
     if (rc == STORE_OK && !fits) {
         drop_orphan_keys(fs, &n);
         fs->repair.unverified = true;
@@ -295,7 +302,7 @@ enum store_rc fs_cut_file(const struct block *b, uint64_t size)
         return files_rc(rc);
     rc = disk_truncate(f, size);
     if (rc == 0) {
-        rc = storage_sync_own(b->fs->host.port, b->fs->dir, b->index, f);
+        rc = doubt_sync_file(b->fs, b->index, f);
         if (rc < 0)
             fs_note_cut(b->fs, (struct cut_file){.block = b->index, .size = size, .again = true});
     }
@@ -315,7 +322,7 @@ static enum store_rc cut_in_place(struct file_store *fs, const char *path, const
     if (rc == 0 && st.size > c->size)
         rc = disk_truncate(f, c->size);
     if (rc == 0)
-        rc = storage_sync_own(fs->host.port, fs->dir, c->block, f);
+        rc = doubt_sync_file(fs, c->block, f);
     disk_close(f);
     return files_rc(rc);
 }
