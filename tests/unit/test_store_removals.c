@@ -195,7 +195,33 @@ static void test_erase_writes_one_record_and_a_tombstone(void)
     CU_ASSERT_EQUAL(written_by_erase(1000), 130);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_overwritten_value_stays_gone),
+/* A power cut can tear the record that an erase overwrites. Only its tombstone then names the sequence. */
+static void test_truncation_removes_tombstone_of_torn_record(void)
+{
+    for (int from_index = 0; from_index < 2; from_index++) {
+        struct rig r;
+        start(&r, 1);
+        r.o.block_size = 1000;
+        up(&r);
+        put(&r, "abc");
+        drop(&r, 3, STORE_REMOVE_ERASE);
+        CU_ASSERT_EQUAL(sim_disk_flip(r.sim, "/js/S/msgs/1.blk", 250, 0xff), 0);
+        die(&r, true);
+        if (from_index) {
+            down(&r);
+            up(&r);
+        }
+        CU_ASSERT_EQUAL(store_truncate(r.s, 2, NOW), STORE_OK);
+        check_next(&r, 3);
+        put(&r, "d");
+        sync_and_die(&r);
+        CHECK(&r, 1, 2, 3);
+        stop(&r);
+    }
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_truncation_removes_tombstone_of_torn_record),
+                                         UNIT_TEST(test_overwritten_value_stays_gone),
                                          UNIT_TEST(test_evicted_message_stays_gone),
                                          UNIT_TEST(test_expired_message_stays_gone_when_the_clock_steps_back),
                                          UNIT_TEST(test_marker_outlives_max_age),

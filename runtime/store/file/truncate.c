@@ -67,11 +67,13 @@ static enum store_rc cut_block(struct block *b, size_t place)
 }
 
 /* The first block that may have records above the new last: of a block without messages, `last` does not tell
- * what lies in its file. */
+ * what lies in its file. The block before those may end with a tombstone whose record was lost. */
 static size_t first_block_beyond(const struct file_store *fs, uint64_t last)
 {
     size_t i = fs->block_count;
     while (i > 0 && (fs->blocks[i - 1]->last > last || fs->blocks[i - 1]->msgs == 0))
+        i--;
+    if (i > 0 && (!fs->blocks[i - 1]->tombs_known || fs->blocks[i - 1]->top > last))
         i--;
     return i;
 }
