@@ -155,13 +155,6 @@ static void do_truncate(struct crash_stream *t)
     crash_book_end(&t->book, false);
     TRACE(t->m, "    %s: truncate to %llu\n", t->name, (unsigned long long)seq);
     answer(t, "truncate", store_truncate(t->s, seq, t->m->now), rc);
-    /* The stream had ended with an erased record, which has no time. The files may still know that of the new
-     * last sequence, though its message is gone from the book. */
-    if (rc == STORE_OK && t->book.n.last_ts_set && t->book.n.last_ts == 0) {
-        struct store_state st;
-        store_state(t->s, &st);
-        t->book.n.last_ts = st.last_ts > 0 && st.last_ts <= t->m->now ? st.last_ts : 0;
-    }
 }
 
 static void do_sync_deletes(struct crash_stream *t)
