@@ -72,6 +72,10 @@ endforeach()
 midge_warnings_for(test_consumer_power_cut.c)
 midge_test(test_consumer_power_cut test_consumer_power_cut.c)
 
+# /healthz while a stream cannot write.
+midge_warnings_for(test_write_health.c)
+midge_test(test_write_health test_write_health.c)
+
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)
 midge_test(test_consumer_growth test_consumer_growth.c)

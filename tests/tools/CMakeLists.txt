@@ -13,6 +13,14 @@ add_dependencies(test_service midge)
 add_test(NAME capture COMMAND tests/tools/test_capture.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(capture PROPERTIES TIMEOUT 600)
 
+midge_warnings_for(odd_disk.c)
+add_library(odd-disk MODULE odd_disk.c)
+target_compile_options(odd-disk PRIVATE -fno-sanitize=all -fvisibility=default)
+target_link_options(odd-disk PRIVATE -fno-sanitize=all)
+add_test(NAME start COMMAND tests/tools/test_start.sh ${CMAKE_BINARY_DIR} $<TARGET_FILE:odd-disk>
+    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(start PROPERTIES TIMEOUT 300)
+
 add_test(NAME identity COMMAND tests/tools/test_identity.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(identity PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
 

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# test_start.sh BUILD LIBRARY: what a start takes from its environment and its disk. LIBRARY is odd_disk.c.
+cd "$(dirname "$0")/../.." || exit
+. tests/tools/check.sh
+build=$(realpath "$1") library=$2 work=$build/start-test lines=
+rm -rf "$work"
+mkdir -p "$work"
+unset MIDGE_LOOPS GOMAXPROCS
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0
+
+# Each event loop has one epoll descriptor.
+# shellcheck disable=SC2317 # called through check
+has_loops() { # has_loops COUNT VARIABLE=VALUE...
+    local want=$1 found
+    shift
+    rm -f "$work/log"
+    env "$@" "$build/midge" -a 127.0.0.1 -p -1 >"$work/log" 2>&1 &
+    pids+=($!)
+    wait_for 'Server is ready' "$work/log" >/dev/null
+    found=$(find "/proc/${pids[0]}/fd" -lname '*eventpoll*' | wc -l)
+    stop_all
+    [ "$found" = "$want" ] || { echo "$found loops" && false; }
+}
+check 'GOMAXPROCS=1 gives one loop' has_loops 1 GOMAXPROCS=1
+check 'GOMAXPROCS=5 gives five loops' has_loops 5 GOMAXPROCS=5
+check 'MIDGE_LOOPS overrides GOMAXPROCS' has_loops 3 GOMAXPROCS=5 MIDGE_LOOPS=3
+
+start_on_odd_disk() { # start_on_odd_disk DIRECTORY_ERROR
+    rm -f "$work/log"
+    DIRECTORY_ERROR=$1 LD_PRELOAD=$library "$build/midge" -a 127.0.0.1 -p -1 -js -sd "$work/$1" >"$work/log" 2>&1 &
+    pids+=($!)
+    wait_for 'Server is ready|\[FTL\]' "$work/log" >/dev/null
+    port=$(sed -n 's/.*Listening for client connections on 127.0.0.1:\([0-9]*\).*/\1/p' "$work/log")
+}
+
+# shellcheck disable=SC2317 # called through check
+answers() { # answers SUBJECT BODY TEXT
+    say 3 "PUB $1 reply ${#2}\r\n$2\r\n"
+    heard 3 '^\{' && { [[ $REPLY == *"$3"* ]] || { echo "$REPLY" && false; }; }
+}
+
+start_on_odd_disk EINVAL
+check 'the server starts although the fsync of a directory gives EINVAL' grep -q 'Server is ready' "$work/log"
+open_client 3 "$port"
+say 3 'CONNECT {"verbose":false}\r\nSUB reply 1\r\n'
+create() { echo "{\"name\":\"S\",\"subjects\":[\"s\"],\"max_bytes\":$1}"; }
+check 'a stream above 75 % of the free disk is refused' \
+    answers "\$JS.API.STREAM.CREATE.S" "$(create 3072000001)" 'insufficient storage resources'
+check 'a stream of 75 % of the free disk is created' answers "\$JS.API.STREAM.CREATE.S" "$(create 3072000000)" did_create
+check 'a publish is acknowledged' answers s x '"seq":1'
+stop_all
+
+start_on_odd_disk EIO
+check 'EIO from the fsync of a directory stops the start' grep -qi 'FTL.*input/output error' "$work/log"
+finish
