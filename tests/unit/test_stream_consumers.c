@@ -210,6 +210,27 @@ static void test_interest(void)
     each_store("\"subjects\":[\"s.>\"],\"retention\":\"interest\"", interest);
 }
 
+/* The stream has not yet acted on a consumer's update when its retention changes. */
+static void interest_to_limits(struct stream_rig *r)
+{
+    struct reader a;
+    join(&a, r, "a", "");
+    rig_publish(r, "s.a", NULL, "");
+    rig_publish(r, "s.b", NULL, "");
+    struct consumer_config narrower = read_config("a", ",\"filter_subject\":\"s.a\"");
+    CU_ASSERT(stream_consumer_update(r->stream, a.member, &narrower));
+    rig_update(r, "\"subjects\":[\"s.>\"],\"retention\":\"limits\"");
+    CU_ASSERT_EQUAL(stream_config(r->stream)->retention, RETENTION_LIMITS);
+    leave(&a, true);
+    check_state(r, "2 1 2");
+    consumer_config_free(&narrower);
+}
+
+static void test_interest_to_limits(void)
+{
+    each_store("\"subjects\":[\"s.>\"],\"retention\":\"interest\"", interest_to_limits);
+}
+
 /* covers: JS-120 */
 static void work_queue(struct stream_rig *r)
 {
@@ -261,10 +282,8 @@ static void test_news(void)
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_join_early),
-        UNIT_TEST(test_interest),
-        UNIT_TEST(test_work_queue),
-        UNIT_TEST(test_news),
+        UNIT_TEST(test_join_early), UNIT_TEST(test_interest), UNIT_TEST(test_interest_to_limits),
+        UNIT_TEST(test_work_queue), UNIT_TEST(test_news),
     };
     return unit_run("stream_consumers", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

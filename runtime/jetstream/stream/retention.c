@@ -143,8 +143,20 @@ void stream_check_interest(struct stream *s)
         members_sweep(s, 1);
 }
 
+/* An update to limits retention cancels the removals that are still owed. They would go by the consumers of
+ * now, and so take messages that were stored, or lost their consumer, after the update. */
+static void cancel_removals(struct members *m)
+{
+    buf_free(&m->settled);
+    m->sweep_from = m->early_from = m->early_to = 0;
+}
+
 bool members_retain(struct stream *s)
 {
+    if (s->config.retention == RETENTION_LIMITS) {
+        cancel_removals(&s->members);
+        return false;
+    }
     bool more = settle(s);
     look_at_early(s);
     return sweep(s) || more;
