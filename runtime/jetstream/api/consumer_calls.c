@@ -285,11 +285,15 @@ void finish_consumer_info(struct js_call *call, const struct js_answer *answer)
 
 void start_consumer_delete(struct js_call *call)
 {
-    if (call_admit(call) == NULL)
+    const struct meta_account *a = call_admit(call);
+    if (a == NULL)
         return;
     struct meta_consumer *c = call_consumer(call);
+    const struct meta_stream *s = meta_stream(a, call->stream);
     if (!js_body_is_empty(call->r.data))
         call_fail(call, JS_ERR_NOT_EMPTY_REQUEST);
+    else if (c == NULL && call->api->options.clustered && (s == NULL || !s->hidden))
+        call_run_one(call, JS_CONSUMER_DELETE); /* an earlier delete may not be committed yet */
     else if (call_stream(call) == NULL)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
     else if (c == NULL)

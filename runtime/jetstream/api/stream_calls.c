@@ -139,10 +139,15 @@ void finish_stream_update(struct js_call *call, const struct js_answer *answer)
 
 void start_stream_delete(struct js_call *call)
 {
-    if (call_admit(call) == NULL)
+    const struct meta_account *a = call_admit(call);
+    if (a == NULL)
         return;
     if (!js_body_is_empty(call->r.data)) {
         call_fail(call, JS_ERR_NOT_EMPTY_REQUEST);
+        return;
+    }
+    if (call->api->options.clustered && meta_stream(a, call->stream) == NULL) {
+        call_run_one(call, JS_STREAM_DELETE); /* an earlier delete may not be committed yet */
         return;
     }
     struct meta_stream *s = call_stream(call); /* also one that can not run here */

@@ -17,7 +17,7 @@
  *     clustered_api.c     requests, and who answers them
  *     clustered_accounts.c  requests and assignments of accounts that are not loaded yet
  *     clustered_decide.c  what the leader is asked to decide
- *     clustered_early.c   ... before all servers are there
+ *     clustered_early.c   ... before all servers are there, or before an earlier delete is committed
  *     clustered_result.c  what could not be done
  *     clustered_ask.c     what others know, for lists
  *     clustered_backup.c  ... of the consumers of a stream that is saved
@@ -163,6 +163,9 @@ void js_clustered_result(struct js_clustered *, slice body); /* clustered_result
 /* There is no place for what a task wants. true: the last servers of a new cluster may still come, and it is
  * tried again; false: refuse it. */
 bool js_clustered_wait_for_others(struct js_clustered *, struct js_task *);
+/* Completes a delete of something that the leader's table lacks. The reply is `not_found` once the removal is
+ * committed, and error 10008 if it may never be. The delete is not carried out later. */
+void js_clustered_refuse_delete(struct js_clustered *, struct js_task *, enum js_error not_found);
 void js_clustered_forget_early(struct js_clustered *);
 
 /* ---- clustered_ask.c ---- */

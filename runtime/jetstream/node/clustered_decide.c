@@ -107,6 +107,10 @@ static void ask_leader(struct js_clustered *c, struct js_task *t)
     free(subject.ptr);
     if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_wait_for_others(c, t))
         return;
+    if (removes && (why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
+        js_clustered_refuse_delete(c, t, why.error);
+        return;
+    }
     const struct js_answer said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};
     answer(c, t, &said);
 }
