@@ -124,7 +124,7 @@ static slice field_text(enum opt_kind kind, const void *field, struct arena *are
     case OPT_NO_FIELD:
         break;
     }
-    assert(!"an OPT_RESTART row needs a field");
+    assert(false && "an OPT_RESTART row needs a field");
     return SLICE_EMPTY;
 }
 

@@ -320,7 +320,7 @@ static bool set_key(struct opt_reader *r, const struct opt_key *key, void *into,
     case OPT_NO_FIELD:
         break;
     }
-    assert(!"this row needs a setter");
+    assert(false && "this row needs a setter");
     return false;
 }
 

@@ -2,7 +2,7 @@
  * where no match lies. */
 #include "jetstream/consumer/consumer_i.h"
 
-#include "jetstream/stream/filter_index.h"
+#include "jetstream/consumer/filter_index.h"
 #include "store/subject_index.h"
 
 #define INDEX_FROM 8 /* fewer filters are tried one by one */

@@ -4,7 +4,7 @@
 #ifndef JETSTREAM_MEMBERS_H
 #define JETSTREAM_MEMBERS_H
 
-#include "jetstream/stream/filter_index.h"
+#include "jetstream/consumer/filter_index.h"
 #include "jetstream/stream/stream.h"
 #include "store/format/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "jetstream/stream/filter_index.h"
+#include "jetstream/consumer/filter_index.h"
 
 #include "base/hash.h"
 #include <midge/subject.h>
