@@ -48,8 +48,9 @@ enum store_rc block_erase(struct block *b, uint64_t seq)
 {
     struct image *m;
     enum store_rc rc = fs_settle(b->fs); /* the journal must not write the message again either */
-    if (rc == STORE_OK)
-        rc = block_part(b, seq, &m);
+    if (rc != STORE_OK)
+        return rc; /* the failure reloaded the store, which freed the block */
+    rc = block_part(b, seq, &m);
     bool whole = b->compressed || b->damaged;
     if (rc == STORE_OK && whole)
         rc = block_load(b, &m);
