@@ -118,5 +118,6 @@ enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
     if (rc != STORE_OK)
         return rc;
     each_source(state, take_position, g->stream);
-    return stream_history_read(g->stream, take_bytes(&r, reader_left(&r)), last) ? STORE_OK : STORE_BAD_STATE;
+    return stream_history_read(g->stream, slice_make(r.p, reader_left(&r)), last) ? STORE_OK
+                                                                                  : STORE_BAD_STATE;
 }
