@@ -70,7 +70,7 @@ void places_learn(struct block *b, slice plain)
     places_forget(b);
     b->places.known = true;
     b->places.end = plain.len;
-    for (; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
+    for (; at < plain.len && record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
         places_note(b, r.seq, at, r.subject);
