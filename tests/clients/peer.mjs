@@ -4,6 +4,8 @@
 // The clients are those that tests/prepare.sh put under build/npm. The last line is "N passed, N failed".
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -41,13 +43,25 @@ export const nats = load('@nats-io/transport-node');
 
 // ---- the server ----
 
+// Returns a TCP port that stays free for this process, also while a server restarts. It lies below the range of outgoing
+// connections, and a UDP socket on the same number keeps other tests away, as in tests/scenarios/process.c.
 export async function freePort() {
-    const probe = createServer().listen(0, '127.0.0.1');
-    await once(probe, 'listening');
-    const { port } = probe.address();
-    probe.close();
-    await once(probe, 'close');
-    return port;
+    for (let attempt = 0; attempt < 1000; attempt++) {
+        const port = 10000 + randomInt(20000);
+        const holder = createSocket('udp4');
+        try {
+            await once(holder.bind(port, '127.0.0.1'), 'listening');
+            const probe = createServer().listen(port, '127.0.0.1');
+            await once(probe, 'listening');
+            await once(probe.close(), 'close');
+            holder.unref();
+            return port;
+        } catch (error) {
+            holder.close();
+            if (error.code !== 'EADDRINUSE') throw error;
+        }
+    }
+    throw new Error('no free port');
 }
 
 export function sleep(ms) {

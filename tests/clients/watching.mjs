@@ -5,18 +5,9 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, rmSync } from 'node:fs';
-import { createConnection, createServer } from 'node:net';
+import { createConnection } from 'node:net';
 import { once } from 'node:events';
-import { next, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
-
-async function freePort() {
-    const probe = createServer().listen(0, '127.0.0.1');
-    await once(probe, 'listening');
-    const { port } = probe.address();
-    probe.close();
-    await once(probe, 'close');
-    return port;
-}
+import { freePort, next, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
 
 async function accepts(port) {
     for (const until = Date.now() + WAIT_MS; ; await sleep(20)) {
