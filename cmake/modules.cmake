@@ -163,8 +163,9 @@ function(midge_test name)
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES TIMEOUT 300)
-    # Simulations and the toolkit's tests run in one thread, where ThreadSanitizer has nothing to find.
-    if(MIDGE_SANITIZE STREQUAL "thread" AND (CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/sim$" OR name MATCHES "^test_codec_"))
+    # These tests run in one thread, where ThreadSanitizer has nothing to find.
+    if(MIDGE_SANITIZE STREQUAL "thread" AND (CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/sim$" OR
+        name MATCHES "^test_(codec_.*|js_config|meta_engine|meta_lead|store_crash|store_model|server_sim)$"))
         set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
         set_tests_properties(${name} PROPERTIES DISABLED ON)
     endif()
