@@ -264,6 +264,7 @@ static void load_again(struct program *p)
     } else if (!server_reload(p->server, o, err)) {
         reload_failed(p, slice_str(err));
     } else {
+        server_await_reload(p->server);
         log_inf(p->log, "Reloaded server configuration (%.*s)", LOG_SLICE(server_options(p->server)->digest));
     }
     options_report_done(&report);

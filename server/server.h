@@ -47,6 +47,10 @@ void server_end(struct server *s);
 /* Take over new options that were loaded and checked; they are the server's from here on. false with a
  * sentence in err (512 bytes): nothing has changed. Only the thread that made the server may reload it. */
 bool server_reload(struct server *s, struct options *options, char *err);
+
+/* Blocks until every loop has applied the last reload, so that new accounts have their JetStream API. It is
+ * for the thread that reloads, in a server with real threads. On allocation failure it does not wait. */
+void server_await_reload(struct server *s);
 const struct options *server_options(const struct server *s);
 
 /* [any] The port that clients connect to; 0 until it listens. */

@@ -10,6 +10,8 @@
 #include "server/peer_tls.h"
 #include "server/peer_watch.h"
 
+#include <errno.h>
+#include <semaphore.h>
 #include <stdlib.h>
 
 /* ---- reload ---- */
@@ -293,4 +295,26 @@ bool server_reload(struct server *s, struct options *options, char *err)
     epoch_collect(&s->control, SIZE_MAX);
     arena_free(arena);
     return true;
+}
+
+/* A loop runs its tasks in order, so this one runs after those of the reload. */
+static void pass_barrier(struct net_loop *l, void *ctx)
+{
+    (void)l, (void)ctx;
+}
+
+static void barrier_passed(void *ctx)
+{
+    sem_post(ctx);
+}
+
+void server_await_reload(struct server *s)
+{
+    sem_t passed;
+    sem_init(&passed, 0, 0);
+    if (net_gather(s->host.loops, pass_barrier, barrier_passed, &passed) == 0) {
+        while (sem_wait(&passed) != 0 && errno == EINTR)
+            continue;
+    }
+    sem_destroy(&passed);
 }
