@@ -5,8 +5,8 @@
 #   shell    shellcheck
 #   Python   flake8; mypy, strict outside tests
 #
-# What clang-tidy and cppcheck passed before and did not change since is left out: clang-tidy's passes are remembered in
-# the user's cache, for all checkouts, cppcheck's in build/lint.
+# What clang-tidy and cppcheck passed before and did not change since is left out: the results are in the user's cache,
+# which all checkouts share.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 bad=()
@@ -29,7 +29,8 @@ known_failures_only_shrink() {
 
 ./build.sh deps lint || exit
 ./build.sh gen || exit # the compile commands, and what sources include
-mkdir -p build/lint/cppcheck
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/midge
+mkdir -p build/lint "$cache/cppcheck"
 mapfile -t c_files < <(git ls-files 'runtime/*.c' 'server/*.c') # what runs at a user's; the rest has tests, or is one
 mapfile -t layout_files < <(git ls-files '*.c' '*.h')
 mapfile -t shell_files < <(git ls-files '*.sh' .ci/run)
@@ -46,10 +47,10 @@ check 'known failures' known_failures_only_shrink
 check layers tools/layers.py
 check clang-format clang-format-14 --dry-run -Werror "${layout_files[@]}"
 check cppcheck cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
-    --suppress=missingIncludeSystem --cppcheck-build-dir=build/lint/cppcheck -j "$(nproc)" \
+    --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \
     -I . -I runtime/include -I runtime runtime server
 check clang-tidy tools/tidy.py build/release "${c_files[@]}"
-find "${XDG_CACHE_HOME:-$HOME/.cache}/midge/tidy" -type f -mtime +30 -delete
+find "$cache/tidy" -type f -mtime +30 -delete
 
 [ ${#bad[@]} -eq 0 ] && exit 0
 printf 'lint: findings of %s\n' "${bad[*]}" >&2
