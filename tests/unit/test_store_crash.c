@@ -54,7 +54,8 @@ static void run_seeds(bool faults)
            (unsigned long long)c.kills, (unsigned long long)c.failures, (unsigned long long)c.judged,
            (unsigned long long)failed);
     CU_ASSERT_EQUAL(failed, 0);
-    CU_ASSERT(c.cuts > 0 && c.judged > 0);
+    CU_ASSERT(c.judged > 0);
+    CU_ASSERT(c.cuts > 0 || first == last); /* a single seed may draw no power cut */
 }
 
 static void test_power_cuts(void)
