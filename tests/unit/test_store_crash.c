@@ -105,7 +105,7 @@ static void test_bit_rot(void)
            (unsigned long long)c.lost, (unsigned long long)c.back, (unsigned long long)c.judged,
            (unsigned long long)failed);
     CU_ASSERT_EQUAL(failed, 0);
-    CU_ASSERT(c.flips > 0 && c.judged > 0);
+    CU_ASSERT((c.flips > 0 && c.judged > 0) || first == last); /* a single seed may flip no bit */
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts), UNIT_TEST(test_failing_calls),
