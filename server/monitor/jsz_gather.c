@@ -32,7 +32,7 @@ static struct jsz_stream *new_document(const struct jsz *z, struct hosted_stream
                                        const struct js_stream_view *v)
 {
     const struct jsz_options *o = &z->options;
-    struct jsz_stream *d = malloc(sizeof *d + v->account.len + v->name.len);
+    struct jsz_stream *d = calloc(1, sizeof *d + v->account.len + v->name.len);
     if (d == NULL)
         return NULL;
     *d = (struct jsz_stream){.account = slice_make(d->bytes, v->account.len),

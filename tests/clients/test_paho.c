@@ -32,7 +32,7 @@ static int port_after(const char *text)
 
 static bool start(bool tls)
 {
-    char config[1024], cert[256], key[256], block[600] = "";
+    char config[1400], cert[256], key[256], block[600] = "";
     if (tls)
         snprintf(block, sizeof block, "tls { cert_file: \"%s\", key_file: \"%s\" }",
                  peer_cert("server.pem", cert, sizeof cert), peer_cert("server-key.pem", key, sizeof key));

@@ -456,7 +456,7 @@ static void make_stream(struct crash_world *m, size_t i)
     sprintf(t->name, "S%zu", i);
     crash_book_init(&t->book, t->name, &l, m->report, REPORT_MAX);
     sprintf(t->dir, "/js/S%zu", i);
-    sprintf(t->obs, "%s/obs/%s", t->dir, CONSUMER);
+    sprintf(t->obs, "/js/S%zu/obs/%s", i, CONSUMER);
     t->meta = t->meta_tried = 1;
     t->o = (struct file_store_options){
         .host = &m->host,

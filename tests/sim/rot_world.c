@@ -195,7 +195,7 @@ static void make_stream(struct rot_world *m, size_t i)
     t->m = m;
     sprintf(t->name, "S%zu", i);
     sprintf(t->dir, "/js/S%zu", i);
-    sprintf(t->obs, "%s/obs/C", t->dir);
+    sprintf(t->obs, "/js/S%zu/obs/C", i);
     naive_init(&t->n, STORE_FILE, &none, true);
     t->o = (struct file_store_options){.host = &m->host,
                                        .dir = t->dir,
