@@ -2,6 +2,7 @@
 #include "base/float_text.h"
 #include "server/options_read.h"
 #include "server/tls_names.h"
+#include "net/tls_groups.h"
 
 /* The block at work. */
 struct tls_block {
@@ -217,7 +218,7 @@ static bool set_curves(struct opt_reader *r, void *into, const struct cfg_entry 
             opt_error(r, list->items[i], "unrecognized curve preference %.*s", OPT_S(name));
             return false;
         }
-        if (curve->openssl != NULL)
+        if (curve->kind != TLS_CURVE_HYBRID || net_tls_has_hybrid_groups())
             join(r, &b->tls.curves, ":", curve->openssl);
     }
     if (b->tls.curves.len == 0) {

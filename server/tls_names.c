@@ -30,9 +30,12 @@ const struct tls_name tls_suites[] = {
 const size_t tls_suite_count = sizeof tls_suites / sizeof tls_suites[0];
 
 const struct tls_name tls_curves[] = {
-    {"X25519MLKEM768", NULL, TLS_CURVE},     {"SecP256r1MLKEM768", NULL, TLS_CURVE},
-    {"SecP384r1MLKEM1024", NULL, TLS_CURVE}, {"X25519", "X25519", TLS_CURVE},
-    {"CurveP256", "P-256", TLS_CURVE},       {"CurveP384", "P-384", TLS_CURVE},
+    {"X25519MLKEM768", "X25519MLKEM768", TLS_CURVE_HYBRID},
+    {"SecP256r1MLKEM768", "SecP256r1MLKEM768", TLS_CURVE_HYBRID},
+    {"SecP384r1MLKEM1024", "SecP384r1MLKEM1024", TLS_CURVE_HYBRID},
+    {"X25519", "X25519", TLS_CURVE},
+    {"CurveP256", "P-256", TLS_CURVE},
+    {"CurveP384", "P-384", TLS_CURVE},
     {"CurveP521", "P-521", TLS_CURVE},
 };
 const size_t tls_curve_count = sizeof tls_curves / sizeof tls_curves[0];

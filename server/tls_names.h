@@ -6,6 +6,7 @@
 
 enum tls_name_kind {
     TLS_CURVE,
+    TLS_CURVE_HYBRID,   /* with ML-KEM: only where net_tls_has_hybrid_groups() */
     TLS_SUITE_13,       /* of TLS 1.3: their order cannot be configured in Go */
     TLS_SUITE,          /* of TLS 1.2 */
     TLS_SUITE_INSECURE, /* of TLS 1.2, needs allow_insecure_cipher_suites */

@@ -1,6 +1,7 @@
 #include "net/tls_internal.h"
 #include "net/tls_name.h"
 #include "net/tls_verify.h"
+#include "net/tls_groups.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -14,7 +15,6 @@
     "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:" \
     "ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES128-SHA:ECDHE-ECDSA-AES256-SHA:ECDHE-RSA-AES256-SHA"
 #define CIPHERSUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
-#define CURVES       "X25519:P-256:P-384:P-521"
 
 /* ---- contexts ---- */
 
@@ -170,7 +170,7 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     tls_staple_use(ctx);
     const char *ciphers = c->ciphers != NULL ? c->ciphers : CIPHERS;
     const char *suites = c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES;
-    const char *curves = c->curves != NULL ? c->curves : CURVES;
+    const char *curves = c->curves != NULL ? c->curves : net_tls_default_groups();
     if (SSL_CTX_set_cipher_list(ssl, ciphers) != 1)
         return fail(err, size, "setting ciphers", ciphers);
     if (SSL_CTX_set_ciphersuites(ssl, suites) != 1)

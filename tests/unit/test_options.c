@@ -11,6 +11,7 @@
 #include "server/options_read.h"
 #include "server/options_report.h"
 #include "unit.h"
+#include "net/tls_groups.h"
 
 /* ---- loading ---- */
 
@@ -516,7 +517,7 @@ static void test_tls_values(void)
     CU_ASSERT_EQUAL(tls->rate_limit, 9);
     EQ(tls->ciphers, "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305");
     EQ(tls->ciphers13, "TLS_AES_128_GCM_SHA256");
-    EQ(tls->curves, "X25519:P-384");
+    EQ(tls->curves, net_tls_has_hybrid_groups() ? "X25519MLKEM768:X25519:P-384" : "X25519:P-384");
     CU_ASSERT_EQUAL(tls->pinned.count, 1);
     EQ(tls->pinned.items[0], "aa00112233445566778899aabbccddeeff00112233445566778899aabbccddee");
     CU_ASSERT_EQUAL(l.o->auth_timeout_s, 2.5);
