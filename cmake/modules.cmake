@@ -8,6 +8,10 @@ set(MIDGE_WARNINGS -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-proto
 set(MIDGE_GEN_WARNINGS -Wall -Wextra ${werror} -Wno-implicit-fallthrough -Wno-unused-const-variable
     -Wno-unused-label -Wno-unused-variable -Wno-sign-compare)
 add_compile_definitions(_GNU_SOURCE)
+if(CMAKE_SIZEOF_VOID_P EQUAL 4)
+    # time_t stays as wide as the system has it, because OpenSSL and libpcap pass it through their interfaces.
+    add_compile_definitions(_FILE_OFFSET_BITS=64)
+endif()
 if(MIDGE_SANITIZE STREQUAL "address")
     add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -g -O1)
     add_link_options(-fsanitize=address,undefined)

@@ -4,6 +4,7 @@
 #include "fabric/leaf_nodes.h"
 #include "jetstream/node/view.h"
 #include "server/processors.h"
+#include "base/size.h"
 
 #include <midge/subject.h>
 
@@ -83,9 +84,9 @@ static struct js_server_limits limits_of(const struct opt_jetstream *js)
 
 static struct js_batch_limits batches_of(const struct opt_jetstream_limits *l)
 {
-    return (struct js_batch_limits){.per_stream = l->batch_per_stream > 0 ? (size_t)l->batch_per_stream : 0,
+    return (struct js_batch_limits){.per_stream = size_clamp(l->batch_per_stream),
                                     .total = l->batch_total > 0 ? l->batch_total : 0,
-                                    .max_msgs = l->batch_msgs > 0 ? (size_t)l->batch_msgs : 0,
+                                    .max_msgs = size_clamp(l->batch_msgs),
                                     .timeout_ns = l->batch_timeout_ns > 0 ? l->batch_timeout_ns : 0};
 }
 
@@ -182,15 +183,15 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .batches = batches_of(&js->limits),
         .max_payload = o->max_payload,
         .max_pending = o->max_pending,
-        .max_buffered_msgs = js->max_buffered_msgs > 0 ? (size_t)js->max_buffered_msgs : BUFFERED_MSGS,
-        .max_buffered_size = js->max_buffered_size > 0 ? (size_t)js->max_buffered_size : BUFFERED_SIZE,
+        .max_buffered_msgs = js->max_buffered_msgs > 0 ? size_clamp(js->max_buffered_msgs) : BUFFERED_MSGS,
+        .max_buffered_size = js->max_buffered_size > 0 ? size_clamp(js->max_buffered_size) : BUFFERED_SIZE,
         .server = client_settings(h)->info.server_name,
         .version = SLICE_LIT(OPTIONS_VERSION),
         .domain = js->domain,
         .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
         .lenient = !js->strict,
-        .max_requests = js->request_queue > 0 ? (size_t)js->request_queue : 0,
-        .max_infos = js->info_queue > 0 ? (size_t)js->info_queue : 0,
+        .max_requests = size_clamp(js->request_queue),
+        .max_infos = size_clamp(js->info_queue),
         .ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
         .clustering = {.on = shared,
                        .name = o->cluster.name.len > 0         ? o->cluster.name

@@ -118,7 +118,7 @@ static unsigned loop_count(void)
     const char *go =
         getenv("GOMAXPROCS"); /* deployments of the Go server set it; Go ignores what is no number */
     long procs = go != NULL ? strtol(go, NULL, 10) : 0;
-    long n = text != NULL ? strtol(text, NULL, 10) : procs > 0 ? procs : processors_usable("");
+    long n = text != NULL ? strtol(text, NULL, 10) : procs > 0 ? procs : (long)processors_usable("");
     return n < 1 ? 1 : n > LOOPS_MAX ? LOOPS_MAX : (unsigned)n;
 }
 

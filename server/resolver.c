@@ -128,8 +128,8 @@ static uint8_t *read_file(struct disk *disk, const char *path, size_t *len)
     struct disk_stat st;
     if (disk_open(disk, path, DISK_READ, &f) < 0)
         return NULL;
-    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= TOKEN_MAX ? malloc(st.size + 1) : NULL;
-    ssize_t n = text == NULL ? -1 : disk_pread(f, text, st.size, 0);
+    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= TOKEN_MAX ? malloc((size_t)st.size + 1) : NULL;
+    ssize_t n = text == NULL ? -1 : disk_pread(f, text, (size_t)st.size, 0);
     disk_close(f);
     if (n < 0) {
         free(text);
@@ -168,7 +168,7 @@ static int write_file(struct resolver *r, slice account, slice text)
 /* A cache makes room, others are full. */
 static bool has_room(struct resolver *r)
 {
-    if (r->o.limit <= 0 || r->count < (size_t)r->o.limit)
+    if (r->o.limit <= 0 || r->count < (uint64_t)r->o.limit)
         return true;
     if (r->o.kind != OPT_RESOLVER_CACHE || r->count == 0)
         return false;

@@ -11,6 +11,7 @@
 #include "server/peer_watch.h"
 #include "server/version.h"
 #include "store/format/hash.h"
+#include "base/size.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -342,8 +343,7 @@ static bool make_monitor(struct server *s, char *err)
                                     .loops = s->config.loops,
                                     .argc = s->config.argc,
                                     .argv = s->config.argv};
-    int64_t max = s->options->max_closed_clients;
-    s->host.closed = closed_ring_new(max > 0 ? (size_t)max : 0);
+    s->host.closed = closed_ring_new(size_clamp(s->options->max_closed_clients));
     s->monitor = s->host.closed == NULL ? NULL : monitor_new(&config);
     const struct system_config system = {.host = &s->host,
                                          .info = &s->info,

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "server/jetstream.h"
 #include "server/tenants.h"
+#include "base/size.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -210,7 +211,7 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     }
     s->owner = o;
     s->max_payload = o->max_payload;
-    s->max_pending = (size_t)o->max_pending;
+    s->max_pending = size_clamp(o->max_pending);
     s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
     s->max_subs = o->max_subscriptions > 0 ? (uint32_t)o->max_subscriptions : 0;
     s->max_sub_tokens = (uint32_t)o->max_sub_tokens;

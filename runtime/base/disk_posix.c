@@ -58,7 +58,7 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
     return 0;
 }
 
-static int posix_close(struct disk_file *f)
+static int posix_file_close(struct disk_file *f)
 {
     int rc = result(close(fd_of(f)));
     free(f);
@@ -336,7 +336,7 @@ static int posix_space(struct disk *d, const char *path, uint64_t *free_bytes, u
 
 static const struct disk_ops posix_ops = {
     .open = posix_open,
-    .close = posix_close,
+    .close = posix_file_close,
     .pread = posix_pread,
     .pread_cached = posix_pread_cached,
     .pwritev = posix_pwritev,

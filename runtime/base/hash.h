@@ -8,12 +8,23 @@
 
 #include <midge/slice.h>
 
-__extension__ typedef unsigned __int128 hash_wide;
+/* Returns the same as hash_fold, from four 32-bit products. It serves processors without a 128-bit type. */
+static inline uint64_t hash_fold_narrow(uint64_t a, uint64_t b)
+{
+    uint64_t a_low = a & UINT32_MAX, a_high = a >> 32, b_low = b & UINT32_MAX, b_high = b >> 32;
+    uint64_t first = a_high * b_low + (a_low * b_low >> 32);
+    uint64_t second = a_low * b_high + (first & UINT32_MAX);
+    return a * b ^ (a_high * b_high + (first >> 32) + (second >> 32));
+}
 
 static inline uint64_t hash_fold(uint64_t a, uint64_t b)
 {
-    hash_wide p = (hash_wide)a * b;
+#ifdef __SIZEOF_INT128__
+    __extension__ unsigned __int128 p = (unsigned __int128)a * b;
     return (uint64_t)p ^ (uint64_t)(p >> 64);
+#else
+    return hash_fold_narrow(a, b);
+#endif
 }
 
 static inline uint64_t hash_load64(const uint8_t *p)

@@ -73,9 +73,9 @@ static bool literal(struct decoder *d, uint32_t m)
     uint32_t less1 = m;
     if (m >= 60 && !take(d, m - 59, &less1))
         return false;
-    size_t n = (size_t)less1 + 1;
-    if (n > (size_t)(d->end - d->in) || n > d->len - d->done)
+    if (less1 >= (size_t)(d->end - d->in) || less1 >= d->len - d->done)
         return false;
+    size_t n = (size_t)less1 + 1;
     if (n <= SHORT && (size_t)(d->end - d->in) >= SHORT && d->len - d->done >= SHORT)
         memcpy(d->dst + d->done, d->in, SHORT);
     else

@@ -11,7 +11,9 @@ struct closed_ring {
 
 struct closed_ring *closed_ring_new(size_t max)
 {
-    struct closed_ring *r = calloc(1, sizeof *r + max * sizeof r->views[0]);
+    struct closed_ring *r = NULL;
+    if (max <= (SIZE_MAX - sizeof *r) / sizeof r->views[0])
+        r = calloc(1, sizeof *r + max * sizeof r->views[0]);
     if (r == NULL)
         return NULL;
     pthread_mutex_init(&r->lock, NULL);

@@ -343,7 +343,7 @@ static inline bool plain_size(const uint8_t **at, uint32_t *size)
  * what the machine needs. False: it is anything else, good or bad, and the machine has to judge it. */
 static inline bool take_plain_pub(struct codec_client *p, slice *in, struct codec_client_event *ev)
 {
-    static const uint8_t verb[4] = "PUB ";
+    static const uint8_t verb[4] = {'P', 'U', 'B', ' '};
     if (in->len < sizeof verb || !codec_client_at_verb(p) || memcmp(in->ptr, verb, sizeof verb) != 0)
         return false;
     struct codec_client_pub *pub = &ev->pub;

@@ -108,9 +108,9 @@ static bool grow(void **array, uint32_t *cap, uint64_t need, size_t size)
     if (need <= *cap)
         return true;
     uint64_t cap2 = need < ARRAY_MIN ? ARRAY_MIN : need + need / 2;
-    if (cap2 > UINT32_MAX)
+    if (cap2 > UINT32_MAX || cap2 > SIZE_MAX / size)
         return false;
-    void *p = realloc(*array, cap2 * size);
+    void *p = realloc(*array, (size_t)cap2 * size);
     if (p == NULL)
         return false;
     *array = p;

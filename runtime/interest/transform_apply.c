@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "interest/token.h"
+#include "base/size.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -109,7 +110,7 @@ static void put_split(slice token, slice separator, struct codec_out *out)
 
 static void put_token_function(const struct step *s, slice token, struct codec_out *out)
 {
-    size_t n = s->number > 0 ? (size_t)s->number : 0;
+    size_t n = size_clamp(s->number);
     if (n == 0 || n >= token.len) { /* too short for it, or no number */
         codec_out_put(out, token);
         return;

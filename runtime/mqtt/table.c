@@ -86,7 +86,7 @@ void *mqtt_table_find(const struct mqtt_table *t, slice key)
 void *mqtt_table_after(const struct mqtt_table *t, const struct mqtt_link *item)
 {
     struct mqtt_link *next = item == NULL ? NULL : item->next;
-    for (size_t i = item == NULL ? 0 : (item->hash & t->mask) + 1; next == NULL && i <= t->mask; i++)
+    for (size_t i = item == NULL ? 0 : ((size_t)item->hash & t->mask) + 1; next == NULL && i <= t->mask; i++)
         next = first_at(t, i);
     return next;
 }

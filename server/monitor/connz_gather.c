@@ -261,7 +261,7 @@ void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop
         g->parts[i] = (struct part){.work = {.step = on_step},
                                     .task = {.fn = on_loop},
                                     .g = g,
-                                    .want = want > SIZE_MAX ? SIZE_MAX : want};
+                                    .want = want > SIZE_MAX ? SIZE_MAX : (size_t)want};
     for (unsigned i = 0, n = loops->count; i < n; i++) /* the last one may free g */
         net_post(&loops->loops[i], &g->parts[i].task);
 }

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "jetstream/cluster/host.h"
+#include "base/size.h"
 
 #include <stdlib.h>
 
@@ -185,8 +186,7 @@ static void choose_page(struct jsz *z)
     if (o->account.len > 0 && z->first < z->account_count) {
         z->shown = 1;
     } else if (o->accounts) {
-        size_t offset = o->offset > 0 ? (size_t)o->offset : 0,
-               limit = o->limit == 0 ? 1024 : (size_t)o->limit;
+        size_t offset = size_clamp(o->offset), limit = o->limit == 0 ? 1024 : size_clamp(o->limit);
         bool all = o->limit < 0;
         z->first = all ? 0 : offset < z->account_count ? offset : z->account_count;
         z->shown = z->account_count - z->first;

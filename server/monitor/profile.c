@@ -38,7 +38,7 @@ enum {
 
 static uint32_t *slot(struct numbers *n, uint64_t key)
 {
-    size_t at = (key * UINT64_C(0x9E3779B97F4A7C15)) & (n->room - 1);
+    size_t at = (size_t)(key * UINT64_C(0x9E3779B97F4A7C15)) & (n->room - 1);
     while (n->keys[at] != 0 && n->keys[at] != key)
         at = (at + 1) & (n->room - 1);
     n->keys[at] = key;

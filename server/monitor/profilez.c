@@ -61,7 +61,7 @@ struct profilez {
 static void add_stacks(struct profile *p, const struct row *row, struct stacks *s)
 {
     for (size_t i = 0; i < s->count;) {
-        size_t depth = s->words[i++];
+        size_t depth = (size_t)s->words[i++];
         if (depth > s->count - i)
             break; /* it was cut off where the room ended */
         if (depth > 0)

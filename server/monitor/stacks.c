@@ -1,8 +1,9 @@
 #include "server/monitor/stacks.h"
 
+#include "server/monitor/backtrace.h"
+
 #include <dirent.h>
 #include <errno.h>
-#include <execinfo.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -16,6 +17,10 @@
 #define THREADS_MAX 512
 #define SIZE        (STACKS_WORDS_MAX * sizeof(uint64_t))
 #define OWN_FRAMES  3 /* note, the handler, and the return from it */
+
+#ifndef sigev_notify_thread_id /* musl has the name; glibc has it since 2.41 */
+#define sigev_notify_thread_id _sigev_un._tid
+#endif
 
 /* A clock of the processor time of one thread, as the kernel numbers them (there is no name for it in C). */
 #define THREAD_CLOCK(tid) ((clockid_t)((~(unsigned)(tid)) << 3 | 6))
@@ -109,7 +114,7 @@ static void time_thread(int tid)
     struct itimerspec every = {.it_interval.tv_nsec = 1000000000 / STACKS_HZ,
                                .it_value.tv_nsec = 1000000000 / STACKS_HZ};
     timer_t *timer = &recording.timers[recording.timer_count];
-    event._sigev_un._tid = tid;
+    event.sigev_notify_thread_id = tid;
     if (timer_create(THREAD_CLOCK(tid), &event, timer) != 0)
         return; /* it has just ended */
     timer_settime(*timer, 0, &every, NULL);

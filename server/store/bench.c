@@ -46,7 +46,7 @@ static enum store_rc append(struct run *r, uint64_t i)
     int n = snprintf(subject, sizeof subject, "bench.%llu", (unsigned long long)(i % 1000));
     struct store_append a = {.ts = (int64_t)i + 1,
                              .subject = slice_make(subject, (size_t)n),
-                             .data = slice_make(r->body, r->tool->size)};
+                             .data = slice_make(r->body, (size_t)r->tool->size)};
     return store_append(r->store, &a, a.ts, &seq);
 }
 
@@ -133,7 +133,7 @@ int tool_bench(struct tool *t)
 {
     char top[DISK_PATH_MAX];
     struct storage *storage;
-    struct run r = {.tool = t, .body = calloc(1, t->size + 1)};
+    struct run r = {.tool = t, .body = calloc(1, (size_t)t->size + 1)};
     int n = snprintf(top, sizeof top, "%s/midge-bench-XXXXXX", t->tree.dir);
     if (r.body == NULL || n >= (int)sizeof top || mkdtemp(top) == NULL || !files_path(r.dir, top, "bench")) {
         fprintf(stderr, "midge-store: %s: cannot create a directory there\n", t->tree.dir);

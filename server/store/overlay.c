@@ -121,10 +121,10 @@ static int copy_up(struct overlay *o, struct entry *e, const char *from)
     rc = disk_file_stat(f, &st);
     if (rc == 0 && st.size > o->limit - o->used)
         rc = -ENOSPC;
-    uint8_t *room = rc == 0 ? buf_room(&e->bytes, st.size) : NULL;
+    uint8_t *room = rc == 0 ? buf_room(&e->bytes, (size_t)st.size) : NULL;
     if (rc == 0 && room == NULL)
         rc = -ENOMEM;
-    ssize_t n = rc == 0 ? disk_pread(f, room, st.size, 0) : rc;
+    ssize_t n = rc == 0 ? disk_pread(f, room, (size_t)st.size, 0) : rc;
     disk_close(f);
     if (n < 0)
         return (int)n;
@@ -208,7 +208,7 @@ static ssize_t overlay_pread(struct disk_file *file, void *buf, size_t len, uint
     const struct byte_buf *b = &f->entry->bytes;
     if (at >= b->len)
         return 0;
-    size_t n = b->len - at < len ? b->len - at : len;
+    size_t n = b->len - at < len ? b->len - (size_t)at : len;
     memcpy(buf, b->ptr + at, n);
     return (ssize_t)n;
 }
@@ -219,9 +219,9 @@ static int lengthen(struct overlay_file *f, uint64_t len)
     struct byte_buf *b = &f->entry->bytes;
     if (len <= b->len)
         return 0;
-    uint64_t more = len - b->len;
-    if (more > f->o->limit - f->o->used)
+    if (len - b->len > f->o->limit - f->o->used)
         return -ENOSPC;
+    size_t more = (size_t)len - b->len;
     uint8_t *p = buf_room(b, more);
     if (p == NULL)
         return -ENOMEM;
@@ -257,7 +257,7 @@ static int overlay_truncate(struct disk_file *file, uint64_t size)
     if (size >= b->len)
         return lengthen(f, size);
     f->o->used -= b->len - size;
-    b->len = size;
+    b->len = (size_t)size;
     return 0;
 }
 
@@ -500,7 +500,7 @@ struct disk *overlay_new(struct disk *below, uint64_t limit)
         return NULL;
     o->base.ops = &overlay_ops;
     o->below = below;
-    o->limit = limit;
+    o->limit = limit < PTRDIFF_MAX ? limit : PTRDIFF_MAX; /* so every length below it fits a size_t */
     return &o->base;
 }
 

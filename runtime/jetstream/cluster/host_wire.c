@@ -23,7 +23,7 @@ struct ear {
 size_t js_wire_bucket(const struct raft_group *g)
 {
     uint64_t h = (uint64_t)(uintptr_t)g * UINT64_C(0x9e3779b97f4a7c15);
-    return h >> 54 & (WIRE_BUCKETS - 1);
+    return (size_t)(h >> 54) & (WIRE_BUCKETS - 1);
 }
 
 /* ---- subscriptions ---- */

@@ -94,7 +94,7 @@ void js_clustered_usage_told(struct js_clustered *c, slice subject, slice body)
     size_t at = PLAIN;
     uint64_t tiers = number(body, 32, 4), skip = number(body, 36, 8);
     while (skip <= body.len - at && tiers-- > 0 && body.len - at - skip >= 24) {
-        at += skip;
+        at += (size_t)skip;
         u->used.memory += number(body, at, 8);
         u->used.storage += number(body, at + 8, 8);
         skip = number(body, at + 16, 8);

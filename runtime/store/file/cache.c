@@ -342,10 +342,10 @@ size_t image_lower_bound(const struct image *m, uint64_t seq)
     if (seq <= first)
         return 0;
     /* Without gaps the place follows from the first sequence; with gaps it lies before that. */
-    uint64_t guess = seq - first;
+    size_t guess = seq - first < m->count ? (size_t)(seq - first) : m->count;
     if (guess < m->count && image_seq(m, guess) == seq)
         return guess;
-    size_t lo = 1, hi = guess < m->count ? guess : m->count;
+    size_t lo = 1, hi = guess;
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;
         if (image_seq(m, mid) < seq)

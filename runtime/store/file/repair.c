@@ -293,7 +293,7 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
     if (rc != STORE_OK)
         return rc;
     if (deleted)
-        fs->lost.count = fs->lost.bytes = 0;
+        fs->lost.bytes = fs->lost.count = 0;
     fs->repair.damaged = fs->repair.unverified = false;
     if (fs->hooks.ready != NULL)
         fs->hooks.ready(fs->hooks.ctx);

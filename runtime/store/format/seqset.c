@@ -227,7 +227,7 @@ uint64_t seqset_max(const struct seqset *s)
  */
 static uint64_t next_bit(const struct seqset_node *n, uint64_t bit, bool inverted)
 {
-    for (size_t w = bit / 64; w < NODE_WORDS; w++) {
+    for (uint64_t w = bit / 64; w < NODE_WORDS; w++) {
         uint64_t word = inverted ? ~n->words[w] : n->words[w];
         if (w == bit / 64)
             word &= UINT64_MAX << (bit % 64);
