@@ -1,0 +1,191 @@
+/* Buckets lie in the order of their hashes. A resize and a sweep therefore each have a hash as their cursor,
+ * which means the same whatever the number of buckets. */
+#include "base/table.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum {
+    CHAIN_MAX = 4,  /* items that need no buckets */
+    BITS_MIN = 4,   /* of a table with buckets */
+    MOVE_STEP = 16, /* buckets of the smaller array that one change moves */
+};
+
+static size_t size_of(const struct table_buckets *b)
+{
+    return (size_t)1 << b->bits;
+}
+
+static struct table_link **bucket_in(struct table_buckets *b, uint64_t hash)
+{
+    return b->bits == 0 ? &b->only : &b->at[hash >> (64 - b->bits)];
+}
+
+static struct table_link **bucket_of(struct table *t, uint64_t hash)
+{
+    return bucket_in(hash < t->moved ? &t->next : &t->now, hash);
+}
+
+/* Returns the highest hash of the bucket that has `hash`. */
+static uint64_t last_in(const struct table_buckets *b, uint64_t hash)
+{
+    return hash | UINT64_MAX >> b->bits;
+}
+
+static uint64_t last_of(const struct table *t, uint64_t hash)
+{
+    return last_in(hash < t->moved ? &t->next : &t->now, hash);
+}
+
+static void free_buckets(struct table_buckets *b)
+{
+    if (b->bits > 0)
+        free(b->at);
+    *b = (struct table_buckets){0};
+}
+
+static void push(struct table_link **bucket, struct table_link *link)
+{
+    link->next = *bucket;
+    *bucket = link;
+}
+
+/* Moves the hashes of one bucket of the smaller array. The new buckets are cleared only now, so that starting
+ * a resize touches no memory. */
+static void move_next(struct table *t)
+{
+    uint64_t first = t->moved, last = last_in(t->now.bits < t->next.bits ? &t->now : &t->next, first);
+    for (struct table_link **b = bucket_in(&t->next, first); b <= bucket_in(&t->next, last); b++)
+        *b = NULL;
+    for (struct table_link **b = bucket_in(&t->now, first); b <= bucket_in(&t->now, last); b++) {
+        for (struct table_link *link = *b, *next; link != NULL; link = next) {
+            next = link->next;
+            push(bucket_in(&t->next, link->hash), link);
+        }
+    }
+    t->moved = last + 1;
+    if (t->moved == 0) {
+        free_buckets(&t->now);
+        t->now = t->next;
+        t->next = (struct table_buckets){0};
+    }
+}
+
+static void start_resize(struct table *t, unsigned bits)
+{
+    struct table_link **at = reallocarray(NULL, (size_t)1 << bits, sizeof(struct table_link *));
+    if (at == NULL)
+        return;
+    t->next = (struct table_buckets){.at = at, .bits = bits};
+    move_next(t);
+}
+
+/* Call after each change. */
+static void adjust(struct table *t)
+{
+    if (t->count == 0) {
+        free_buckets(&t->now);
+        free_buckets(&t->next);
+        t->moved = 0;
+    } else if (t->moved != 0) {
+        for (unsigned i = 0; i < MOVE_STEP && t->moved != 0; i++)
+            move_next(t);
+    } else if (t->count > CHAIN_MAX && t->count > size_of(&t->now)) {
+        start_resize(t, t->now.bits == 0 ? BITS_MIN : t->now.bits + 1);
+    } else if (t->now.bits >= BITS_MIN + 2 && t->count < size_of(&t->now) / 8) {
+        start_resize(t, t->now.bits - 2);
+    }
+}
+
+void table_add(struct table *t, struct table_link *link, uint64_t hash)
+{
+    link->hash = hash;
+    push(bucket_of(t, hash), link);
+    t->count++;
+    adjust(t);
+}
+
+void table_remove(struct table *t, struct table_link *link)
+{
+    struct table_link **at = bucket_of(t, link->hash);
+    for (; *at != link; at = &(*at)->next)
+        assert(*at != NULL);
+    *at = link->next;
+    t->count--;
+    adjust(t);
+}
+
+struct table_link *table_after(const struct table *t, const struct table_link *link)
+{
+    struct table_link *next = link == NULL ? table_chain(t, 0) : link->next;
+    uint64_t hash = link == NULL ? 0 : link->hash;
+    while (next == NULL && (hash = last_of(t, hash) + 1) != 0)
+        next = table_chain(t, hash);
+    return next;
+}
+
+bool table_sweep_some(struct table *t, uint64_t *cursor, size_t *budget, table_keep_fn keep, void *ctx)
+{
+    while (*budget > 0) {
+        size_t cost = 1, before = t->count;
+        for (struct table_link **at = bucket_of(t, *cursor); *at != NULL; cost++) {
+            struct table_link *link = *at, *next = link->next;
+            if (link->hash < *cursor || keep(ctx, link)) { /* a shrink has merged visited items in */
+                at = &link->next;
+            } else {
+                *at = next;
+                t->count--;
+            }
+        }
+        *budget -= cost < *budget ? cost : *budget;
+        *cursor = last_of(t, *cursor) + 1;
+        if (t->count < before)
+            adjust(t);
+        if (*cursor == 0)
+            return true;
+    }
+    return false;
+}
+
+void table_sweep(struct table *t, table_keep_fn keep, void *ctx)
+{
+    uint64_t cursor = 0;
+    size_t budget = SIZE_MAX;
+    (void)table_sweep_some(t, &cursor, &budget, keep, ctx);
+}
+
+struct table_link *table_take_all(struct table *t)
+{
+    struct table_link *all = NULL;
+    for (struct table_link *link = table_after(t, NULL), *next; link != NULL; link = next) {
+        next = table_after(t, link);
+        push(&all, link);
+    }
+    t->count = 0;
+    adjust(t);
+    return all;
+}
+
+void table_free_items(struct table *t)
+{
+    for (struct table_link *link = table_after(t, NULL), *next; link != NULL; link = next) {
+        next = table_after(t, link);
+        free(link);
+    }
+    t->count = 0;
+    adjust(t);
+}
+
+size_t table_memory(const struct table *t)
+{
+    size_t buckets = (t->now.bits > 0 ? size_of(&t->now) : 0) + (t->next.bits > 0 ? size_of(&t->next) : 0);
+    return buckets * sizeof(struct table_link *);
+}
+
+void *table_get(const struct table *t, slice key)
+{
+    struct table_link *link = table_first(t, table_hash(t, key));
+    while (link != NULL && !slice_eq(CONTAINER_OF(link, struct table_item, link)->key, key))
+        link = table_next(link);
+    return link;
+}
