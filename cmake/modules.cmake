@@ -77,6 +77,8 @@ function(midge_module name)
     endif()
 endfunction()
 
+include(${CMAKE_CURRENT_LIST_DIR}/allocator.cmake)
+
 # midge_program(NAME FOLDER DEPENDS targets...): FOLDER/*.c but main.c, and those of monitor and system in it, are a library
 # that tests link, too.
 function(midge_program name folder)
@@ -102,19 +104,12 @@ function(midge_program name folder)
         target_link_libraries(midge-${folder} INTERFACE ${M_DEPENDS})
     endif()
     if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/main.c)
-        file(GLOB heap_sources CONFIGURE_DEPENDS ${folder}/heap/*.c) # malloc itself: not for tests
-        midge_warnings_for(${heap_sources})
-        add_executable(${name} ${folder}/main.c ${heap_sources})
+        add_executable(${name} ${folder}/main.c)
+        midge_allocator(${name})
         target_link_libraries(${name} PRIVATE midge-${folder})
         set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
         if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
-            # now: looking names up later would bring the linker and its tables back into memory
             target_link_options(${name} PRIVATE -Wl,--gc-sections -Wl,-z,now)
-            set(order ${CMAKE_SOURCE_DIR}/${folder}/lean.ld) # of functions: see there
-            if(EXISTS ${order})
-                target_link_options(${name} PRIVATE -Wl,-T,${order})
-                set_target_properties(${name} PROPERTIES LINK_DEPENDS ${order})
-            endif()
         endif()
     endif()
 endfunction()

@@ -6,7 +6,7 @@
 #include "base/config_tree.h"
 #include "net/env_uv.h"
 #include "server/flags.h"
-#include "server/lean.h"
+#include "server/heap/allocator.h"
 #include "server/log_open.h"
 #include "server/options_report.h"
 #include "server/processors.h"
@@ -18,7 +18,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -29,9 +28,6 @@
 #include <unistd.h>
 
 #define LOOPS_MAX   16
-#define HEAP_KEPT   (8 << 20)  /* bytes of a heap's top that stay with it */
-#define HEAP_STEP   (1 << 20)  /* bytes by which it grows */
-#define TABLE_MIN   (32 << 10) /* bytes of what is mapped by itself at the start */
 #define SIGNAL_DONE (SIGRTMIN) /* wakes the main thread: the server may have ended by itself */
 
 struct reload_call;
@@ -91,25 +87,6 @@ static int complain(slice text)
     tell(text);
     tell(SLICE_LIT("\n"));
     return 1;
-}
-
-/* Outboxes take chunks and give them back in every turn. By default glibc returns the top of a heap to the
- * kernel at once, and each turn would pay for page faults and TLB shootdowns: without them a fan-out of 1 to
- * 8 takes a quarter of the CPU time. So each heap may keep some MiB; what is larger than any payload usual
- * on the wire is still mapped and unmapped by itself. */
-static void keep_heaps(void)
-{
-    mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
-    mallopt(M_TOP_PAD, HEAP_STEP);
-    mallopt(M_MMAP_THRESHOLD, HEAP_KEPT);
-}
-
-/* While the server is made, its large tables begin as untouched pages, which cost nothing until they are
- * used. */
-static void save_pages(void)
-{
-    mallopt(M_TOP_PAD, 0);
-    mallopt(M_MMAP_THRESHOLD, TABLE_MIN);
 }
 
 static unsigned loop_count(void)
@@ -356,17 +333,14 @@ static int serve(struct program *p, struct options *o)
         complain(slice_str(err));
     if (p->server == NULL)
         return 1;
-    malloc_trim(0); /* reading a large configuration leaves holes */
-    keep_heaps();
+    allocator_start();
     server_start(p->server);
-    static const struct timespec period = {.tv_sec = LEAN_PERIOD_S};
-    struct lean_heap heap = {0};
-    lean_look(&heap); /* clients may come at once, and take some MiB for a while, too */
+    static const struct timespec period = {.tv_sec = ALLOCATOR_TICK_S};
     int sig;
     do {
         while ((sig = sigtimedwait(&set, NULL, &period)) < 0) {
             if (errno == EAGAIN)
-                lean_look(&heap);
+                allocator_tick();
         }
     } while (on_signal(p, sig));
     service_stopping(0);
@@ -464,7 +438,6 @@ int main(int argc, char **argv)
     fill_standard_descriptors();
     if (argc > 1)
         exec_tool(argv);
-    save_pages();
     p.arena = arena_new(0);
     p.env = env_uv_new();
     p.log = p.env != NULL ? log_new(p.env) : NULL;

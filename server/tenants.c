@@ -6,7 +6,6 @@
 #include "server/resolver_url.h"
 #include "server/tenant_demands.h"
 #include "server/tenant_set.h"
-#include <malloc.h>
 #include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +15,6 @@ enum {
     BOOTSTRAP_RETRY_S = 1,
     MOMENT_NS = 10000000,  /* between two looks, at least */
     QUIET_NS = 1000000000, /* after a change: nobody reads the table before it any more */
-    LARGE = 1000,          /* accounts: a table of so many leaves holes that are worth giving back */
 };
 
 struct tenants {
@@ -27,7 +25,6 @@ struct tenants {
     struct tenant_set *now;                    /* NULL: no operators */
     struct resolver *resolver, *next_resolver; /* the second: of a reload under way */
     struct epoch_reader reader;                /* of the job, as is the next */
-    bool worn;                                 /* a large table was replaced: the heap has holes */
 
     struct net_task kick; /* a reload has changed `due` */
     _Atomic bool kicked;
@@ -362,7 +359,7 @@ static void work(void *ctx)
 {
     struct tenants *t = ctx;
     int64_t now = seconds(t);
-    bool changed = false, large = false;
+    bool changed = false;
     epoch_collect(&t->reader, SIZE_MAX);
     tenants_lock(t);
     struct tenant_set *s = t->now == NULL ? NULL : tenant_set_copy(t->now);
@@ -372,15 +369,11 @@ static void work(void *ctx)
         if (bootstrapping && !s->bootstrapping) /* somebody brought it, or it was found */
             log_inf(log_of(t), "System account fetched and updated");
         changed = (asked || wished || due) && publish(t, s);
-        large = s->count >= LARGE;
     }
     if (!changed)
         tenant_set_free(s);
     note_due(t);
     tenants_unlock(t);
-    if (!changed && t->worn)
-        malloc_trim(0);
-    t->worn = changed && large;
     if (!changed)
         return;
     epoch_enter(&t->reader);
@@ -491,7 +484,7 @@ void tenants_grant(struct tenants *t, struct account_wish *w)
 static void arm(struct tenants *t)
 {
     int64_t next = atomic_load(&t->due), wait = INT64_MAX;
-    if (!t->busy && (t->reader.backlog > 0 || t->worn))
+    if (!t->busy && t->reader.backlog > 0)
         wait = QUIET_NS;
     if (next != 0 && next - seconds(t) <= INT32_MAX) {
         int64_t left = next * INT64_C(1000000000) - env_wall_ns(t->config.host->env);

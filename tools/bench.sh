@@ -153,7 +153,7 @@ awk -F'\t' -v rounds="$rounds" -v seconds="$seconds" -v baseline="$baseline" -v 
         if (metric == "p50_us" && load == "import-1") return "<= 0.6x"
         if (metric == "p99_us" && load == "request-1") return "<= 1x"
         if (metric == "rss_kib_per_connection") return "<= 5="
-        if (metric == "rss_at_start_mib") return "<= 8="
+        if (metric == "rss_at_start_mib") return "<= 1x"
         if (metric == "rss_mib" && load ~ /^subscriptions/) return "<= 200="
         return ""
     }

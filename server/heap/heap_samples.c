@@ -1,5 +1,4 @@
-/* malloc and its kin, in front of those of the C library. Linked into the program alone;
- * server/monitor/heap.h says why. */
+/* Defines malloc and its kin in front of the allocator's, for heap profiles (server/monitor/heap.h). */
 #include "server/monitor/heap.h"
 
 #include <execinfo.h>
@@ -8,19 +7,16 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-/* How clang tells that a sanitizer has the heap. */
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define MIDGE_NO_HEAP_SAMPLES
-#endif
+#ifdef HEAP_ON_JEMALLOC
+#define BACKING(name) jemalloc_##name /* renamed by cmake/allocator.cmake */
+#else
+#define BACKING(name) __libc_##name
 #endif
 
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) && !defined(MIDGE_NO_HEAP_SAMPLES)
-
-extern void *__libc_malloc(size_t n);
-extern void *__libc_calloc(size_t n, size_t size);
-extern void *__libc_realloc(void *p, size_t n);
-extern void __libc_free(void *p);
+extern void *BACKING(malloc)(size_t n);
+extern void *BACKING(calloc)(size_t n, size_t size);
+extern void *BACKING(realloc)(void *p, size_t n);
+extern void BACKING(free)(void *p);
 
 enum {
     SAMPLES_MAX = 8192, /* held at once: 4 GiB of memory; what comes then is not noted */
@@ -63,7 +59,7 @@ static __attribute__((constructor)) void get_ready(void)
 
 static size_t chain_of(const void *p)
 {
-    return ((uintptr_t)p >> 4) * UINT64_C(0x9E3779B97F4A7C15) >> 50;
+    return (size_t)(((uintptr_t)p >> 4) * UINT64_C(0x9E3779B97F4A7C15) >> 50);
 }
 
 static struct entry *take_entry(void)
@@ -154,14 +150,14 @@ static inline void leave(void *p)
 
 void *malloc(size_t n)
 {
-    void *p = __libc_malloc(n);
+    void *p = BACKING(malloc)(n);
     note(p, n);
     return p;
 }
 
 void *calloc(size_t n, size_t size)
 {
-    void *p = __libc_calloc(n, size);
+    void *p = BACKING(calloc)(n, size);
     note(p, n * size); /* without an overflow, or p is NULL */
     return p;
 }
@@ -169,7 +165,7 @@ void *calloc(size_t n, size_t size)
 void *realloc(void *old, size_t n)
 {
     leave(old);
-    void *p = __libc_realloc(old, n);
+    void *p = BACKING(realloc)(old, n);
     note(p, n);
     return p;
 }
@@ -177,7 +173,7 @@ void *realloc(void *old, size_t n)
 void free(void *p)
 {
     leave(p);
-    __libc_free(p);
+    BACKING(free)(p);
 }
 
 size_t heap_samples(struct heap_sample *out, size_t room)
@@ -192,5 +188,3 @@ size_t heap_samples(struct heap_sample *out, size_t room)
     pthread_mutex_unlock(&held.lock);
     return n;
 }
-
-#endif

@@ -1,18 +1,19 @@
 /* The process: its command line and memory. */
 #include "server/monitor/ask.h"
-
-#include <malloc.h>
+#include "server/monitor/heap.h"
 
 static void put_memory(struct codec_json_writer *w)
 {
-    struct mallinfo2 m = mallinfo2();
+    struct heap_usage m = {0};
+    if (heap_usage != NULL)
+        heap_usage(&m);
     codec_json_object(w);
-    codec_json_put_uint(w, "Alloc", m.uordblks + m.hblkhd);
-    codec_json_put_uint(w, "Sys", m.arena + m.hblkhd);
-    codec_json_put_uint(w, "HeapAlloc", m.uordblks + m.hblkhd);
-    codec_json_put_uint(w, "HeapSys", m.arena + m.hblkhd);
-    codec_json_put_uint(w, "HeapIdle", m.fordblks);
-    codec_json_put_uint(w, "HeapInuse", m.uordblks + m.hblkhd);
+    codec_json_put_uint(w, "Alloc", m.used);
+    codec_json_put_uint(w, "Sys", m.held);
+    codec_json_put_uint(w, "HeapAlloc", m.used);
+    codec_json_put_uint(w, "HeapSys", m.held);
+    codec_json_put_uint(w, "HeapIdle", m.held > m.used ? m.held - m.used : 0);
+    codec_json_put_uint(w, "HeapInuse", m.used);
     codec_json_object_end(w);
 }
 

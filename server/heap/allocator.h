@@ -1,0 +1,17 @@
+/* allocator.h: tunes the program's allocator, and returns free memory to the operating system after a burst.
+ *
+ * cmake/allocator.cmake links one implementation into the server program: jemalloc, or the C library's
+ * malloc. The server library never calls these functions, so a program that embeds it keeps its own
+ * allocator. Owner thread: the main thread. */
+#ifndef SERVER_HEAP_ALLOCATOR_H
+#define SERVER_HEAP_ALLOCATOR_H
+
+#define ALLOCATOR_TICK_S 2
+
+/* Call once, before the server starts its loops. */
+void allocator_start(void);
+
+/* Call every ALLOCATOR_TICK_S seconds. It may return free pages to the operating system. */
+void allocator_tick(void);
+
+#endif

@@ -1,0 +1,43 @@
+/* jemalloc returns a page after it has been free for a while, and does that on a thread of its own. */
+#include "server/heap/allocator.h"
+#include "server/monitor/heap.h"
+
+#include <jemalloc/jemalloc.h>
+#include <stdbool.h>
+
+#define TEXT_OF(number)  #number
+#define ARENA_CALL(i, f) "arena." TEXT_OF(i) "." f
+
+/* jemalloc reads this before main starts; MALLOC_CONF in the environment overrides it. Outboxes free their
+ * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache. */
+const char *malloc_conf = "dirty_decay_ms:2000,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072";
+
+static bool in_background;
+
+void allocator_start(void)
+{
+    bool on = true;
+    in_background = mallctl("background_thread", NULL, NULL, &on, sizeof on) == 0;
+}
+
+/* Without its thread, jemalloc returns pages only inside of malloc and free, which an idle server does not
+ * call. */
+void allocator_tick(void)
+{
+    if (!in_background)
+        (void)mallctl(ARENA_CALL(MALLCTL_ARENAS_ALL, "decay"), NULL, NULL, NULL, 0);
+}
+
+/* Returns 0 if jemalloc was built without statistics. */
+static size_t statistic(const char *name)
+{
+    size_t value = 0, size = sizeof value;
+    return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
+}
+
+void heap_usage(struct heap_usage *out)
+{
+    uint64_t epoch = 1;
+    (void)mallctl("epoch", NULL, NULL, &epoch, sizeof epoch); /* refreshes the statistics */
+    *out = (struct heap_usage){.used = statistic("stats.allocated"), .held = statistic("stats.resident")};
+}
