@@ -108,7 +108,7 @@ enum { FETCHES_MAX = 2 }; /* of each queue: background loads never hold up a log
 struct claims_fetch {
     struct claims *claims;
     struct account_wish *wish;
-    struct opt_resolver resolver;
+    struct url_resolver *resolver;
     uint8_t *text;
     size_t len;
     char err[TOKEN_ERROR_MAX];
@@ -119,7 +119,7 @@ static void next_fetch(struct claims *c, struct claims_queue *q);
 static void fetch(void *ctx)
 {
     struct claims_fetch *f = ctx;
-    f->text = url_get(&f->resolver, slice_str(f->wish->account), &f->len, f->err);
+    f->text = url_resolver_get(f->resolver, f->wish->account, &f->len, f->err);
 }
 
 static void fetched(void *ctx)
@@ -140,6 +140,7 @@ static void fetched(void *ctx)
         free(call);
         tenants_grant(c->tenants, f->wish);
     }
+    url_resolver_drop(f->resolver);
     free(f->text);
     free(f);
     next_fetch(c, q);
@@ -149,15 +150,17 @@ static void next_fetch(struct claims *c, struct claims_queue *q)
 {
     while (q->first != NULL && q->fetching < FETCHES_MAX) {
         struct account_wish *w = q->first;
-        struct claims_fetch *f = c->loop->stopping ? NULL : calloc(1, sizeof *f);
+        struct url_resolver *resolver = c->loop->stopping ? NULL : tenants_url_resolver(c->tenants);
+        struct claims_fetch *f = resolver == NULL ? NULL : calloc(1, sizeof *f);
         struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
         q->first = w->next;
         if (f != NULL)
-            *f = (struct claims_fetch){.claims = c, .wish = w, .resolver = c->resolver};
+            *f = (struct claims_fetch){.claims = c, .wish = w, .resolver = resolver};
         if (f != NULL && env_job(c->loop->el, &job) >= 0) {
             q->fetching++;
             continue;
         }
+        url_resolver_drop(resolver);
         free(f);
         tenants_grant(c->tenants, w);
     }

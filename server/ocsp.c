@@ -3,6 +3,7 @@
 #include "account/certmap.h"
 #include "fabric/leaf_nodes.h"
 #include <midge/base64.h>
+#include <math.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,37 +27,43 @@ void ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
 }
 
 /* "URL/" and the question in base64, whose +, / and = mean something in a URL. */
-static bool url_of(const char *url, slice question, char to[HTTP_ASK_URL_MAX])
+static bool url_of(const char *url, slice question, char to[HTTP_URL_MAX])
 {
     uint8_t text[1024];
     size_t n = codec_base64_size(question.len, CODEC_BASE64_STD), base = strlen(url);
-    if (n > sizeof text || base + 3 * n + 2 > HTTP_ASK_URL_MAX)
+    if (n > sizeof text || base + 3 * n + 2 > HTTP_URL_MAX)
         return false;
     codec_base64_encode(question, CODEC_BASE64_STD, text);
-    char *at = to + snprintf(to, HTTP_ASK_URL_MAX, "%s/", url);
+    char *at = to + snprintf(to, HTTP_URL_MAX, "%s/", url);
     for (size_t i = 0; i < n; i++)
         at += snprintf(at, 4, strchr("+/=", text[i]) != NULL ? "%%%02X" : "%c", text[i]);
     return true;
 }
 
+enum { TIMEOUT_MAX_S = 86400 };
+
 static uint8_t *ask_one(struct ocsp *o, const struct ocsp_ask *ask, const char *url, slice question,
-                        size_t *len, char why[HTTP_ASK_ERROR_MAX])
+                        size_t *len, char why[HTTP_ERROR_MAX])
 {
-    char with[HTTP_ASK_URL_MAX], base[HTTP_ASK_URL_MAX];
+    char with[HTTP_URL_MAX], base[HTTP_URL_MAX];
     size_t n = strlen(url);
     snprintf(base, sizeof base, "%.*s", (int)(n > 0 && url[n - 1] == '/' ? n - 1 : n), url);
-    struct http_ask q = {.url = base, .timeout_s = ask->timeout_s, .max = OCSP_ANSWER_MAX};
+    struct http_request q = {.env = o->env,
+                             .url = base,
+                             .proxies = http_proxies_from_environment(),
+                             .timeout_ns = (int64_t)(fmin(ask->timeout_s, TIMEOUT_MAX_S) * 1e9),
+                             .max_body = OCSP_ANSWER_MAX};
     uint8_t *answer = NULL;
     log_dbg(o->log, "Trying OCSP responder url [%s]", url);
     if (ask->post) {
-        q.type = "application/ocsp-request";
+        q.content_type = "application/ocsp-request";
         q.body = question;
-        answer = http_ask(&q, len, why);
-        q.type = NULL;
+        answer = http_fetch(&q, len, why);
+        q.content_type = NULL;
     }
     if (answer == NULL && url_of(base, question, with)) {
         q.url = with;
-        answer = http_ask(&q, len, why);
+        answer = http_fetch(&q, len, why);
     }
     return answer;
 }
@@ -64,7 +71,7 @@ static uint8_t *ask_one(struct ocsp *o, const struct ocsp_ask *ask, const char *
 slice ocsp_ask(struct ocsp *o, const struct ocsp_ask *ask, char *err, size_t err_size)
 {
     slice question = ocsp_question(ask->cert, ask->issuer);
-    char why[HTTP_ASK_ERROR_MAX] = "out of memory";
+    char why[HTTP_ERROR_MAX] = "out of memory";
     uint8_t *answer = NULL;
     size_t len = 0;
     int asked = 0;

@@ -2,7 +2,7 @@
 #ifndef SERVER_OCSP_I_H
 #define SERVER_OCSP_I_H
 
-#include "server/http_ask.h"
+#include "server/http_client.h"
 #include "server/ocsp.h"
 #include <openssl/x509.h>
 
@@ -36,7 +36,7 @@ char *ocsp_subject(X509 *cert);
 struct ocsp_ask {
     X509 *cert, *issuer;
     const char *url;
-    int timeout_s;
+    double timeout_s;
     bool post;
 };
 slice ocsp_ask(struct ocsp *o, const struct ocsp_ask *ask, char *err, size_t err_size);

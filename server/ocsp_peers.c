@@ -92,9 +92,9 @@ static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool r
                        struct ocsp_answer *out, char *why, size_t size)
 {
     struct ocsp *o = p->ocsp;
-    char err[OCSP_ERROR_MAX + HTTP_ASK_ERROR_MAX];
-    const struct ocsp_ask q = {l->cert, l->issuer, p->url,
-                               p->rules.timeout_s > 1 ? (int)ceil(p->rules.timeout_s) : 1, false};
+    char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX];
+    const struct ocsp_ask q = {l->cert, l->issuer, p->url, p->rules.timeout_s > 0 ? p->rules.timeout_s : 2,
+                               false};
     slice der = ocsp_ask(o, &q, err, sizeof err);
     if (der.ptr == NULL) {
         snprintf(why, size, "Failed OCSP response fetch");

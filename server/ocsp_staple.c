@@ -35,7 +35,7 @@ struct staple_watch {
     bool busy, over;
     struct ocsp_answer answer;
     bool failed;
-    char err[OCSP_ERROR_MAX + HTTP_ASK_ERROR_MAX + 64];
+    char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX + 64];
 };
 
 static void free_watch(struct staple_watch *w)

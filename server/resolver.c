@@ -2,7 +2,6 @@
 #include "server/resolver.h"
 
 #include "base/errtext.h"
-#include "server/resolver_url.h"
 #include "server/spread.h"
 #include <errno.h>
 #include <stdio.h>
@@ -316,14 +315,6 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
     return rc >= 0;
 }
 
-static bool is_there(const struct resolver *r, char err[RESOLVER_ERROR_MAX])
-{
-    size_t len;
-    uint8_t *text = url_get(&r->o, SLICE_EMPTY, &len, err);
-    free(text);
-    return text != NULL;
-}
-
 static const char *save_preload(struct resolver *r, const struct opt_preload *p, int64_t now)
 {
     struct token t = {
@@ -333,7 +324,7 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
                          : "jwt subject nkey and provided nkey do not match";
 }
 
-struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now, bool fresh,
+struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
                                char err[RESOLVER_ERROR_MAX])
 {
     struct resolver *r = calloc(1, sizeof *r);
@@ -345,8 +336,6 @@ struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, 
     r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
     r->disk = disk;
     bool ok = !is_folder(r) || open_folder(r, now, err);
-    if (ok && fresh && r->o.kind == OPT_RESOLVER_URL)
-        ok = is_there(r, err);
     if (ok)
         reserve(r, r->count + o->preload_count); /* without it they find out themselves */
     for (size_t i = 0; ok && i < o->preload_count; i++) {

@@ -15,9 +15,8 @@ enum { RESOLVER_ERROR_MAX = TOKEN_ERROR_MAX };
 
 struct resolver;
 
-/* `now` is in Unix seconds everywhere. NULL with a sentence in err. An account server is asked whether it is
- * there when `fresh`, that is at the start. */
-struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now, bool fresh,
+/* `now` is in Unix seconds everywhere. Returns NULL with a reason in err. */
+struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
                                char err[RESOLVER_ERROR_MAX]);
 void resolver_close(struct resolver *r); /* NULL is fine */
 

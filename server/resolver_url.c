@@ -1,38 +1,83 @@
 #include "server/resolver_url.h"
 
-#include "server/http_ask.h"
+#include "server/http_client.h"
 #include <midge/quote.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_S = 2, URL_MAX = 2048 };
+#define TIMEOUT_NS INT64_C(2000000000)
 
-/* "http://user:pass@host/" without what is between // and @; *user is that. */
-static void take_credentials(slice url, slice path, char plain[URL_MAX], slice *user)
+enum { SHOWN_MAX = 300 }; /* bytes of a URL in an error text */
+
+struct url_resolver {
+    atomic_uint refs;
+    struct env *env;
+    struct net_tls_context *tls; /* NULL without resolver_tls */
+    char url[];
+};
+
+struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver *options,
+                                      char err[SETTINGS_ERROR_MAX])
 {
-    size_t from = 0, at = 0;
-    while (from + 2 < url.len && memcmp(url.ptr + from, "://", 3) != 0)
-        from++;
-    from += 3;
-    for (size_t i = from; i < url.len && url.ptr[i] != '/'; i++)
-        at = url.ptr[i] == '@' ? i : at;
-    *user = at == 0 ? SLICE_EMPTY : slice_make(url.ptr + from, at - from);
-    slice rest = at == 0 ? slice_from(url, from) : slice_from(url, at + 1);
-    snprintf(plain, URL_MAX, "%.*s%.*s%.*s", (int)from, (const char *)url.ptr, (int)rest.len,
-             (const char *)rest.ptr, (int)path.len, (const char *)slice_ptr(path));
+    struct url_resolver *r = calloc(1, sizeof *r + options->url.len + 1);
+    if (r == NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    atomic_init(&r->refs, 1);
+    r->env = env;
+    memcpy(r->url, slice_ptr(options->url), options->url.len);
+    if (options->tls != NULL && (r->tls = settings_tls(NULL, TLS_OF_HUBS, options->tls, err)) == NULL) {
+        free(r);
+        return NULL;
+    }
+    return r;
 }
 
-uint8_t *url_get(const struct opt_resolver *o, slice path, size_t *len, char err[TOKEN_ERROR_MAX])
+struct url_resolver *url_resolver_ref(struct url_resolver *r)
 {
-    char url[URL_MAX], why[HTTP_ASK_ERROR_MAX];
-    uint8_t quoted[4 * 300 + 3];
-    struct http_ask q = {.url = url, .tls = o->tls, .timeout_s = TIMEOUT_S, .max = TOKEN_MAX};
-    take_credentials(o->url, path, url, &q.user);
-    uint8_t *body = http_ask(&q, len, why);
-    struct codec_out out = codec_out_on(quoted, sizeof quoted);
-    codec_quote(&out, slice_first(slice_str(url), 300));
-    if (body == NULL)
-        snprintf(err, TOKEN_ERROR_MAX, "could not fetch <%.*s>: %s", (int)codec_out_slice(&out).len,
-                 (const char *)quoted, why);
+    if (r != NULL)
+        atomic_fetch_add(&r->refs, 1);
+    return r;
+}
+
+void url_resolver_drop(struct url_resolver *r)
+{
+    if (r == NULL || atomic_fetch_sub(&r->refs, 1) != 1)
+        return;
+    net_tls_context_drop(r->tls);
+    free(r);
+}
+
+/* Removes "user:password@" from a URL, in place. The URL need not be valid. */
+static void remove_credentials(char *url)
+{
+    char *scheme_end = strstr(url, "://"), *host = scheme_end != NULL ? scheme_end + 3 : url;
+    const char *at = memrchr(host, '@', strcspn(host, "/"));
+    if (at != NULL)
+        memmove(host, at + 1, strlen(at + 1) + 1);
+}
+
+uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
+                          char err[TOKEN_ERROR_MAX])
+{
+    char *url, reason[HTTP_ERROR_MAX];
+    if (asprintf(&url, "%s%s", r->url, account) < 0) {
+        snprintf(err, TOKEN_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    const struct http_request request = {
+        .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = TOKEN_MAX};
+    uint8_t *body = http_fetch(&request, len, reason);
+    if (body == NULL) {
+        uint8_t quoted[4 * SHOWN_MAX + 3];
+        struct codec_out out = codec_out_on(quoted, sizeof quoted);
+        remove_credentials(url);
+        codec_quote(&out, slice_first(slice_str(url), SHOWN_MAX));
+        snprintf(err, TOKEN_ERROR_MAX, "could not fetch <%.*s>: %s", (int)out.len, (const char *)quoted,
+                 reason);
+    }
+    free(url);
     return body;
 }

@@ -26,6 +26,11 @@ struct tenants {
     struct resolver *resolver, *next_resolver; /* the second: of a reload under way */
     struct epoch_reader reader;                /* of the job, as is the next */
 
+    /* The URL resolver has a lock of its own, because a loop must not wait for the job. */
+    pthread_mutex_t url_lock;
+    struct url_resolver *url;      /* NULL with any other resolver */
+    struct url_resolver *next_url; /* of a reload in progress; guarded by `lock` */
+
     struct net_task kick; /* a reload has changed `due` */
     _Atomic bool kicked;
     _Atomic int wishes[2]; /* under way: of waiters, and in the background */
@@ -228,7 +233,7 @@ static void keep_identity(const struct tenant_set *old, struct tenant_set *s)
 }
 
 /* An account server is asked for nothing that is in use already. */
-static void ask_server(struct tenants *t, struct tenant_set *s, const struct options *o, int64_t now)
+static void ask_server(struct tenants *t, struct tenant_set *s, const struct url_resolver *url, int64_t now)
 {
     char err[TOKEN_ERROR_MAX];
     size_t len;
@@ -236,7 +241,7 @@ static void ask_server(struct tenants *t, struct tenant_set *s, const struct opt
         tenant_set_put(s, t->now->list[i], now);
     if (t->now != NULL || s->system[0] == '\0')
         return;
-    uint8_t *text = url_get(&o->operator.resolver, slice_str(s->system), &len, err);
+    uint8_t *text = url_resolver_get(url, s->system, &len, err);
     struct token *token = text == NULL ? NULL : token_read_kind(slice_make(text, len), TOKEN_ACCOUNT, err);
     if (token != NULL && slice_eq_str(token->subject, s->system))
         tenant_set_put(s, token, now);
@@ -244,6 +249,36 @@ static void ask_server(struct tenants *t, struct tenant_set *s, const struct opt
         log_wrn(s->log, "Account fetch failed: %s", err);
     token_unref(token);
     free(text);
+}
+
+/* Creates the URL resolver of the next configuration, if that has one. At start-up the account server must
+ * answer. */
+static bool prepare_url_resolver(struct tenants *t, const struct opt_resolver *o,
+                                 char err[SETTINGS_ERROR_MAX])
+{
+    char why[TOKEN_ERROR_MAX];
+    size_t len;
+    url_resolver_drop(t->next_url);
+    t->next_url = NULL;
+    if (o->kind != OPT_RESOLVER_URL)
+        return true;
+    t->next_url = url_resolver_new(t->config.host->env, o, err);
+    if (t->next_url == NULL || t->now != NULL)
+        return t->next_url != NULL;
+    uint8_t *body = url_resolver_get(t->next_url, "", &len, why);
+    bool answered = body != NULL;
+    if (!answered)
+        snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
+    free(body);
+    return answered;
+}
+
+struct url_resolver *tenants_url_resolver(struct tenants *t)
+{
+    pthread_mutex_lock(&t->url_lock);
+    struct url_resolver *url = url_resolver_ref(t->url);
+    pthread_mutex_unlock(&t->url_lock);
+    return url;
 }
 
 bool tenants_prepare(struct tenants *t, const struct options *o, struct tenant_set **set,
@@ -254,14 +289,16 @@ bool tenants_prepare(struct tenants *t, const struct options *o, struct tenant_s
     *set = NULL;
     if (!opt_operator_mode(&o->operator))
         return true;
+    if (!prepare_url_resolver(t, &o->operator.resolver, err))
+        return false;
     struct tenant_set *s = tenant_set_new(o, log_of(t), err);
     if (s == NULL)
         return false;
-    struct resolver *r = resolver_open(&o->operator, t->config.host->env->disk, now, t->now == NULL, why);
+    struct resolver *r = resolver_open(&o->operator, t->config.host->env->disk, now, why);
     if (r == NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
     if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
-        ask_server(t, s, o, now);
+        ask_server(t, s, t->next_url, now);
     if (r == NULL || !load_system(s, r, o, now, err)) {
         resolver_close(r);
         tenant_set_free(s);
@@ -295,6 +332,12 @@ void tenants_commit(struct tenants *t, struct tenant_set *set)
     resolver_close(t->resolver);
     t->resolver = t->next_resolver;
     t->next_resolver = NULL;
+    pthread_mutex_lock(&t->url_lock);
+    struct url_resolver *old_url = t->url;
+    t->url = t->next_url;
+    pthread_mutex_unlock(&t->url_lock);
+    t->next_url = NULL;
+    url_resolver_drop(old_url);
     note_due(t);
     struct net_loops *loops = t->config.host->loops;
     if (loops != NULL && !atomic_exchange(&t->kicked, true)) {
@@ -642,6 +685,7 @@ struct tenants *tenants_new(const struct tenants_config *cfg)
     t->last = &t->first;
     t->last_task = &t->tasks;
     pthread_mutex_init(&t->lock, NULL);
+    pthread_mutex_init(&t->url_lock, NULL);
     epoch_reader_join(&t->reader, cfg->epochs);
     cfg->host->accounts.loader = &t->loader;
     return t;
@@ -656,6 +700,9 @@ void tenants_free(struct tenants *t)
     resolver_close(t->next_resolver);
     tenant_demands_free(t->demands);
     epoch_reader_leave(&t->reader);
+    url_resolver_drop(t->url);
+    url_resolver_drop(t->next_url);
+    pthread_mutex_destroy(&t->url_lock);
     pthread_mutex_destroy(&t->lock);
     free(t);
 }

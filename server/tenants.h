@@ -24,6 +24,7 @@ enum { TENANTS_WISHES = 4096, TENANTS_TASKS = 4096, TENANTS_REMOTE = 256 };
 
 struct tenants;
 struct tenant_set;
+struct url_resolver;
 
 struct tenants_config {
     struct client_host *host;
@@ -43,6 +44,9 @@ void tenants_free(struct tenants *t); /* when the loops have ended; NULL is fine
 /* [first loop] */
 void tenants_start(struct tenants *t, struct net_loop *first);
 void tenants_stop(struct tenants *t);
+
+/* [any] Returns a reference to the URL resolver of the current configuration, or NULL if it has none. */
+struct url_resolver *tenants_url_resolver(struct tenants *t);
 
 /* ---- changes, by requests ---- */
 

@@ -22,6 +22,7 @@
 #include "fabric/leaf_nodes.h"
 #include "fabric/leaf_rules.h"
 #include "fabric/route.h"
+#include "net/http_head.h"
 #include <midge/leaf.h>
 #include <midge/nkeys.h>
 
@@ -54,6 +55,7 @@ struct leaf {
     bool isolated;        /* it hears of no other leaf nodes */
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* to a hub that is upgraded to WebSocket */
+    struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
     const char *upgrade_error; /* why it is not */
     char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
     char name[ROUTE_NAME], remote_account[ROUTE_NAME];

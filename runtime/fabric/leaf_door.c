@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define HEAD_MAX 8192 /* bytes of an answer's head */
 #define OFFER                                                                    \
     "Sec-Websocket-Extensions: permessage-deflate; server_no_context_takeover; " \
     "client_no_context_takeover\r\n"
@@ -65,27 +64,31 @@ void leaf_open(struct leaf *f)
     }
 }
 
-/* ---- heads ---- */
+/* ---- HTTP ---- */
 
-/* The length of the head with its empty line; 0: it has not all come, or it is too long and all is over. */
-static size_t head_length(struct leaf *f, slice in)
+/* Sends a request, frees its bytes, and passes what the peer sends next to `on_response`. */
+static void send_request(struct leaf *f, struct codec_out *request,
+                         size_t (*on_response)(struct link *, slice))
 {
-    const uint8_t *end = in.len == 0 ? NULL : memmem(in.ptr, in.len, "\r\n\r\n", 4);
-    size_t n = end == NULL ? 0 : (size_t)(end - in.ptr) + 4;
-    if (n > HEAD_MAX || (n == 0 && in.len > HEAD_MAX))
-        link_give_up(&f->link, "invalid answer");
-    return f->link.conn.closing ? 0 : n;
+    http_head_init(&f->http);
+    f->link.raw = on_response;
+    if (codec_out_ok(request))
+        net_conn_send(&f->link.conn, codec_out_slice(request));
+    else
+        link_give_up(&f->link, "out of memory");
+    free(request->ptr);
 }
 
-/* What stands behind "HTTP/1.1 ": "200 OK". */
-static slice status_of(slice head)
+/* Returns true when the head of the response is complete. An invalid head closes the link. */
+static bool read_head(struct leaf *f, slice in)
 {
-    const uint8_t *start = head.ptr;
-    const uint8_t *end = memchr(start, '\r', head.len);
-    const uint8_t *blank = end == NULL ? NULL : memchr(start, ' ', (size_t)(end - start));
-    return blank == NULL || !slice_starts(head, SLICE_LIT("HTTP/1."))
-               ? SLICE_EMPTY
-               : slice_make(blank + 1, (size_t)(end - blank) - 1);
+    enum http_head_rc rc = http_head_read(&f->http, in);
+    if (rc == HTTP_HEAD_INVALID) {
+        char text[160];
+        snprintf(text, sizeof text, "invalid HTTP response: %s", f->http.error);
+        link_give_up(&f->link, text);
+    }
+    return rc == HTTP_HEAD_DONE;
 }
 
 static slice trimmed(slice s)
@@ -103,29 +106,11 @@ static bool same_word(slice a, slice b)
            (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
 }
 
-/* The value of the next line "NAME: VALUE", behind which `head` then begins; `name` in any letter case. */
-static bool next_line(slice *head, const char *name, slice *value)
-{
-    size_t n = strlen(name);
-    while (head->len > 0) {
-        const uint8_t *end = memchr(head->ptr, '\n', head->len);
-        slice line = slice_first(*head, end == NULL ? head->len : (size_t)(end - head->ptr));
-        *head = slice_from(*head, line.len + (end != NULL));
-        if (line.len > 0 && line.ptr[line.len - 1] == '\r')
-            line.len--;
-        if (line.len <= n || line.ptr[n] != ':' || !same_word(slice_first(line, n), slice_str(name)))
-            continue;
-        *value = trimmed(slice_from(line, n + 1));
-        return true;
-    }
-    return false;
-}
-
-/* Is there such a line? The value is compared in any letter case, too, where `exact` is not set. */
-static bool has_line(slice head, const char *name, slice value, bool exact)
+/* Returns true if the head has this field. The value is compared in any letter case unless `exact` is set. */
+static bool has_line(struct http_fields head, const char *name, slice value, bool exact)
 {
     slice has;
-    while (next_line(&head, name, &has)) {
+    while (http_fields_next(&head, name, &has)) {
         if (exact ? slice_eq(has, value) : same_word(has, value))
             return true;
     }
@@ -141,12 +126,6 @@ static slice cut(slice *rest, uint8_t separator)
     return trimmed(part);
 }
 
-static void put_host(char *to, size_t size, const struct fabric_url *u)
-{
-    bool v6 = memchr(u->host.ptr, ':', u->host.len) != NULL;
-    snprintf(to, size, "%s%.*s%s:%u", v6 ? "[" : "", LOG_SLICE(u->host), v6 ? "]" : "", u->port);
-}
-
 /* ---- WebSocket ---- */
 
 bool leaf_is_websocket(const struct leaf_remote *r)
@@ -155,11 +134,10 @@ bool leaf_is_websocket(const struct leaf_remote *r)
     return u != NULL && (slice_eq_str(u->scheme, "ws") || slice_eq_str(u->scheme, "wss"));
 }
 
-static bool is_upgrade(const struct leaf *f, slice head)
+static bool is_upgrade(const struct leaf *f, struct http_fields head)
 {
     uint8_t accept[WEBSOCKET_ACCEPT_TEXT];
-    return slice_starts(status_of(head), SLICE_LIT("101")) &&
-           has_line(head, "Upgrade", SLICE_LIT("websocket"), false) &&
+    return f->http.status == 101 && has_line(head, "Upgrade", SLICE_LIT("websocket"), false) &&
            has_line(head, "Connection", SLICE_LIT("upgrade"), false) &&
            websocket_accept_key(slice_make(f->ws_key, sizeof f->ws_key), accept) &&
            has_line(head, "Sec-WebSocket-Accept", slice_make(accept, sizeof accept), true);
@@ -168,10 +146,10 @@ static bool is_upgrade(const struct leaf *f, slice head)
 enum deflate { DEFLATE_NONE, DEFLATE_FINE, DEFLATE_KEEPS_CONTEXT };
 
 /* Does the hub compress frames, and each by itself? */
-static enum deflate deflate_of(slice head)
+static enum deflate deflate_of(struct http_fields head)
 {
     slice value;
-    while (next_line(&head, "Sec-WebSocket-Extensions", &value)) {
+    while (http_fields_next(&head, "Sec-WebSocket-Extensions", &value)) {
         while (value.len > 0) {
             slice extension = cut(&value, ',');
             unsigned fresh = 0;
@@ -188,7 +166,7 @@ static enum deflate deflate_of(slice head)
     return DEFLATE_NONE;
 }
 
-static bool begin_frames(struct leaf *f, slice head, slice rest)
+static bool begin_frames(struct leaf *f, struct http_fields head, slice rest)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     struct link *l = &f->link;
@@ -214,17 +192,16 @@ static bool begin_frames(struct leaf *f, slice head, slice rest)
 static size_t on_upgrade(struct link *l, slice in)
 {
     struct leaf *f = leaf_of(l);
-    size_t n = head_length(f, in);
-    if (n == 0)
+    if (!read_head(f, in))
         return 0;
     l->raw = NULL;
-    slice head = slice_first(in, n);
+    struct http_fields head = http_head_fields(&f->http, in);
     const char *wrong = NULL;
     if (!is_upgrade(f, head))
         wrong = "invalid websocket connection";
     else if (leaf_remote_of(f)->ws_compression && deflate_of(head) == DEFLATE_KEEPS_CONTEXT)
         wrong = "compression negotiation error";
-    else if (!begin_frames(f, head, slice_from(in, n)))
+    else if (!begin_frames(f, head, slice_from(in, f->http.length)))
         wrong = "out of memory";
     f->upgrade_error = wrong;
     if (wrong != NULL)
@@ -237,21 +214,24 @@ void leaf_upgrade(struct leaf *f)
     struct link *l = &f->link;
     const struct fabric_url *u = dial_url(l->dial);
     slice path = u->path;
-    char host[300], text[1024];
+    struct codec_out out = {.grow = delivery_text_grow};
     uint8_t random[16];
     env_random(l->terms->env, random, sizeof random);
     codec_base64_encode(slice_make(random, sizeof random), CODEC_BASE64_STD, f->ws_key);
     while (path.len > 0 && path.ptr[path.len - 1] == '/')
         path.len--;
-    put_host(host, sizeof host, u);
-    snprintf(text, sizeof text,
-             "GET %.*s/leafnode HTTP/1.1\r\nHost: %s\r\nUser-Agent: Go-http-client/1.1\r\nConnection: "
-             "Upgrade\r\n%s"
-             "Sec-WebSocket-Key: %.*s\r\nSec-WebSocket-Version: 13\r\n%sUpgrade: websocket\r\n\r\n",
-             LOG_SLICE(path), host, leaf_remote_of(f)->ws_no_masking ? "Nats-No-Masking: true\r\n" : "",
-             (int)sizeof f->ws_key, (const char *)f->ws_key, leaf_remote_of(f)->ws_compression ? OFFER : "");
-    l->raw = on_upgrade;
-    net_conn_send(&l->conn, slice_str(text));
+    codec_out_put(&out, SLICE_LIT("GET "));
+    codec_out_put(&out, path);
+    codec_out_put(&out, SLICE_LIT("/leafnode HTTP/1.1\r\nHost: "));
+    http_put_authority(&out, u->host, u->port);
+    codec_out_put(&out, SLICE_LIT("\r\nUser-Agent: Go-http-client/1.1\r\nConnection: Upgrade\r\n"));
+    codec_out_put(&out, slice_str(leaf_remote_of(f)->ws_no_masking ? "Nats-No-Masking: true\r\n" : ""));
+    codec_out_put(&out, SLICE_LIT("Sec-WebSocket-Key: "));
+    codec_out_put(&out, slice_make(f->ws_key, sizeof f->ws_key));
+    codec_out_put(&out, SLICE_LIT("\r\nSec-WebSocket-Version: 13\r\n"));
+    codec_out_put(&out, slice_str(leaf_remote_of(f)->ws_compression ? OFFER : ""));
+    codec_out_put(&out, SLICE_LIT("Upgrade: websocket\r\n\r\n"));
+    send_request(f, &out, on_upgrade);
 }
 
 /* ---- a proxy ---- */
@@ -259,19 +239,19 @@ void leaf_upgrade(struct leaf *f)
 static size_t on_tunnel(struct link *l, slice in)
 {
     struct leaf *f = leaf_of(l);
-    size_t n = head_length(f, in);
-    if (n == 0)
+    if (!read_head(f, in))
         return 0;
-    slice status = status_of(slice_first(in, n));
-    if (!slice_starts(status, SLICE_LIT("200"))) {
-        char text[300];
-        snprintf(text, sizeof text, "proxy CONNECT failed: %.*s", LOG_SLICE(status));
+    if (f->http.status != 200) {
+        char status[200], text[300];
+        http_head_status(&f->http, in, status, sizeof status);
+        snprintf(text, sizeof text, "proxy CONNECT failed: %s", status);
         link_give_up(l, text);
         return 0;
     }
+    size_t used = f->http.length; /* leaf_enter may start the next request */
     l->raw = NULL;
     leaf_enter(f);
-    return n;
+    return used;
 }
 
 void leaf_tunnel(struct leaf *f)
@@ -285,18 +265,8 @@ void leaf_tunnel(struct leaf *f)
         net_conn_tls_dial(&l->conn, r->proxy_tls, SLICE_EMPTY, name);
         return;
     }
-    char host[300], text[2048], both[600];
-    uint8_t basic[900];
-    size_t n = 0;
-    put_host(host, sizeof host, dial_url(l->dial));
-    if (r->proxy_user.len > 0) {
-        snprintf(both, sizeof both, "%.*s:%.*s", LOG_SLICE(r->proxy_user), LOG_SLICE(r->proxy_password));
-        n = codec_base64_size(strlen(both), CODEC_BASE64_STD);
-        codec_base64_encode(slice_str(both), CODEC_BASE64_STD, basic);
-    }
-    snprintf(text, sizeof text,
-             "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: Go-http-client/1.1\r\n%s%.*s%s\r\n", host, host,
-             n > 0 ? "Proxy-Authorization: Basic " : "", (int)n, (const char *)basic, n > 0 ? "\r\n" : "");
-    l->raw = on_tunnel;
-    net_conn_send(&l->conn, slice_str(text));
+    struct codec_out out = {.grow = delivery_text_grow};
+    http_put_connect(&out, dial_url(l->dial)->host, dial_url(l->dial)->port, r->proxy_user,
+                     r->proxy_password);
+    send_request(f, &out, on_tunnel);
 }

@@ -44,11 +44,16 @@ int net_addr_to_listen(struct env *e, const char *host, uint16_t port, struct en
     int err = read_literal(host, out) ? 0 : look_up(e, host, out);
     if (err < 0)
         return err;
-    if (out->sa.ss_family == AF_INET6)
-        in6(out)->sin6_port = htons(port);
-    else
-        in4(out)->sin_port = htons(port);
+    net_addr_set_port(out, port);
     return 0;
+}
+
+void net_addr_set_port(struct env_addr *a, uint16_t port)
+{
+    if (a->sa.ss_family == AF_INET6)
+        in6(a)->sin6_port = htons(port);
+    else
+        in4(a)->sin_port = htons(port);
 }
 
 uint16_t net_addr_port(const struct env_addr *a)

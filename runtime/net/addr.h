@@ -14,6 +14,7 @@ int net_addr_to_listen(struct env *e, const char *host, uint16_t port, struct en
 /* Is it an address, not a name? */
 bool net_addr_is(const char *host);
 uint16_t net_addr_port(const struct env_addr *a);
+void net_addr_set_port(struct env_addr *a, uint16_t port);
 /* Without port and zone; an IPv4 address that came through an IPv6 socket as IPv4. */
 void net_addr_text(const struct env_addr *a, char text[NET_ADDR_TEXT]);
 

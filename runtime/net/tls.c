@@ -1,6 +1,7 @@
 #include "net/addr.h"
 #include "net/tls_internal.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
@@ -14,13 +15,19 @@
 
 ssize_t tls_below_read(struct net_tls *t, void *buf, size_t len)
 {
-    return t->outer != NULL ? net_tls_read(t->outer, buf, len) : env_pipe_read(t->conn->pipe, buf, len);
+    if (t->outer != NULL)
+        return net_tls_read(t->outer, buf, len);
+    return t->conn != NULL ? env_pipe_read(t->conn->pipe, buf, len)
+                           : t->transport.read(t->transport.ctx, buf, len);
 }
 
 ssize_t tls_below_write(struct net_tls *t, const void *buf, size_t len)
 {
     struct iovec iov = {.iov_base = (void *)(uintptr_t)buf, .iov_len = len};
-    return t->outer != NULL ? net_tls_write(t->outer, buf, len) : env_pipe_writev(t->conn->pipe, &iov, 1);
+    if (t->outer != NULL)
+        return net_tls_write(t->outer, buf, len);
+    return t->conn != NULL ? env_pipe_writev(t->conn->pipe, &iov, 1)
+                           : t->transport.write(t->transport.ctx, buf, len);
 }
 
 static int bio_read(BIO *b, char *buf, int len)
@@ -90,14 +97,14 @@ static bool ask_for(SSL *ssl, const char *server)
     return net_addr_is(server) || SSL_set_tlsext_host_name(ssl, server) == 1;
 }
 
-struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server)
+static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *ctx, slice first,
+                                   const char *server)
 {
     struct net_tls *t = calloc(1, sizeof *t);
     if (t == NULL)
         return NULL;
     t->conn = c;
     t->ctx = ctx = net_tls_newest(ctx);
-    t->outer = c->tls;
     t->ssl = SSL_new(ctx->ssl);
     BIO *bio = BIO_new(ctx->bio);
     t->first = first.len > 0 ? malloc(first.len) : NULL;
@@ -127,6 +134,30 @@ struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, sli
         SSL_set_verify(t->ssl, ctx->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     } else {
         SSL_set_accept_state(t->ssl);
+    }
+    return t;
+}
+
+struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server)
+{
+    struct net_tls *t = session_new(c, ctx, first, server);
+    if (t == NULL) {
+        net_tls_free(c->tls);
+        return NULL;
+    }
+    t->transport.env = c->loop->env;
+    t->outer = c->tls;
+    return t;
+}
+
+struct net_tls *net_tls_new_on(const struct net_tls_transport *transport, struct net_tls *outer,
+                               struct net_tls_context *ctx, const char *server)
+{
+    assert(ctx->judge.judge == NULL && server != NULL);
+    struct net_tls *t = session_new(NULL, ctx, SLICE_EMPTY, server);
+    if (t != NULL) {
+        t->transport = *transport;
+        t->outer = outer;
     }
     return t;
 }

@@ -82,6 +82,18 @@ bool net_tls_peer_fingerprint(const struct net_tls *t, char hex[65]);
 /* server: the name that the peer must have; NULL: we are the server. On a connection that has TLS the new one
  * runs inside it, and owns it. */
 struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server);
+/* What a session without a loop runs on. Both functions return a count or -errno, and must not block. */
+struct net_tls_transport {
+    struct env *env; /* its wall clock decides whether a certificate has expired */
+    ssize_t (*read)(void *ctx, void *buf, size_t len);
+    ssize_t (*write)(void *ctx, const void *buf, size_t len);
+    void *ctx;
+};
+/* Creates a client session on a transport, which is copied. With `outer` it runs inside that session and owns
+ * it. The context must have no judge. Returns NULL on allocation failure; `outer` is then still the caller's.
+ */
+struct net_tls *net_tls_new_on(const struct net_tls_transport *transport, struct net_tls *outer,
+                               struct net_tls_context *ctx, const char *server);
 void net_tls_free(struct net_tls *t);
 void net_tls_move(struct net_tls *t, struct net_conn *to); /* whose pipe it reads and writes from here on */
 enum net_tls_step {

@@ -32,7 +32,8 @@ struct tls_aside;
 struct net_tls {
     SSL *ssl;
     struct net_tls_context *ctx;
-    struct net_conn *conn;
+    struct net_conn *conn;              /* NULL: the session runs on `transport` */
+    struct net_tls_transport transport; /* with a connection, only `env` is set */
     struct net_tls *outer; /* inside which this one runs, through a proxy; NULL: on the pipe itself */
     uint8_t *first;        /* bytes read before TLS began, served first */
     size_t first_at, first_len;

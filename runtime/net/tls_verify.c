@@ -24,7 +24,7 @@ static void time_text(const struct tm *t, char text[TIME_TEXT])
 /* ", current time A is after B" for the certificate at fault. */
 static void add_time(struct net_tls *t, const X509 *cert, bool expired, BIO *out)
 {
-    time_t seconds = (time_t)(env_wall_ns(t->conn->loop->env) / NS_PER_S);
+    time_t seconds = (time_t)(env_wall_ns(t->transport.env) / NS_PER_S);
     struct tm now, limit;
     char now_text[TIME_TEXT], limit_text[TIME_TEXT];
     if (cert == NULL || gmtime_r(&seconds, &now) == NULL ||
@@ -214,7 +214,7 @@ static int judge(X509_STORE_CTX *store, void *arg)
     struct net_tls *t = session_of(store);
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
-    X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->conn->loop->env) / NS_PER_S));
+    X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_S));
     int error = judge_peer(store, t->server);
     bool later = t->ctx->judge.staples && t->server != NULL; /* when its answer has come, too */
     if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))

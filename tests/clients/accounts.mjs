@@ -6,11 +6,12 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { freePort, load, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
+import { certs, freePort, load, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
 import { accountToken, creds, FREE, sign } from './tokens.mjs';
 
 const { credsAuthenticator } = load('@nats-io/transport-node');
@@ -71,6 +72,76 @@ async function anAccountServerIsAsked() {
     assert.match(peer.output, /could not fetch <.*>: 404 Not Found/);
     await peer.close();
     server.close();
+    operator.close();
+}
+
+// Serves the operator's account JWTs over HTTPS, in chunks. `hold` names an account whose requests get no response.
+async function httpsAccountServer(operator, names, options = {}, hold = null) {
+    const jwts = Object.fromEntries(names.map((name) => [operator.key(name), operator.token(`${name}/account.jwt`)]));
+    const pair = { cert: readFileSync(join(certs, 'server.pem')), key: readFileSync(join(certs, 'server-key.pem')) };
+    const server = createHttpsServer({ ...pair, ...options }, (request, response) => {
+        const key = request.url.split('/').at(-1);
+        if (hold !== null && key === operator.key(hold))
+            return server.emit('held');
+        if (request.url.startsWith('/plain/'))
+            return response.writeHead(307, { location: `http://127.0.0.1:${server.address().port}/` }).end();
+        response.statusCode = key === '' || jwts[key] ? 200 : 404;
+        response.write(jwts[key] ?? '');
+        response.end();
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    server.config = (tls = `ca_file: "${certs}/ca.pem"`, path = 'jwt') => `operator: ${operator.token('operator.jwt')}
+        resolver: URL("https://me:secret@127.0.0.1:${server.address().port}/${path}")
+        resolver_tls { ${tls} }`;
+    return server;
+}
+
+async function logs(peer, pattern) {
+    for (const until = Date.now() + WAIT_MS; !pattern.test(peer.output); await sleep(10))
+        assert(Date.now() < until, `the log lacks ${pattern}:\n${peer.output}`);
+}
+
+async function resolverTlsIsAnOrdinaryTlsBlock() {
+    const operator = new Operator();
+    const demands = { maxVersion: 'TLSv1.2', requestCert: true, ca: readFileSync(join(certs, 'ca.pem')) };
+    const server = await httpsAccountServer(operator, ['SYS', 'red'], demands);
+    const login = `cert_file: "${certs}/client.pem", key_file: "${certs}/client-key.pem"`;
+    const trusted = `${login}, ca_file: "${certs}/ca.pem"`;
+    const fails = (config, pattern) =>
+        assert.rejects(Peer.start(config), (e) => /does not start/.test(e.message) && pattern.test(e.message) && !/secret/.test(e.message));
+    await fails(server.config(`${login}, ca_file: "${certs}/other-ca.pem"`), /signed by unknown authority/);
+    await fails(server.config(`${trusted}, min_version: "1.3"`), /protocol version/);
+    await fails(server.config(trusted, 'plain'), /from https to http/);
+    const peer = await Peer.start(server.config(trusted));
+    await (await peer.connect(operator.creds('red'))).close();
+    await peer.close();
+    server.close();
+    operator.close();
+}
+
+async function aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt() {
+    const operator = new Operator();
+    operator.run('account', 'green');
+    operator.run('user', 'green', 'ada');
+    const first = await httpsAccountServer(operator, ['SYS', 'red'], {}, 'blue');
+    const second = await httpsAccountServer(operator, ['SYS', 'red', 'green']);
+    const peer = await Peer.start(first.config());
+    const red = await peer.connect(operator.creds('red'));
+    const held = once(first, 'held');
+    const blue = assert.rejects(peer.connect(operator.creds('blue')));
+    await held;
+    await red.flush();
+    writeFileSync(peer.config, readFileSync(peer.config, 'utf8').replace(first.config(), second.config()));
+    peer.child.kill('SIGHUP'); // while the fetch is waiting
+    await logs(peer, /Reloaded server configuration/);
+    await blue;
+    await logs(peer, /could not fetch <.*>: .*timeout/i);
+    await (await peer.connect(operator.creds('green'))).close();
+    await red.close();
+    await peer.close();
+    first.closeAllConnections();
+    first.close();
+    second.close();
     operator.close();
 }
 
@@ -141,4 +212,7 @@ async function serversOfAClusterAgree() {
     operator.close();
 }
 
-await runAll({ whoHasAllAccountsIsSentNone, anAccountServerIsAsked, theOperatorNamesTheAccountServer, serversOfAClusterAgree });
+await runAll({
+    whoHasAllAccountsIsSentNone, anAccountServerIsAsked, theOperatorNamesTheAccountServer, serversOfAClusterAgree,
+    resolverTlsIsAnOrdinaryTlsBlock, aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt,
+});

@@ -72,7 +72,7 @@ static void test_expired(void)
     char dir[] = "/tmp/midge-resolver.XXXXXX", err[RESOLVER_ERROR_MAX];
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
     struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_FULL, .dir = slice_str(dir)}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, true, err);
+    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     struct made all[] = {make(1, 2000), make(2, 0)};
     CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
@@ -94,7 +94,7 @@ static void test_cache(void)
     struct opt_operator o = {
         .resolver = {
             .kind = OPT_RESOLVER_CACHE, .dir = slice_str(dir), .limit = 2, .ttl_ns = INT64_C(100000000000)}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, true, err);
+    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     struct made all[] = {make(1, 0), make(2, 0), make(3, 0)};
     CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
@@ -119,7 +119,7 @@ static void test_of_one_second(void)
         char dir[] = "/tmp/midge-resolver.XXXXXX", err[RESOLVER_ERROR_MAX];
         CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
         struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_FULL, .dir = slice_str(dir)}};
-        struct resolver *r = resolver_open(&o, disk_posix(), 1000, true, err);
+        struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
         CU_ASSERT_PTR_NOT_NULL_FATAL(r);
         CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[i]), all[i].token, true, 1000));
         CU_ASSERT(resolver_keeps(r, all[i].token));
@@ -158,7 +158,7 @@ static void test_ahead(void)
                                     .trusted_count = 1,
                                     .preloads = preloads,
                                     .preload_count = ALL} };
-    struct resolver *r = resolver_open(&o.operator, disk_posix(), 1000, true, err);
+    struct resolver *r = resolver_open(&o.operator, disk_posix(), 1000, err);
     struct tenant_set *s = tenant_set_new(&o, NULL, why);
     CU_ASSERT_FATAL(r != NULL && s != NULL);
     for (size_t i = 0; i < TENANT_SET_FEW; i++) {
@@ -183,7 +183,7 @@ static void test_memory(void)
 {
     char err[RESOLVER_ERROR_MAX];
     struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_MEMORY}};
-    struct resolver *r = resolver_open(&o, disk_posix(), 1000, true, err);
+    struct resolver *r = resolver_open(&o, disk_posix(), 1000, err);
     struct made m = make_named(1, 3000, "A"), later = make_named(1, 4000, "B");
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     CU_ASSERT_PTR_NULL(resolver_load(r, m.token->subject, 1000, err));
