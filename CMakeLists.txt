@@ -41,7 +41,14 @@ midge_module(mqtt    DEPENDS midge-client midge-store midge-delivery midge-accou
 midge_program(midge server DEPENDS midge-mqtt midge-jetstream midge-fabric midge-client midge-websocket midge-delivery
     midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB)
 
-add_subdirectory(server/decode)
+pkg_check_modules(PCAP QUIET libpcap)
+option(MIDGE_DECODE "build midge decode and midge capture, which need libpcap" ${PCAP_FOUND})
+if(MIDGE_DECODE OR MIDGE_TESTS)
+    add_subdirectory(server/decode)
+    set(decode_programs midge-decode midge-capture)
+else()
+    message(STATUS "Building without midge decode and midge capture: they need libpcap and -DMIDGE_DECODE=ON")
+endif()
 
 if(MIDGE_TESTS)
     enable_testing()
@@ -54,6 +61,9 @@ add_subdirectory(server/store)
 add_subdirectory(server/creds)
 include(cmake/version.cmake)
 include(cmake/install.cmake)
+if(decode_programs)
+    include(cmake/static.cmake)
+endif()
 
-add_custom_target(programs DEPENDS midge midge-decode midge-capture midge-store-tool midge-creds)
+add_custom_target(programs DEPENDS midge ${decode_programs} midge-store-tool midge-creds)
 add_custom_target(product DEPENDS programs midge-codec-shared midge-codec-static)

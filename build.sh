@@ -31,9 +31,13 @@ Each command installs the packages that it needs (with apt-get, as root or by su
                           install the server, its tools, the codec library, headers and documents (/usr/local)
   dist                    make a source tarball that builds without Ragel and re2c
   dist deb                make Debian packages: the server as a service, its tools, the codec library
+  dist static [ARCH...]   make one static file with the server and its tools for each of amd64, arm64 and armv7
+  dist image [ARCH...]    make an OCI image for these processors
+  cross [ARCH...]         run the unit tests and JetStream scenarios on the static binaries for ARM, under qemu
   clean                   remove build/, dist/ and gen/*.c
 
 TYPE is release (the default), debug, asan or tsan.
+MIDGE_DECODE=OFF leaves out `midge decode` and `midge capture`, and so needs no libpcap.
 MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing Go server or client library an
 error instead of a reason to skip tests. CI sets both.
 TEXT
@@ -73,6 +77,8 @@ configure() {
     *) die "unknown build type '$type' (release, debug, asan, tsan, fuzz, coverage, deb)" ;;
     esac
     [ "$tests" = OFF ] || parts+=(check)
+    [ "$tests/${MIDGE_DECODE:-}" = OFF/OFF ] || parts+=(decode)
+    [ -z "${MIDGE_DECODE:-}" ] || flags+=("-DMIDGE_DECODE=$MIDGE_DECODE")
     [[ ${flags[*]} != *clang* ]] || parts+=(sanitize)
     tools/deps.sh "${parts[@]}"
     if [ ! -f "$dir/build.ninja" ]; then
@@ -81,6 +87,7 @@ configure() {
         [ "$tests" = OFF ] || grep -qx 'MIDGE_TESTS:BOOL=ON' "$dir/CMakeCache.txt" || changes+=(-DMIDGE_TESTS=ON)
         [ -z "${MIDGE_WERROR:-}" ] || grep -qx "MIDGE_WERROR:BOOL=$MIDGE_WERROR" "$dir/CMakeCache.txt" ||
             changes+=("-DMIDGE_WERROR=$MIDGE_WERROR")
+        [ -z "${MIDGE_DECODE:-}" ] || changes+=("-DMIDGE_DECODE=$MIDGE_DECODE")
         [ ${#changes[@]} -eq 0 ] || cmake "$dir" "${changes[@]}" >&2
     fi
     ln -sf "$dir/compile_commands.json" compile_commands.json
@@ -143,7 +150,7 @@ cmd=${1:-help}
 [ $# -eq 0 ] || shift
 case $cmd in
 deps | gen | build | run | check | test | clean) "cmd_$cmd" "$@" ;;
-bench | fuzz | coverage | parity | lint | soak | install | dist)
+bench | fuzz | coverage | parity | lint | soak | install | dist | cross)
     export_peers
     exec "tools/$cmd.sh" "$@"
     ;;

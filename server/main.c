@@ -14,6 +14,7 @@
 #include "server/service_notify.h"
 #include "server/settings.h"
 #include "server/signal_cmd.h"
+#include "server/tools.h"
 #include "server/version.h"
 
 #include <errno.h>
@@ -47,30 +48,6 @@ struct program {
     _Atomic(struct reload_call *) calls; /* requests to reload, newest first */
     char reload_error[1024];             /* of the last reload; empty: it has worked */
 };
-
-/* ---- tools: sibling programs, as git does it ---- */
-
-/* `midge decode ...` runs midge-decode from the folder of this program. */
-static void exec_tool(char **argv)
-{
-    static const char *const tools[] = {"decode", "capture", "store", "creds"};
-    for (size_t i = 0; i < sizeof tools / sizeof tools[0]; i++) {
-        if (strcmp(argv[1], tools[i]) != 0)
-            continue;
-        char self[4096], path[4200];
-        ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-        if (n > 0) {
-            self[n] = '\0';
-            *(strrchr(self, '/') + 1) = '\0';
-            snprintf(path, sizeof path, "%smidge-%s", self, tools[i]);
-            execv(path, argv + 1);
-        }
-        snprintf(path, sizeof path, "midge-%s", tools[i]);
-        execvp(path, argv + 1);
-        fprintf(stderr, "midge: %s is not installed beside midge\n", path);
-        exit(1);
-    }
-}
 
 /* ---- start ---- */
 
@@ -436,8 +413,7 @@ int main(int argc, char **argv)
     struct program p = {0};
     slice error = SLICE_EMPTY;
     fill_standard_descriptors();
-    if (argc > 1)
-        exec_tool(argv);
+    tools_run(argc, argv);
     p.arena = arena_new(0);
     p.env = env_uv_new();
     p.log = p.env != NULL ? log_new(p.env) : NULL;

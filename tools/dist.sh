@@ -3,13 +3,15 @@
 #
 # The same commit gives the same bytes: names are sorted, owners are nobody's, times are the commit's.
 # DIST_DIR says where it goes (default dist).
-# `dist.sh deb` makes Debian packages instead (deb.sh).
+# `dist.sh deb` makes Debian packages instead (deb.sh), and `static` and `image` what tools/static describes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [ "${1:-}" = deb ]; then
     shift
     exec tools/deb.sh "$@"
 fi
+[ "${1:-}" != static ] || exec tools/static/binaries.sh "${@:2}"
+[ "${1:-}" != image ] || exec tools/static/image.sh "${@:2}"
 dir=${DIST_DIR:-dist}
 
 die() {

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES]: the campaigns that are too long for CI (default: 60 minutes, after the builds).
 #
-# The whole topology matrix runs first, on midge and on the Go server; its time counts, but it always runs to its end. What
+# The tests of the static binaries under qemu, of the image and of an installation ("platforms") come first, outside of MINUTES.
+# The whole topology matrix runs next, on midge and on the Go server; its time counts, but it always runs to its end. What
 # remains, and at least a quarter of MINUTES, goes to simulations with fresh seeds (half), real processes under faults
-# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "matrix simulations faults fuzzers". SOAK_SEED sets
-# the first seed. A failing seed is appended to tests/sim/failed_seeds.txt, where it is a test from then on.
+# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "platforms matrix simulations faults fuzzers".
+# SOAK_SEED sets the first seed. A failing seed is appended to tests/sim/failed_seeds.txt, where it is a test from then on.
 # The logs are in build/soak. The last line is "N passed, N failed", counted in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-minutes=${1:-60} parts=" ${SOAK_PARTS:-matrix simulations faults fuzzers} "
+minutes=${1:-60} parts=" ${SOAK_PARTS:-platforms matrix simulations faults fuzzers} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
@@ -42,6 +43,12 @@ simulate() {
     return 1
 }
 
+if [[ $parts == *" platforms "* ]]; then
+    campaign cross tools/cross.sh
+    campaign musl tools/portable.sh musl
+    campaign image tests/image/test_image.sh "$(DIST_DIR=$out tools/static/image.sh 2>"$out/image-build.log")"
+    campaign install tests/tools/test_install.sh all
+fi
 SECONDS=0
 if [[ $parts == *" matrix "* ]]; then
     campaign matrix-midge matrix "$build/midge"

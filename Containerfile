@@ -1,0 +1,23 @@
+# Builds the image of midge from this source tree: `podman build -t midge .` or `docker build -f Containerfile -t midge .`
+# With --platform it cross-compiles, and needs no emulator. docs/containers.md describes the image.
+FROM --platform=$BUILDPLATFORM docker.io/library/debian:13 AS build
+ARG TARGETARCH
+WORKDIR /src
+RUN apt-get update && apt-get install -y --no-install-recommends git
+COPY . .
+RUN arch=$(echo "$TARGETARCH" | sed 's/^arm$/armv7/') && ./build.sh dist static "$arch" && \
+    tools/static/rootfs.sh "$(ls dist/midge-*-linux-"$arch")" "build/static/sysroot-$arch" /files
+
+# `./build.sh dist image` builds the rest of this file, with a directory of its own for /files.
+FROM scratch
+COPY --from=build /files/root /
+COPY --from=build --chown=1000:1000 /files/writable /
+LABEL org.opencontainers.image.title="midge" \
+      org.opencontainers.image.description="A NATS server in C, with JetStream" \
+      org.opencontainers.image.licenses="Apache-2.0"
+ENV PATH=/usr/local/bin:/
+USER 1000:1000
+WORKDIR /
+EXPOSE 4222 6222 8222
+ENTRYPOINT ["/nats-server"]
+CMD ["--config", "/etc/nats/nats-server.conf"]

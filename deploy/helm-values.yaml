@@ -1,0 +1,45 @@
+# Values for the official NATS Helm chart: three midge servers with JetStream. See docs/containers.md.
+config:
+  cluster:
+    enabled: true
+    replicas: 3
+  jetstream:
+    enabled: true
+    fileStore:
+      pvc:
+        size: 10Gi
+
+container:
+  image:
+    # Name the registry that you pushed the image to.
+    fullImageName: localhost/midge:latest
+    pullPolicy: IfNotPresent
+  merge:
+    securityContext: &restricted
+      readOnlyRootFilesystem: true
+      allowPrivilegeEscalation: false
+      capabilities:
+        drop: [ALL]
+
+reloader:
+  merge:
+    securityContext: *restricted
+
+podTemplate:
+  merge:
+    metadata:
+      # midge serves its metrics itself, so the chart's exporter stays off.
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8222"
+        prometheus.io/path: /metrics
+    spec:
+      securityContext:
+        # The reloader must run as the server's user to signal it, and fsGroup lets that user write to the volumes.
+        runAsUser: 1000
+        runAsGroup: 1000
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault

@@ -1,0 +1,40 @@
+/* Runs the tools that are linked into a static build. cmake/static.cmake renames the main of each. */
+#include "server/tools.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <unistd.h>
+
+int tool_decode(int argc, char **argv);
+int tool_capture(int argc, char **argv);
+int tool_store(int argc, char **argv);
+int tool_creds(int argc, char **argv);
+
+/* The Alpine variant of the official image has a shell script as its entry point, so its users write
+ * `docker run IMAGE nats-server -js`. Our image has no shell, and its entry point is this program. */
+static void drop_program_name(char **argv)
+{
+    execv((const char *)getauxval(AT_EXECFN), argv + 1);
+    fprintf(stderr, "midge: cannot start %s: %s\n", argv[1], strerror(errno));
+    exit(1);
+}
+
+void tools_run(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int (*run)(int argc, char **argv);
+    } tools[] = {
+        {"decode", tool_decode}, {"capture", tool_capture}, {"store", tool_store}, {"creds", tool_creds}};
+    if (argc < 2)
+        return;
+    if (strcmp(argv[1], "nats-server") == 0)
+        drop_program_name(argv);
+    for (size_t i = 0; i < sizeof tools / sizeof tools[0]; i++) {
+        if (strcmp(argv[1], tools[i].name) == 0)
+            exit(tools[i].run(argc - 1, argv + 1));
+    }
+}

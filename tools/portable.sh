@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# portable.sh armv7 | musl | COMPILER [FILE...]: checks that the server's sources, or these files, compile without a warning
+# for 32-bit ARM, with musl's headers, or with another compiler. It only checks syntax and types, so it takes half a minute.
+# The other libraries' headers are this machine's.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+target=${1:?usage: portable.sh armv7 | musl | COMPILER [FILE...]}
+shift
+[ $# -gt 0 ] || mapfile -t files < <(find runtime server -name '*.c' ! -path 'server/heap/*' ! -path 'server/static/*' | sort)
+[ $# -eq 0 ] || files=("$@")
+musl_headers=/usr/include/$(uname -m)-linux-musl
+case $target in
+armv7) compiler=(arm-linux-gnueabihf-gcc -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64) headers=/usr/arm-linux-gnueabihf/include ;;
+musl) compiler=(gcc -nostdinc -isystem "$musl_headers" -isystem "$(gcc -print-file-name=include)") headers=$musl_headers ;;
+*) compiler=("$target") headers=/usr/include ;;
+esac
+if ! command -v "${compiler[0]}" >/dev/null || [ ! -f "$headers/stdio.h" ]; then
+    printf 'SKIP no compiler or headers for %s: run ./build.sh deps static-armv7 cross\n0 passed, 0 failed, 1 skipped\n' "$target"
+    exit 77
+fi
+read -ra warnings < <(sed -n '/^set(MIDGE_WARNINGS/,/)/p' cmake/modules.cmake | grep -o -- '-W[a-z-]*' | xargs)
+if "${compiler[@]}" -fsyntax-only -std=c17 -D_GNU_SOURCE -DMIDGE_VERSION='"0"' "${warnings[@]}" -Werror -I. -Iruntime \
+    -Iruntime/include -idirafter /usr/include -idirafter "/usr/include/$(gcc -print-multiarch)" "${files[@]}"; then
+    echo '1 passed, 0 failed'
+else
+    printf 'FAIL the sources do not compile cleanly for %s\n0 passed, 1 failed\n' "$target"
+    exit 1
+fi

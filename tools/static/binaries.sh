@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# binaries.sh [ARCH...]: makes dist/midge-VERSION-linux-ARCH, one static file with the server and its tools, for amd64, arm64
+# and armv7 or for those named. Beside each, a .libraries.txt has the versions and licences of its libraries.
+# dist/SHA256SUMS covers them all. DIST_DIR says where they go (default dist).
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. tools/static/targets.sh
+out=${DIST_DIR:-dist}
+[ $# -gt 0 ] || set -- "${all_targets[@]}"
+for arch; do select_target "$arch"; done
+
+# describe_libraries SYSROOT: prints the Debian packages that the build drew on, and then their copyright files.
+describe_libraries() {
+    local package
+    grep -v libcunit "$1/packages.txt"
+    grep -v libcunit "$1/packages.txt" | while read -r package _; do
+        [ -L "$1/usr/share/doc/$package" ] || printf '\n==== %s ====\n\n%s\n' "$package" "$(cat "$1/usr/share/doc/$package/copyright")"
+    done
+}
+
+mkdir -p "$out"
+for arch; do
+    build_target "$arch" midge-static
+    file=$out/midge-$version-linux-$arch
+    # The symbol table stays, because /stacksz and the profiles read it.
+    "$triple-strip" --strip-debug --discard-locals -o "$file" "build/static/$arch/static/midge"
+    describe_libraries "build/static/sysroot-$arch" >"$file.libraries.txt"
+    printf '%s\n' "$file"
+done
+write_checksums "$out"

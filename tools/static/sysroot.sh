@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# sysroot.sh ARCH DIR: unpacks into DIR the C library and the other libraries that a static midge for ARCH links.
+#
+# They come from Debian 13 whatever this machine runs, because it has OpenSSL 3.5 and a 64-bit time_t on armhf. The packages
+# are downloaded with package lists of their own, from this machine's Debian mirror or DEBIAN_MIRROR; nothing is installed.
+# DIR/packages.txt records their versions. A complete DIR is kept: remove it to get newer packages.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. tools/static/targets.sh
+[ $# = 2 ] || die "usage: sysroot.sh ARCH DIR"
+select_target "$1"
+dir=$(realpath -m "$2") suite=trixie
+
+# The libraries of the ordinary build, then the C library, what OpenSSL and the tests need, and the image's data files.
+mapfile -t packages < <(awk '/^\[/ { inside = $1 == "[build]" } inside && $1 ~ /-dev$/ { print $1 }' cmake/packages.txt |
+    sed 's/^libmsgpack-dev$/libmsgpack-c-dev/')
+packages+=(libpcap0.8-dev libc6-dev linux-libc-dev gcc-14-base libgcc-14-dev libstdc++-14-dev libzstd-dev libcunit1-dev
+    ca-certificates tzdata tzdata-legacy)
+[ "$(cat "$dir/wanted" 2>/dev/null)" != "$suite ${packages[*]}" ] || exit 0
+
+command -v apt-get >/dev/null || die "the libraries of a static build are Debian packages, and apt-get is not installed"
+mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
+[ -n "$mirror" ] || die "apt knows no Debian mirror: run apt-get update, or set DEBIAN_MIRROR"
+work=$dir.new
+rm -rf "$work"
+mkdir -p "$work"/{lists/partial,cache/archives/partial,none,debs,root}
+trap 'rm -rf "$work"' EXIT
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" >"$work/sources.list"
+: >"$work/status"
+
+private_apt() {
+    apt-get -qq -o "Dir::Etc::sourcelist=$work/sources.list" -o "Dir::Etc::sourceparts=$work/none" \
+        -o "Dir::State::lists=$work/lists" -o "Dir::State::status=$work/status" -o "Dir::Cache=$work/cache" \
+        -o "APT::Architecture=$debian_arch" -o "APT::Architectures=$debian_arch" -o Acquire::Languages=none \
+        -o "APT::Sandbox::User=$(id -un)" "$@" >&2
+}
+
+say "downloading the libraries for $1"
+private_apt --error-on=any update
+(cd "$work/debs" && private_apt download "${packages[@]}")
+for deb in "$work"/debs/*.deb; do
+    dpkg-deb -x "$deb" "$work/root"
+    dpkg-deb -W "$deb" >>"$work/root/packages.txt"
+done
+# Without the shared libraries, -lNAME and CMake's searches can only find the archives.
+find "$work/root/usr/lib" -name '*.so' -delete
+sed -i '/^Requires.private:.*dbus/d' "$work/root/usr/lib/$triple/pkgconfig/libpcap.pc" # see server/static/pcap_no_dbus.c
+echo "$suite ${packages[*]}" >"$work/root/wanted"
+rm -rf "$dir"
+mv "$work/root" "$dir"

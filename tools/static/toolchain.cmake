@@ -1,0 +1,30 @@
+# The CMake toolchain of a static build: gcc for TRIPLE, with no headers or libraries but those in SYSROOT (sysroot.sh).
+list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TRIPLE SYSROOT)
+set(CMAKE_SYSTEM_NAME Linux)
+string(REGEX MATCH "^[^-]+" CMAKE_SYSTEM_PROCESSOR ${TRIPLE})
+set(CMAKE_C_COMPILER ${TRIPLE}-gcc)
+set(CMAKE_SYSROOT ${SYSROOT})
+set(CMAKE_LIBRARY_ARCHITECTURE ${TRIPLE})
+foreach(kind LIBRARY INCLUDE PACKAGE)
+    set(CMAKE_FIND_ROOT_PATH_MODE_${kind} ONLY)
+endforeach()
+set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
+set(ENV{PKG_CONFIG_LIBDIR} ${SYSROOT}/usr/lib/${TRIPLE}/pkgconfig)
+set(ENV{PKG_CONFIG_SYSROOT_DIR} ${SYSROOT})
+unset(ENV{PKG_CONFIG_PATH})
+
+# Debian's cross compilers search their own C library before the sysroot, so the paths are spelled out.
+execute_process(COMMAND ${TRIPLE}-gcc -print-file-name=include OUTPUT_VARIABLE compiler_headers OUTPUT_STRIP_TRAILING_WHITESPACE)
+file(GLOB runtime_libraries ${SYSROOT}/usr/lib/gcc/${TRIPLE}/*)
+set(CMAKE_C_FLAGS_INIT "-nostdinc -isystem ${compiler_headers} -isystem ${SYSROOT}/usr/include/${TRIPLE} \
+-isystem ${SYSROOT}/usr/include -fstack-protector-strong -D_FORTIFY_SOURCE=2 -fdata-sections")
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-B${SYSROOT}/usr/lib/${TRIPLE} -L${SYSROOT}/usr/lib/${TRIPLE} -L${runtime_libraries}")
+set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "arm")
+    # The sysroot's libraries have a 64-bit time_t. Stack traces need the unwind tables.
+    string(APPEND CMAKE_C_FLAGS_INIT " -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64 -funwind-tables")
+endif()
+
+# The unit tests are linked statically, too, so that qemu needs no loader. pkg-config names only what a shared OpenSSL needs.
+add_link_options("$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,midge-static>>:-static>")
+set(CMAKE_C_STANDARD_LIBRARIES "-lz -lzstd -latomic")
