@@ -49,6 +49,8 @@ if(MIDGE_DECODE OR MIDGE_TESTS)
 else()
     message(STATUS "Building without midge decode and midge capture: they need libpcap and -DMIDGE_DECODE=ON")
 endif()
+# Debug and sanitizer builds abort on a blocking call from a connection loop.
+set_property(SOURCE server/server.c APPEND PROPERTY COMPILE_DEFINITIONS $<$<CONFIG:Debug>:MIDGE_CHECKED>)
 
 if(MIDGE_TESTS)
     enable_testing()

@@ -167,7 +167,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     const struct js_node_options no = {
         .env = h->env,
         .log = h->log,
-        .loops = h->loops,
+        .loops = net_workers(h->loops),
         .delivery = h->delivery,
         .accounts = &h->accounts,
         .dir = dir,

@@ -10,7 +10,7 @@
 enum { JETSTREAM_ERROR_MAX = 512 };
 
 /* The options' texts must outlive the node. `connected` tells whether there is a way to another server. NULL
- * with a sentence in err. Blocks on the disk. */
+ * with a sentence in err. JetStream runs on the workers of the host's loops. Blocks on the disk. */
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
                                void *ctx, char err[JETSTREAM_ERROR_MAX]);
 

@@ -209,7 +209,7 @@ static void saved(void *ctx)
 static void save_again(void *ctx)
 {
     struct ocsp *o = ctx;
-    const struct env_job job = {.work = save, .done = saved, .ctx = o};
+    const struct env_job job = {.work = save, .done = saved, .ctx = o, .disk = true};
     if (ocsp_cache_is_on(o->cache) && !atomic_exchange(&o->saving, true) && env_job(o->loop->el, &job) < 0)
         atomic_store(&o->saving, false);
     net_arm(o->loop, &o->save_timer, o->loop->now + atomic_load(&o->save_ns), save_again, o);

@@ -261,13 +261,18 @@ static int read_file(const char *path, uint8_t **text, size_t *len)
     return rc;
 }
 
+/* The lock is held, and released while the file is read: connection loops take it, too. */
 static void load(struct ocsp_cache *c)
 {
     uint8_t *text = NULL;
     size_t len = 0;
     char reason[ERRTEXT_MAX];
     log_dbg(c->log, "Loading OCSP peer cache [%s]", c->path);
+    pthread_mutex_unlock(&c->lock);
     int rc = read_file(c->path, &text, &len);
+    pthread_mutex_lock(&c->lock);
+    while (c->count > 0) /* The file replaces what has come meanwhile, so that no key is there twice. */
+        take_out(c, c->count - 1);
     if (rc == -ENOENT) {
         log_dbg(c->log, "No OCSP peer cache found, starting with empty cache");
     } else if (rc < 0) {

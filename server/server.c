@@ -18,6 +18,12 @@
 
 #define FIRST_CID 5 /* Go's own clients in the system account take the numbers before it */
 
+#ifdef MIDGE_CHECKED
+#define CHECKED_BUILD true
+#else
+#define CHECKED_BUILD false
+#endif
+
 bool server_fail(char *err, const char *what)
 {
     snprintf(err, SETTINGS_ERROR_MAX, "%s", what);
@@ -26,12 +32,32 @@ bool server_fail(char *err, const char *what)
 
 /* ---- loops ---- */
 
+/* JetStream has one shard for each connection loop, and the API loop. */
+static unsigned worker_count(const struct server *s)
+{
+    return s->config.loops + 1;
+}
+
+/* Workers have slots even while JetStream is off, because a reload may enable it. */
+static unsigned slot_count(const struct server *s)
+{
+    return s->config.loops + worker_count(s);
+}
+
 static void loop_start(struct net_loop *l, void *ctx)
 {
     struct server *s = ctx;
-    l->user = &s->host.per_loop[l->index];
+    l->user = &s->host.per_loop[l->slot];
     monitor_loop_start(s->monitor, l);
     delivery_on(&s->delivery, l)->loop = l;
+}
+
+static void worker_stop(struct net_loop *l, void *ctx)
+{
+    struct server *s = ctx;
+    monitor_loop_stop(s->monitor, l); /* it may be looking at the streams */
+    if (s->jetstream != NULL)
+        js_node_loop_stop(s->jetstream, l);
 }
 
 static void loop_stop(struct net_loop *l, void *ctx)
@@ -40,9 +66,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
     client_loop_stop(l->user);
     if (s->mqtt != NULL)
         mqtt_loop_stop(mqtt_server_host(s->mqtt), l);
-    monitor_loop_stop(s->monitor, l); /* it may be looking at the streams */
-    if (s->jetstream != NULL)
-        js_node_loop_stop(s->jetstream, l);
+    monitor_loop_stop(s->monitor, l);
     if (l->index != 0)
         return;
     if (net_listener_close(s->listener))
@@ -192,7 +216,7 @@ static bool take_settings(struct client *c, void *ctx)
     return true;
 }
 
-void server_take_settings(struct net_loop *l, void *ctx)
+static void loop_take_settings(struct net_loop *l, void *ctx)
 {
     const struct server *s = ctx;
     client_each(l, take_settings, ctx);
@@ -200,10 +224,20 @@ void server_take_settings(struct net_loop *l, void *ctx)
         leaf_nodes_loop_reloaded(s->leafs, l);
     if (s->mqtt != NULL)
         mqtt_loop_reloaded(mqtt_server_host(s->mqtt), l);
-    if (s->jetstream != NULL)
-        js_node_loop_reloaded(s->jetstream, l);
     if (l->index == 0 && s->system != NULL)
         system_accounts_changed(s->system);
+}
+
+static void worker_take_settings(struct net_loop *l, void *ctx)
+{
+    js_node_loop_reloaded(ctx, l);
+}
+
+bool server_spread_settings(struct server *s, void (*done)(void *ctx))
+{
+    struct js_node *js = s->jetstream;
+    bool ok = js == NULL || net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js) == 0;
+    return net_gather(s->host.loops, loop_take_settings, done, s) == 0 && ok;
 }
 
 /* [a loop] */
@@ -216,7 +250,7 @@ static void all_have_settings(void *ctx)
 static void tenants_changed(void *ctx)
 {
     struct server *s = ctx;
-    if (net_gather(s->host.loops, server_take_settings, all_have_settings, s) < 0)
+    if (!server_spread_settings(s, all_have_settings))
         log_err(server_log(s), "out of memory: open connections keep their old permissions");
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);
@@ -228,7 +262,7 @@ struct import_set *server_make_accounts(struct server *s, const struct options *
     if (!tenants_prepare(s->tenants, o, tenants, err))
         return NULL;
     struct accounts *table =
-        settings_accounts(o, &s->host, s->config.loops, &s->last_account_id, old, &s->control, *tenants, err);
+        settings_accounts(o, &s->host, slot_count(s), &s->last_account_id, old, &s->control, *tenants, err);
     struct import_set *set = table == NULL ? NULL : imports_prepare(&s->imports, table, &s->control);
     if (table != NULL && set == NULL) {
         accounts_free(table, &s->control);
@@ -265,7 +299,7 @@ void server_take_dial_reports(struct client_host *h, const struct options *o)
 static bool make_host(struct server *s, char *err)
 {
     struct client_host *h = &s->host;
-    unsigned loops = s->config.loops;
+    unsigned loops = slot_count(s);
     h->env = s->config.env;
     h->log = s->config.log;
     atomic_init(&h->next_cid, s->config.options->no_system_account ? 1 : FIRST_CID);
@@ -340,7 +374,7 @@ static bool make_monitor(struct server *s, char *err)
     struct monitor_config config = {.host = &s->host,
                                     .identity = &s->identity,
                                     .port = &s->port,
-                                    .loops = s->config.loops,
+                                    .loops = slot_count(s),
                                     .argc = s->config.argc,
                                     .argv = s->config.argv};
     s->host.closed = closed_ring_new(size_clamp(s->options->max_closed_clients));
@@ -362,7 +396,8 @@ static bool make_loops(struct server *s, char *err)
                                       .epochs = &s->epochs,
                                       .loop_start = loop_start,
                                       .loop_stop = loop_stop,
-                                      .ctx = s};
+                                      .ctx = s,
+                                      .abort_on_blocking = CHECKED_BUILD || s->config.env->one_thread};
     int rc = 0;
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
@@ -415,11 +450,27 @@ bool server_has_others(void *ctx)
     return fabric_remotes(s->fabric) > 0 || gateways_connected(s->gateways);
 }
 
+bool server_open_jetstream(struct server *s, char *err)
+{
+    const struct net_loops_config config = {.count = worker_count(s),
+                                            .epochs = &s->epochs,
+                                            .loop_start = loop_start,
+                                            .loop_stop = worker_stop,
+                                            .ctx = s,
+                                            .served = s->host.loops};
+    int rc = 0;
+    if (net_workers(s->host.loops) == NULL && net_loops_new(s->config.env, &config, &rc) == NULL) {
+        snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", strerror(-rc));
+        return false;
+    }
+    s->jetstream = jetstream_open(s->options, &s->host, server_has_others, s, err);
+    return s->jetstream != NULL;
+}
+
 static bool open_jetstream(struct server *s, char *err)
 {
     char why[JETSTREAM_ERROR_MAX];
-    if (!s->options->jetstream.enabled ||
-        (s->jetstream = jetstream_open(s->options, &s->host, server_has_others, s, why)) != NULL)
+    if (!s->options->jetstream.enabled || server_open_jetstream(s, why))
         return true;
     log_ftl(server_log(s), "%s", why);
     atomic_store(&s->failed, true);
@@ -440,6 +491,8 @@ struct server *server_new(const struct server_config *config, char *err)
     epoch_domain_init(&s->epochs);
     epoch_reader_join(&s->control, &s->epochs);
     server_identity_make(&s->identity, config->env);
+    if (!config->env->one_thread && !log_start_writer(config->log))
+        log_wrn(config->log, "The log has no thread of its own: clients wait when it is slow");
     if (!make_host(s, err) || !make_monitor(s, err) || !make_loops(s, err)) {
         server_free(s);
         return NULL;
@@ -487,7 +540,7 @@ void server_free(struct server *s)
         if (!atomic_load(&s->failed))
             log_inf(server_log(s), "Server Exiting..");
     }
-    for (unsigned i = 0; s->host.per_loop != NULL && i < s->config.loops; i++)
+    for (unsigned i = 0; s->host.per_loop != NULL && i < slot_count(s); i++)
         client_loop_free(&s->host.per_loop[i]);
     free(s->host.per_loop);
     peer_watch_free(&s->host);

@@ -52,7 +52,7 @@ struct server {
     struct mqtt_server *mqtt; /* NULL: no mqtt block */
     atomic_int websocket_port, mqtt_port;
     struct claims *claims;
-    struct js_node *jetstream; /* NULL: it has none */
+    struct js_node *_Atomic jetstream; /* NULL: it has none */
     struct monitor *monitor;
     struct system *system;
     struct fabric *_Atomic fabric;    /* NULL: it is alone */
@@ -60,10 +60,10 @@ struct server {
     struct gateways *gateways;        /* NULL: it knows no other clusters */
     struct lame_duck duck;
     struct control_task monitor_task, start_task, duck_task, end_task;
-    atomic_bool ending;
+    atomic_bool ready, ending;
     atomic_int port;
     atomic_bool failed; /* it never listened, and has said why: its end is not worth a line */
-    char *ports_file;   /* path, when one was written; first loop until the loops are joined */
+    char *ports_file;   /* path, when one was written; the first loop's until `ready` */
 };
 
 static inline struct log *server_log(const struct server *s)
@@ -73,6 +73,13 @@ static inline struct log *server_log(const struct server *s)
 
 /* ---- server.c ---- */
 
+/* [control thread] Starts the worker loops if they do not run yet, and opens JetStream on them. Returns false
+ * with a sentence in err (JETSTREAM_ERROR_MAX bytes). */
+bool server_open_jetstream(struct server *s, char *err);
+/* [any] Makes every loop follow the new settings and accounts. `done` may be NULL; it runs when the
+ * connection loops have. Returns false without memory. */
+bool server_spread_settings(struct server *s, void (*done)(void *ctx));
+
 /* Writes the sentence into err (SETTINGS_ERROR_MAX bytes): false. */
 bool server_fail(char *err, const char *what);
 void server_log_advice(struct server *s);
@@ -80,8 +87,6 @@ void server_log_advice(struct server *s);
  * locked. */
 struct import_set *server_make_accounts(struct server *s, const struct options *o, struct accounts *old,
                                         struct tenant_set **tenants, char *err);
-/* [each loop] What is connected there follows the new settings. */
-void server_take_settings(struct net_loop *l, void *ctx);
 void server_take_dial_reports(struct client_host *h, const struct options *o);
 /* [any loop] Is another server connected? */
 bool server_has_others(void *ctx);
@@ -90,7 +95,7 @@ bool server_has_others(void *ctx);
 
 /* Of the port for clients. */
 extern const struct net_listener_handler server_door;
-/* [first loop, or when the loops are joined] */
+/* [first loop until `ready`, then the control thread] */
 void server_write_ports_file(struct server *s);
 void server_remove_ports_file(struct server *s);
 

@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "net/await.h"
 #include "server/cull.h"
 #include "server/files.h"
 #include "server/log_open.h"
@@ -16,24 +17,13 @@
 
 /* ---- reload ---- */
 
-static void run_ports_file(struct net_task *task, struct net_loop *l)
-{
-    struct server *s = ((struct control_task *)task)->server;
-    (void)l;
-    server_remove_ports_file(s);
-    server_write_ports_file(s);
-    free(task);
-}
-
+/* Until the server is ready, its start still has to write the file. */
 static void renew_ports_file(struct server *s)
 {
-    struct control_task *task = malloc(sizeof *task);
-    if (task == NULL) {
-        log_err(server_log(s), "out of memory for the ports file");
+    if (!atomic_load(&s->ready))
         return;
-    }
-    *task = (struct control_task){.task = {.fn = run_ports_file}, .server = s};
-    net_post(&s->host.loops->loops[0], &task->task);
+    server_remove_ports_file(s);
+    server_write_ports_file(s);
 }
 
 static void nobody_waits(void *ctx)
@@ -52,8 +42,7 @@ static void follow_jetstream(struct server *s)
         log_wrn(server_log(s),
                 "JetStream starts after the next restart, because it may have to join the hub's cluster");
     } else if (on) {
-        s->jetstream = jetstream_open(s->options, &s->host, server_has_others, s, err);
-        if (s->jetstream != NULL)
+        if (server_open_jetstream(s, err))
             js_node_start(s->jetstream, nobody_waits, NULL);
         else
             log_wrn(server_log(s), "%s", err);
@@ -196,7 +185,7 @@ static void apply_areas(struct server *s, unsigned areas)
         renew_leafs(s);
     if (areas & OPTIONS_AREA_PORTS_FILE)
         renew_ports_file(s);
-    if (net_gather(s->host.loops, server_take_settings, NULL, s) < 0)
+    if (!server_spread_settings(s, NULL))
         log_err(server_log(s), "out of memory: live connections keep their old settings");
     cull_excess(&s->host);
     if (areas & OPTIONS_AREA_PINS)
@@ -297,24 +286,29 @@ bool server_reload(struct server *s, struct options *options, char *err)
     return true;
 }
 
-/* A loop runs its tasks in order, so this one runs after those of the reload. */
-static void pass_barrier(struct net_loop *l, void *ctx)
+struct barrier {
+    struct net_task task; /* first */
+    sem_t passed;
+};
+
+static void barrier_passed(void *ctx, bool stalled)
 {
-    (void)l, (void)ctx;
+    (void)stalled; /* A shard that waits for its disk follows the reload later. */
+    sem_post(&((struct barrier *)ctx)->passed);
 }
 
-static void barrier_passed(void *ctx)
+static void run_barrier(struct net_task *task, struct net_loop *l)
 {
-    sem_post(ctx);
+    net_await_all(l, barrier_passed, task);
 }
 
+/* A loop runs its tasks in order, so the barrier passes it after those of the reload. */
 void server_await_reload(struct server *s)
 {
-    sem_t passed;
-    sem_init(&passed, 0, 0);
-    if (net_gather(s->host.loops, pass_barrier, barrier_passed, &passed) == 0) {
-        while (sem_wait(&passed) != 0 && errno == EINTR)
-            continue;
-    }
-    sem_destroy(&passed);
+    struct barrier b = {.task.fn = run_barrier};
+    sem_init(&b.passed, 0, 0);
+    net_post(&s->host.loops->loops[0], &b.task);
+    while (sem_wait(&b.passed) != 0 && errno == EINTR)
+        continue;
+    sem_destroy(&b.passed);
 }

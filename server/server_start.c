@@ -242,6 +242,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
         return;
     }
     server_write_ports_file(s);
+    atomic_store(&s->ready, true);
     log_inf(server_log(s), "Server is ready");
     if (s->config.ready != NULL)
         s->config.ready(s->config.ctx);

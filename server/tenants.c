@@ -1,3 +1,4 @@
+#include "net/await.h"
 #include "server/tenants.h"
 
 #include "fabric/leaf_nodes.h"
@@ -451,15 +452,10 @@ struct granted {
     struct account_wish *first;
 };
 
-static void look_at_nothing(struct net_loop *l, void *ctx)
-{
-    (void)l;
-    (void)ctx;
-}
-
-static void all_know(void *ctx)
+static void all_know(void *ctx, bool stalled)
 {
     struct granted *g = ctx;
+    (void)stalled; /* Logins do not wait for a disk. */
     answer_now(g->tenants, g->first);
     free(g);
 }
@@ -472,10 +468,9 @@ static void answer(struct tenants *t, struct account_wish *w)
     struct granted *g = wait ? malloc(sizeof *g) : NULL;
     if (g != NULL) {
         *g = (struct granted){t, w};
-        if (net_gather(t->config.host->loops, look_at_nothing, all_know, g) == 0)
-            return;
+        net_await_all(t->loop, all_know, g);
+        return;
     }
-    free(g);
     answer_now(t, w);
 }
 

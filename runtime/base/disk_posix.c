@@ -1,5 +1,7 @@
 #include "base/disk.h"
 
+#include "base/blocking.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -32,6 +34,7 @@ static int result(int rc)
 
 static int posix_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
+    blocking_call("open");
     (void)d;
     int mode = (flags & DISK_WRITE) ? O_RDWR : O_RDONLY;
     if (flags & DISK_CREATE)
@@ -67,6 +70,7 @@ static int posix_file_close(struct disk_file *f)
 
 static ssize_t posix_pread(struct disk_file *f, void *buf, size_t len, uint64_t at)
 {
+    blocking_call("pread");
     size_t got = 0;
     while (got < len) {
         ssize_t n = pread(fd_of(f), (char *)buf + got, len - got, (off_t)(at + got));
@@ -106,6 +110,7 @@ static int write_all(int fd, const uint8_t *p, size_t len, uint64_t at)
 
 static ssize_t posix_pwritev(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
 {
+    blocking_call("pwritev");
     ssize_t total = 0;
     for (int first = 0; first < count;) {
         int batch = count - first < IOV_MAX ? count - first : IOV_MAX;
@@ -140,11 +145,13 @@ static ssize_t posix_pwritev(struct disk_file *f, const struct iovec *iov, int c
 
 static int posix_truncate(struct disk_file *f, uint64_t size)
 {
+    blocking_call("truncate");
     return result(ftruncate(fd_of(f), (off_t)size));
 }
 
 static int posix_reserve(struct disk_file *f, uint64_t size)
 {
+    blocking_call("reserve");
     return result(fallocate(fd_of(f), FALLOC_FL_KEEP_SIZE, 0, (off_t)size));
 }
 
@@ -177,6 +184,7 @@ static void count_sync(uint64_t begin)
 
 static int posix_sync(struct disk_file *f)
 {
+    blocking_call("sync");
     uint64_t begin = now_ns();
     int rc = result(fdatasync(fd_of(f)));
     count_sync(begin);
@@ -191,6 +199,7 @@ static bool is_refusal(int error)
 
 static int posix_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
 {
+    blocking_call("pwritev_synced");
     size_t want = 0;
     for (int i = 0; i < count; i++)
         want += iov[i].iov_len;
@@ -237,6 +246,7 @@ static int posix_file_stat(struct disk_file *f, struct disk_stat *out)
 
 static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
+    blocking_call("stat");
     (void)d;
     struct stat st;
     return fill_stat(stat(path, &st), &st, out);
@@ -244,24 +254,28 @@ static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
 
 static int posix_rename(struct disk *d, const char *from, const char *to)
 {
+    blocking_call("rename");
     (void)d;
     return result(rename(from, to));
 }
 
 static int posix_unlink(struct disk *d, const char *path)
 {
+    blocking_call("unlink");
     (void)d;
     return result(unlink(path));
 }
 
 static int posix_mkdir(struct disk *d, const char *path)
 {
+    blocking_call("mkdir");
     (void)d;
     return result(mkdir(path, 0700));
 }
 
 static int posix_rmdir(struct disk *d, const char *path)
 {
+    blocking_call("rmdir");
     (void)d;
     return result(rmdir(path));
 }
@@ -278,6 +292,7 @@ static bool entry_is_dir(DIR *dir, const struct dirent *e)
 
 static bool posix_is_link(struct disk *d, const char *path)
 {
+    blocking_call("is_link");
     (void)d;
     struct stat st;
     return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
@@ -285,6 +300,7 @@ static bool posix_is_link(struct disk *d, const char *path)
 
 static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
 {
+    blocking_call("list");
     (void)d;
     DIR *dir = opendir(path);
     if (dir == NULL)
@@ -308,6 +324,7 @@ static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *c
 
 static int posix_sync_dir(struct disk *d, const char *path)
 {
+    blocking_call("sync_dir");
     (void)d;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
@@ -325,6 +342,7 @@ static int posix_lock(struct disk_file *f)
 
 static int posix_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
 {
+    blocking_call("space");
     (void)d;
     struct statvfs v;
     if (statvfs(path, &v) < 0)

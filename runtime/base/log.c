@@ -1,5 +1,6 @@
 #include "base/log.h"
-#include "base/log_sink.h"
+#include "base/blocking.h"
+#include "base/log_queue.h"
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@
 
 #define NS_PER_S INT64_C(1000000000)
 
-enum { LIMITED_SLOTS = 256 };
+enum { LIMITED_SLOTS = 256, FATAL_WAIT_MS = 2000 };
 
 /* Texts seen in the last second: a slot by hash, a newer text takes the place of an older one. */
 struct limited {
@@ -21,8 +22,9 @@ struct limited {
 struct log_impl {
     struct log pub;
     struct env *env;
-    pthread_mutex_t lock; /* all below */
-    struct log_sink *sink;
+    pthread_mutex_t lock;  /* all below */
+    struct log_sink *sink; /* NULL after the queue has taken it over */
+    struct log_queue *queue;
     struct log_format format;
     uint64_t lost;
     struct limited limited[LIMITED_SLOTS];
@@ -83,6 +85,7 @@ bool log_write_fd(int fd, bool is_socket, slice prefix, slice text, slice end)
     for (int i = 0; i < 3; i++)
         iov[i] = (struct iovec){(void *)(uintptr_t)parts[i].ptr, parts[i].len};
     int at = 0;
+    blocking_call("log write");
     while (at < 3) {
         struct msghdr msg = {.msg_iov = iov + at, .msg_iovlen = (size_t)(3 - at)};
         ssize_t n = is_socket ? sendmsg(fd, &msg, MSG_NOSIGNAL) : writev(fd, iov + at, 3 - at);
@@ -144,12 +147,26 @@ struct log *log_new(struct env *env)
     return &l->pub;
 }
 
+bool log_start_writer(struct log *l)
+{
+    struct log_impl *i = impl(l);
+    pthread_mutex_lock(&i->lock);
+    if (i->sink != NULL && i->sink->write != fn_write && (i->queue = log_queue_new(i->sink)) != NULL)
+        i->sink = NULL;
+    bool ok = i->sink == NULL || i->sink->write == fn_write;
+    pthread_mutex_unlock(&i->lock);
+    return ok;
+}
+
 void log_free(struct log *l)
 {
     if (l == NULL)
         return;
     struct log_impl *i = impl(l);
-    i->sink->close(i->sink);
+    if (i->queue != NULL)
+        log_queue_free(i->queue);
+    else
+        i->sink->close(i->sink);
     pthread_mutex_destroy(&i->lock);
     free(i);
 }
@@ -177,11 +194,15 @@ static bool set_sink(struct log *l, struct log_sink *sink)
         return false;
     struct log_impl *i = impl(l);
     pthread_mutex_lock(&i->lock);
-    struct log_sink *old = i->sink;
-    i->sink = sink;
+    const struct log_line now = {.wall_ns = env_wall_ns(i->env), .format = i->format};
+    bool taken = i->queue == NULL || log_queue_sink(i->queue, sink, &now);
+    struct log_sink *unused = taken ? i->sink : sink;
+    if (i->queue == NULL)
+        i->sink = sink;
     pthread_mutex_unlock(&i->lock);
-    old->close(old);
-    return true;
+    if (unused != NULL)
+        unused->close(unused);
+    return taken;
 }
 
 bool log_to_stderr(struct log *l)
@@ -220,28 +241,38 @@ bool log_to_fn(struct log *l, log_fn fn, void *ctx)
     return set_sink(l, &f->sink);
 }
 
+bool log_sink_reopen(struct log_sink *s, const struct log_line *now)
+{
+    char err[LOG_ERROR_MAX];
+    struct log_line line = *now;
+    if (s->reopen == NULL) {
+        line.text = SLICE_LIT("File log re-open ignored, not a file logger");
+    } else if (s->reopen(s, now, err)) {
+        line.text = SLICE_LIT("File log re-opened");
+    } else {
+        line.level = LOG_ERR;
+        line.text = slice_str(err);
+    }
+    return s->write(s, &line);
+}
+
 void log_reopen(struct log *l)
 {
     struct log_impl *i = impl(l);
     struct log_line now = line_now(l);
-    char err[LOG_ERROR_MAX];
     pthread_mutex_lock(&i->lock);
-    bool file = i->sink->reopen != NULL;
-    bool done = file && i->sink->reopen(i->sink, &now, err);
+    if (i->queue != NULL)
+        log_queue_reopen(i->queue, &now);
+    else if (!log_sink_reopen(i->sink, &now))
+        i->lost++;
     pthread_mutex_unlock(&i->lock);
-    if (done)
-        log_inf(l, "File log re-opened");
-    else if (file)
-        log_err(l, "%s", err);
-    else
-        log_inf(l, "File log re-open ignored, not a file logger");
 }
 
 uint64_t log_lost(struct log *l)
 {
     struct log_impl *i = impl(l);
     pthread_mutex_lock(&i->lock);
-    uint64_t lost = i->lost;
+    uint64_t lost = i->lost + (i->queue != NULL ? log_queue_lost(i->queue) : 0);
     pthread_mutex_unlock(&i->lock);
     return lost;
 }
@@ -257,9 +288,15 @@ static void write_line(struct log *l, enum log_level level, slice text)
     struct log_line line = {.level = level, .wall_ns = env_wall_ns(i->env), .text = text};
     pthread_mutex_lock(&i->lock);
     line.format = i->format;
-    if (!i->sink->write(i->sink, &line))
+    struct log_queue *queue = i->queue;
+    if (queue == NULL && !i->sink->write(i->sink, &line))
         i->lost++;
     pthread_mutex_unlock(&i->lock);
+    if (queue == NULL)
+        return;
+    log_queue_line(queue, &line);
+    if (level == LOG_FTL)
+        log_queue_flush(queue, FATAL_WAIT_MS);
 }
 
 /* A text formatted into the caller's short buffer, or into the heap when it is longer. */

@@ -4,15 +4,15 @@
  *
  * A log is an object that every server owns one of; there is no global one. It writes to one sink at a time:
  * stderr (the start), a file with size rotation, syslog, or a function (tests, the simulator). All calls are
- * allowed from any thread. A short lock orders lines; it covers the write(2) of the line, so a loop that logs
- * to a slow disk waits for it, as it would in Go: keep DBG and TRC off where that matters.
+ * allowed from any thread. A new log writes each line before the call returns. After log_start_writer a
+ * thread of the log does that, and no caller waits for the sink (log_queue.h).
  *
  * Texts are printf formats; a slice prints as log_inf(l, "%.*s", LOG_SLICE(s)). Texts from the network are
  * written as they are: whoever logs them quotes them first, or uses log_text (a format stops at a NUL). Lines
  * have no length limit of their own; when memory for a long one is missing it is cut to LOG_SHORT_LINE bytes.
  *
- * LOG_FTL only writes the line. The caller ends the program (exit code 1), so that a simulated server can die
- * alone.
+ * LOG_FTL only writes the line, and waits up to two seconds for that. The caller ends the program (exit code
+ * 1), so that a simulated server can die alone.
  *
  * Facts: docs/spec/config.md section 21, docs/spec/client-protocol.md section 27.
  *
@@ -51,7 +51,10 @@ struct log_format {
 /* A new log to stderr with INF, WRN, ERR and FTL on; level names are coloured when stderr is a terminal.
  * Times come from env, which must outlive it. NULL when out of memory. */
 struct log *log_new(struct env *env);
-/* Closes the sink. No other thread may use the log any more. NULL is fine. */
+/* Starts the writer thread, unless it runs already or the sink is a function. Returns false if it cannot. */
+bool log_start_writer(struct log *l);
+/* Writes what waits, joins the writer thread and closes the sink. No other thread may use the log any more.
+ * NULL is fine. */
 void log_free(struct log *l);
 
 /* Which of the optional levels are on. */
@@ -74,7 +77,8 @@ bool log_to_file(struct log *l, const char *path, int64_t size_limit, int64_t ma
 /* The machine's syslog (remote NULL or "") or udp://host:port, tcp://host:port, unix:///path. The tag is the
  * program's base name. A lost connection is made again at the next line; lines that fail are counted. */
 bool log_to_syslog(struct log *l, const char *remote, const char *tag, char *err);
-/* fn gets the bare text, without prefix or LF, under the log's lock: it must not log. */
+/* fn gets the bare text, without prefix or LF, under the log's lock: it must not log. Call this before
+ * log_start_writer. */
 typedef void (*log_fn)(void *ctx, enum log_level level, int64_t wall_ns, slice text);
 bool log_to_fn(struct log *l, log_fn fn, void *ctx);
 

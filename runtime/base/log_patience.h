@@ -2,8 +2,8 @@
  * pager.
  *
  * A server must not wait for its log. After a try that took longer than LOG_SLOW_NS none is made for a while:
- * at least 5 s, and ten times as long as was waited. Then the first line says how many are missing. Under the
- * log's lock. */
+ * at least 5 s, and ten times as long as was waited. Then the first line says how many are missing. One
+ * thread at a time. */
 #ifndef BASE_LOG_PATIENCE_H
 #define BASE_LOG_PATIENCE_H
 

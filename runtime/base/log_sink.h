@@ -1,7 +1,7 @@
 /* log_sink.h: where lines go. Private to the log; included by log.c and the sinks.
  *
- * A sink is called under its log's lock, one line at a time. It may write lines of its own through
- * log_prefix (rotation notices), never through the log. */
+ * A sink is called by the log's writer thread, or else under the log's lock, one line at a time. It may write
+ * lines of its own through log_prefix (rotation notices), never through the log. */
 #ifndef BASE_LOG_SINK_H
 #define BASE_LOG_SINK_H
 
@@ -24,6 +24,9 @@ struct log_sink {
     bool (*reopen)(struct log_sink *s, const struct log_line *now, char *err);
     void (*close)(struct log_sink *s); /* frees the sink */
 };
+
+/* Reopens the sink's file and writes a line with the result. Returns false if that line is lost. */
+bool log_sink_reopen(struct log_sink *s, const struct log_line *now);
 
 /* "[PID] time [LVL] " into buf (LOG_PREFIX_MAX bytes); the result points into it. */
 slice log_prefix(char *buf, const struct log_line *line, bool colour);

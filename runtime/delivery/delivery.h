@@ -192,7 +192,7 @@ struct delivery_host {
     /* `"server": {...}`, for what the server tells; may be NULL. */
     void (*put_server)(void *ctx, struct codec_json_writer *w);
     void *put_server_ctx;
-    struct delivery *per_loop; /* by index */
+    struct delivery *per_loop; /* by net_loop.slot */
     unsigned count;
 };
 
@@ -230,7 +230,7 @@ void delivery_host_free(struct delivery_host *h);
 /* [loop] */
 static inline struct delivery *delivery_on(struct delivery_host *h, const struct net_loop *l)
 {
-    return &h->per_loop[l->index];
+    return &h->per_loop[l->slot];
 }
 
 /* [loop, online] Publish into an account; the number of takers (a peer counts as one). Permissions are the

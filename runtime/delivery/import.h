@@ -36,6 +36,7 @@ struct imports {
     pthread_mutex_t answering;           /* held while an account's answer subscription is made */
     _Atomic bool sweeping;               /* a loop has the timer */
     struct net_loop *sweeper;            /* that one */
+    struct net_task arm;                 /* a worker leaves the timer to a connection loop */
     struct net_timer timer;
     size_t sweep_at; /* the account where it goes on */
 };

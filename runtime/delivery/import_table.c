@@ -176,17 +176,28 @@ static void clear(struct net_task *task, struct net_loop *l)
     free(set);
 }
 
+static void all_passed(struct net_task *task, struct net_loop *l)
+{
+    struct import_set *set = (struct import_set *)task;
+    settle_leavers(delivery_on(set->imports->host, l), set->table);
+    task->fn = clear;
+    clear(task, l);
+}
+
 /* From loop to loop: where it has been, no message is under way any more that began under the old table. */
 static void pass(struct net_task *task, struct net_loop *l)
 {
-    struct import_set *set = (struct import_set *)task;
     if (l->index + 1 < l->group->count) {
         net_post(&l->group->loops[l->index + 1], task);
         return;
     }
-    settle_leavers(delivery_on(set->imports->host, l), set->table);
-    task->fn = clear;
-    clear(task, l);
+    struct net_loops *workers = net_workers(l->group);
+    if (workers != NULL) {
+        net_post(&workers->loops[0], task);
+        return;
+    }
+    task->fn = all_passed;
+    net_post(net_connection_loop(l), task);
 }
 
 void imports_publish(struct imports *im, struct import_set *set, struct net_loops *loops)
@@ -272,11 +283,22 @@ static void sweep(void *ctx)
         imports_sweep_soon(im, d);
 }
 
+static void arm_sweep(struct net_task *task, struct net_loop *l)
+{
+    struct imports *im = (struct imports *)(void *)((char *)task - offsetof(struct imports, arm));
+    im->sweeper = l;
+    if (!net_arm(l, &im->timer, l->now + IMPORT_SWEEP_MS * INT64_C(1000000), sweep, im))
+        atomic_store(&im->sweeping, false); /* the next request tries again */
+}
+
 void imports_sweep_soon(struct imports *im, struct delivery *d)
 {
     if (atomic_load_explicit(&im->sweeping, memory_order_relaxed) || atomic_exchange(&im->sweeping, true))
         return;
-    im->sweeper = d->loop;
-    if (!net_arm(d->loop, &im->timer, d->loop->now + IMPORT_SWEEP_MS * INT64_C(1000000), sweep, im))
-        atomic_store(&im->sweeping, false); /* the next request tries again */
+    struct net_loop *l = net_connection_loop(d->loop);
+    im->arm.fn = arm_sweep;
+    if (l == d->loop)
+        arm_sweep(&im->arm, l);
+    else
+        net_post(l, &im->arm);
 }

@@ -103,7 +103,7 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
     struct mqtt_account *a = (struct mqtt_account *)(void *)s;
     uint64_t loop, id;
     (void)from;
-    if (mqtt_take_peer_request(a, d->loop, m))
+    if (mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
         return DELIVERY_YES;
     if (m->subject.len < MQTT_TOKEN)
         return DELIVERY_NO;

@@ -328,7 +328,7 @@ static enum delivery_verdict take(struct delivery_service *s, struct delivery *d
     struct marker *k = m->data.len == 0 && is_from_here(r->account->host, m->hdr) ? malloc(sizeof *k) : NULL;
     if (k != NULL) {
         *k = (struct marker){.task = {.fn = delete_marker}, .account = r->account, .seq = ack.stream_seq};
-        net_post(d->loop, &k->task);
+        net_post(net_connection_loop(d->loop), &k->task);
     }
     return DELIVERY_YES;
 }

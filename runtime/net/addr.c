@@ -1,5 +1,7 @@
 #include "net/addr.h"
 
+#include "base/blocking.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 
@@ -30,7 +32,10 @@ static bool read_literal(const char *host, struct env_addr *out)
 static int look_up(struct env *e, const char *host, struct env_addr *out)
 {
     struct env_addr found[NAMES_MAX];
+    /* Listeners are opened as the server starts, before it serves a client. */
+    struct blocking_policy *policy = blocking_set_policy(NULL);
     int n = env_resolve(e, host, found, NAMES_MAX), best = 0;
+    blocking_set_policy(policy);
     if (n <= 0)
         return n == 0 ? -ENOENT : n;
     while (best < n && found[best].sa.ss_family != AF_INET)

@@ -1,5 +1,6 @@
 #include "net/env_uv.h"
 
+#include "base/blocking.h"
 #include "net/disk_pool.h"
 
 #include <arpa/inet.h>
@@ -795,6 +796,7 @@ static int real_resolve(struct env *e, const char *host, struct env_addr *out, i
     if (zone != NULL && max > 0)
         return resolve_zone(host, zone, out);
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *list = NULL;
+    blocking_call("getaddrinfo");
     int rc = getaddrinfo(host, NULL, &hints, &list);
     if (rc != 0)
         return rc == EAI_MEMORY ? -ENOMEM : rc == EAI_AGAIN ? -EAGAIN : -ENOENT;

@@ -5,6 +5,7 @@
 #include "net/mailbox.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define RBUF_SIZE ((size_t)2 * NET_READ_SIZE)
@@ -18,6 +19,20 @@ void net_enter(struct net_loop *l)
         return;
     epoch_enter(&l->reader);
     l->now = env_mono_ns(l->env);
+    if (l->ended)
+        return;
+    atomic_store_explicit(&l->busy_since, l->now, memory_order_relaxed);
+    if (l->blocking.before != NULL)
+        blocking_set_policy(&l->blocking);
+}
+
+/* Ends a turn. In the simulator the thread goes on to run other loops, so the policy goes, too. */
+static void leave(struct net_loop *l)
+{
+    epoch_leave(&l->reader);
+    atomic_store_explicit(&l->busy_since, 0, memory_order_relaxed);
+    if (l->ended || l->env->one_thread)
+        blocking_set_policy(NULL);
 }
 
 /* ---- inbox ---- */
@@ -118,6 +133,30 @@ static void flush_foreign(struct net_loop *l)
     net_touched_flush(&t, l);
 }
 
+/* ---- blocking calls ---- */
+
+static struct net_loop *loop_of_policy(struct blocking_policy *policy)
+{
+    return (struct net_loop *)(void *)((char *)policy - offsetof(struct net_loop, blocking));
+}
+
+static void abort_on_blocking(struct blocking_policy *policy, const char *what)
+{
+    fprintf(stderr, "midge: blocking call on connection loop %u: %s\n", loop_of_policy(policy)->index, what);
+    abort();
+}
+
+/* A worker owns no outbox, so this runs no handler of the caller's loop. */
+static void flush_before_blocking(struct blocking_policy *policy, const char *what)
+{
+    struct net_loop *l = loop_of_policy(policy);
+    (void)what;
+    if (l->touched.mail != NULL)
+        mailbox_flush_foreign(&l->touched, l);
+    if (l->touched.head != NULL)
+        net_touched_flush(&l->touched, l->reader.online ? l : NULL);
+}
+
 /* ---- timers ---- */
 
 static void arm_env(struct net_loop *l)
@@ -182,7 +221,7 @@ static void on_turn_end(void *ctx)
     }
     if (l->touched.head != NULL || l->touched.mail != NULL || l->soon != NULL)
         env_loop_wake(l->el);
-    epoch_leave(&l->reader);
+    leave(l);
     /* No less than has come in this turn: where clients subscribe and unsubscribe all the time, that is more.
      * What is left shall not wait for a turn that may be long in coming. */
     size_t most = EPOCH_COLLECT_TURN + l->reader.fresh.count;
@@ -205,7 +244,8 @@ static void on_stop(void *ctx)
     net_touched_flush(&l->touched, l);
     if (l->group->config.loop_stop != NULL)
         l->group->config.loop_stop(l, l->group->config.ctx);
-    epoch_leave(&l->reader);
+    l->ended = true;
+    leave(l);
     epoch_collect(&l->reader, EPOCH_COLLECT_TURN);
 }
 
@@ -225,11 +265,14 @@ static int loop_open(struct net_loops *g, unsigned index)
     l->env = g->env;
     l->group = g;
     l->index = index;
+    l->slot = g->config.served == NULL ? index : g->config.served->count + index;
+    l->blocking.before = g->config.served != NULL      ? flush_before_blocking
+                         : g->config.abort_on_blocking ? abort_on_blocking
+                                                       : NULL;
     atomic_init(&l->inbox, NULL);
     atomic_init(&l->foreign, NULL);
-    l->rbuf_size = RBUF_SIZE;
-    l->rbuf = malloc(l->rbuf_size);
-    if (l->rbuf == NULL)
+    l->rbuf_size = g->config.served == NULL ? RBUF_SIZE : 0;
+    if (l->rbuf_size > 0 && (l->rbuf = malloc(l->rbuf_size)) == NULL)
         return -ENOMEM;
     epoch_reader_join(&l->reader, g->config.epochs);
     l->reader.owner = l;
@@ -265,6 +308,8 @@ struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *
             return NULL;
         }
     }
+    if (config->served != NULL)
+        atomic_store(&config->served->workers, g);
     return g;
 }
 
@@ -317,25 +362,46 @@ static bool run_rest(struct net_loops *g)
     return any;
 }
 
-void net_loops_free(struct net_loops *g)
+static void end_group(struct net_loops *g)
 {
     if (!g->stopped)
         net_loops_stop(g);
     if (!g->joined)
         net_loops_join(g);
-    /* One that still ran may have posted to one that had ended (an accepted connection, a gather, mail), or
-     * have handed it the outbox of a closed connection: free those, and no loop before. */
-    for (int round = 0; round < LAST_ROUNDS && run_rest(g); round++)
-        ;
-    for (unsigned i = 0; i < g->count; i++)
-        net_touched_flush(&g->loops[i].touched, NULL);
-    for (unsigned i = 0; i < g->count; i++)
-        flush_foreign(&g->loops[i]);
+}
+
+static void free_group(struct net_loops *g)
+{
     for (unsigned i = 0; i < g->count; i++) {
         env_loop_free(g->loops[i].el);
         loop_close(&g->loops[i]);
     }
     free(g);
+}
+
+/* The workers end last: they still get everything that the connections have sent them. */
+void net_loops_free(struct net_loops *g)
+{
+    end_group(g);
+    struct net_loops *workers = net_workers(g);
+    if (workers != NULL)
+        end_group(workers);
+    /* One that still ran may have posted to one that had ended (an accepted connection, a gather, mail), or
+     * have handed it the outbox of a closed connection: free those, and no loop before. */
+    for (int round = 0; round < LAST_ROUNDS; round++) {
+        bool any = run_rest(g);
+        if (!(workers != NULL && run_rest(workers)) && !any)
+            break;
+    }
+    for (unsigned i = 0; workers != NULL && i < workers->count; i++)
+        net_touched_flush(&workers->loops[i].touched, NULL);
+    for (unsigned i = 0; i < g->count; i++)
+        net_touched_flush(&g->loops[i].touched, NULL);
+    for (unsigned i = 0; i < g->count; i++)
+        flush_foreign(&g->loops[i]);
+    if (workers != NULL)
+        free_group(workers);
+    free_group(g);
 }
 
 /* ---- barrier and gather ---- */

@@ -9,10 +9,16 @@
  * The loop goes online in its epoch at the first handler of a turn.
  *
  * Causality: after a read that returned bytes and before they are parsed, the loop drains its inbox, so that
- * whatever was posted before a peer could have caused those bytes is seen first. */
+ * whatever was posted before a peer could have caused those bytes is seen first.
+ *
+ * Workers. A loop that serves connections never waits for a disk, a name server or another thread. Work that
+ * does runs on a second group, the first one's workers. These own no connections, but publish like any other
+ * loop. Before a worker blocks (base/blocking.h) it passes on the outboxes and mailboxes that it has touched,
+ * because nobody else would flush those until its turn ends. await.h waits for workers. */
 #ifndef NET_LOOP_H
 #define NET_LOOP_H
 
+#include "base/blocking.h"
 #include "base/env.h"
 #include "base/epoch.h"
 #include "net/outbox.h"
@@ -32,8 +38,12 @@ struct net_loop {
     struct env *env;
     struct env_loop *el;
     struct net_loops *group;
-    unsigned index;
-    int64_t now; /* monotonic ns, read once a turn */
+    unsigned index; /* in its group */
+    unsigned slot;  /* in the state that a group shares with its workers, whose slots follow the group's */
+    int64_t now;    /* monotonic ns, read once a turn */
+    _Atomic int64_t busy_since; /* when the current turn began; 0 while the loop waits */
+    struct blocking_policy blocking;
+    bool ended; /* its last turn is over */
     struct net_task stop_task;
     bool stopping; /* no new work: closing connections */
     struct epoch_reader reader;
@@ -57,6 +67,9 @@ struct net_loops_config {
     void (*loop_start)(struct net_loop *loop, void *ctx);
     void (*loop_stop)(struct net_loop *loop, void *ctx);
     void *ctx;
+    bool abort_on_blocking; /* a blocking call on one of these loops aborts the process */
+    struct net_loops
+        *served; /* the group whose workers these become, and with which they are freed; or NULL */
 };
 
 #define NET_LOOPS_MAX 64
@@ -66,6 +79,7 @@ struct net_loops {
     struct net_loops_config config;
     unsigned count;
     bool stopped, joined;
+    struct net_loops *_Atomic workers;
     struct net_loop loops[];
 };
 
@@ -74,10 +88,23 @@ struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *
 /* The end, in three steps, so that groups which append to each other can end together. Not from a loop.
  * Stop: each connection is told NET_DOWN_SHUTDOWN; a loop ends when its last one has closed, so nothing is
  * cut in the middle of a message by a peer that reads. Join: wait for that. Free: when all that could reach
- * the loops is joined; alone it does all three. */
+ * the loops is joined; alone it does all three, and ends the group's workers after the group. */
 void net_loops_stop(struct net_loops *g);
 void net_loops_join(struct net_loops *g);
 void net_loops_free(struct net_loops *g);
+
+/* [any] Returns the group's workers, or NULL. */
+static inline struct net_loops *net_workers(struct net_loops *g)
+{
+    return atomic_load(&g->workers);
+}
+
+/* [any] Returns `l` if it serves connections, and otherwise one of the loops that it works for. */
+static inline struct net_loop *net_connection_loop(struct net_loop *l)
+{
+    struct net_loops *served = l->group->config.served;
+    return served == NULL ? l : &served->loops[l->index % served->count];
+}
 
 /* [any] Run task->fn on the loop soon, in the order of posting from one thread. Never blocks. */
 void net_post(struct net_loop *l, struct net_task *task);

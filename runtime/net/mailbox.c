@@ -120,6 +120,21 @@ void mailbox_flush(struct touched *t, struct net_loop *self)
     }
 }
 
+void mailbox_flush_foreign(struct touched *t, struct net_loop *self)
+{
+    struct mailbox **at = &t->mail;
+    while (*at != NULL) {
+        struct mailbox *m = *at;
+        if (m->owner == self) {
+            t->last_mail = m;
+            at = &m->next;
+        } else {
+            *at = m->next;
+            net_post(m->owner, &m->task);
+        }
+    }
+}
+
 /* ---- the owner ---- */
 
 /* Give back the room of what is done, and take what has come. */

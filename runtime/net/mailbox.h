@@ -59,5 +59,7 @@ void mailbox_close(struct mailbox *m, void (*gone)(struct mailbox *m));
 
 /* [loop.c] At the end of a turn: run own mailboxes, wake the owners of others. */
 void mailbox_flush(struct touched *t, struct net_loop *self);
+/* [loop.c] In the middle of a turn: wakes the owners of others, and keeps own mailboxes in the list. */
+void mailbox_flush_foreign(struct touched *t, struct net_loop *self);
 
 #endif

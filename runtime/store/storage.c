@@ -1,3 +1,4 @@
+#include "base/blocking.h"
 #include "store/files.h"
 #include "store/storage_i.h"
 
@@ -405,6 +406,7 @@ size_t storage_poll(struct storage_port *p)
 
 void storage_wait(struct storage_port *p)
 {
+    blocking_call("storage_wait");
     struct storage *st = p->storage;
     pthread_mutex_lock(&st->lock);
     while (p->done.first == NULL && st->opt.wake != NULL) {

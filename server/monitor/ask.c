@@ -19,7 +19,7 @@ static const ask_view_fn views[MONITOR_VIEWS] = {
 
 static struct pieces *pieces_of(const struct ask *a)
 {
-    return &a->monitor->pieces[a->home->index];
+    return &a->monitor->pieces[a->home->slot];
 }
 
 /* ---- the beginning ---- */
@@ -235,7 +235,7 @@ void ask_end_in_job(struct ask *a, struct net_loop *here, void (*write)(void *ct
     }
     *w =
         (struct writing){.work = {.step = begin_writing}, .ask = a, .loop = here, .write = write, .ctx = ctx};
-    pieces_add(&a->monitor->pieces[here->index], &w->work);
+    pieces_add(&a->monitor->pieces[here->slot], &w->work);
 }
 
 void ask_put_server(struct ask *a)

@@ -46,6 +46,7 @@ struct monitor {
     pthread_mutex_t lock;                /* of what follows */
     struct net_tls_context *tls;         /* of HTTPS */
     struct ask *waiting, *waiting_last;  /* heavy ones, oldest first */
+    struct jsz_stats *last_sums;         /* for /varz while the API loop is stalled; NULL: none yet */
     unsigned heavy;                      /* under way */
     int64_t cpu_at, cpu_used;            /* the last look at the processor time: monotonic, and used; ns */
     double cpu;                          /* percent between the last two */

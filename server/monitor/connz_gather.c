@@ -240,7 +240,7 @@ static void on_loop(struct net_task *task, struct net_loop *l)
     struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
     net_walk_begin(l, &p->walk);
     p->walking = true;
-    pieces_add(&p->g->z->ask->monitor->pieces[l->index], &p->work);
+    pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);
 }
 
 void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop *here))

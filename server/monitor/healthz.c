@@ -3,6 +3,7 @@
 
 #include "jetstream/cluster/host.h"
 #include "jetstream/node/view.h"
+#include "server/monitor/stall.h"
 #include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,6 +138,7 @@ static void answer(struct ask *a, const struct healthz_options *o, const struct 
 struct search {
     struct net_task task; /* first */
     struct ask *ask;
+    struct net_loop *home;          /* the API loop */
     struct healthz_options options; /* whose texts are the question's */
     enum js_view_missing missing;
     const char *trouble; /* of the meta group; NULL: none */
@@ -245,7 +247,7 @@ static void on_found(struct net_task *task, struct net_loop *l)
 static void look_for_ill(struct net_task *task, struct net_loop *l)
 {
     struct search *s = (struct search *)task;
-    struct net_loops *loops = s->ask->monitor->config.host->loops;
+    struct net_loops *loops = l->group;
     js_view_behind(s->ask->monitor->jetstream, l, note_behind, s);
     s->looked_at++;
     if (s->looked_at == loops->count)
@@ -258,7 +260,6 @@ static void search(struct net_task *task, struct net_loop *l)
     struct search *s = (struct search *)task;
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
-    (void)l;
     s->trouble = c == NULL ? NULL : js_cluster_trouble(c);
     if (!o->js_meta_only || c == NULL) {
         js_view_lost(s->ask->monitor->jetstream, note_lost, s);
@@ -266,7 +267,20 @@ static void search(struct net_task *task, struct net_loop *l)
     }
     bool all = s->trouble == NULL && (c == NULL || !o->js_meta_only) && s->missing == JS_VIEW_ALL_THERE;
     task->fn = all ? look_for_ill : on_found;
-    net_post(all ? &s->ask->monitor->config.host->loops->loops[0] : s->ask->home, task);
+    net_post(all ? &l->group->loops[0] : s->ask->home, task);
+}
+
+static void begin_search(struct ask *a)
+{
+    struct search *s = a->view_options;
+    net_post(s->home, &s->task);
+}
+
+static void report_stall(struct ask *a)
+{
+    struct search *s = a->view_options;
+    s->trouble = STALL_TEXT;
+    on_found(&s->task, a->home);
 }
 
 void ask_healthz(struct ask *a)
@@ -286,5 +300,7 @@ void ask_healthz(struct ask *a)
         return;
     }
     *s = (struct search){.task.fn = search, .ask = a, .options = o, .list = {.grow = delivery_text_grow}};
-    net_post(js_view_home(m->jetstream), &s->task);
+    s->home = js_view_home(m->jetstream);
+    a->view_options = s;
+    stall_check(a, o.js_meta_only ? STALL_API_LOOP : STALL_ALL_LOOPS, begin_search, report_stall);
 }

@@ -1,6 +1,7 @@
 #include "server/monitor/jsz.h"
 
 #include "base/arena.h"
+#include "server/monitor/stall.h"
 
 #include <stdlib.h>
 
@@ -113,6 +114,11 @@ static void begin(struct ask *a)
         jsz_gather(z, on_gathered);
 }
 
+static void begin_heavy(struct ask *a)
+{
+    ask_heavy(a, begin);
+}
+
 void ask_jsz(struct ask *a)
 {
     struct jsz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct jsz_options));
@@ -126,7 +132,7 @@ void ask_jsz(struct ask *a)
     o->accounts = o->accounts || (o->streams && o->account.len == 0);
     a->view_options = o;
     if (a->monitor->jetstream != NULL)
-        ask_heavy(a, begin);
+        stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
     else if (o->leader_only)
         ask_fail(a, a->home, 400, "filtered response: not leader");
     else if (a->account.len > 0)

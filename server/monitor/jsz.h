@@ -53,7 +53,8 @@ bool jsz_shows(const struct jsz *z, slice account);
 void jsz_write(struct jsz *z);
 void jsz_free(struct jsz *z);
 
-/* Sum up the accounts on the loop that knows them, then call `done` on a->home. */
+/* Sum up the accounts on the loop that knows them, then call `done` on a->home. While that loop is stalled,
+ * `done` gets the previous sums, without the meta group. */
 void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats));
 
 /* Parts that varz has, too: `config`, the members of `stats`, the meta group, `limits`. */

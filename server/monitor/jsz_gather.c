@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "jetstream/cluster/host.h"
 #include "base/size.h"
+#include "server/monitor/stall.h"
 
 #include <stdlib.h>
 
@@ -112,7 +113,7 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 {
     struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
     js_view_begin(p->g->z->node, l, &p->walk);
-    pieces_add(&p->g->z->ask->monitor->pieces[l->index], &p->work);
+    pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);
 }
 
 /* ---- the meta group ---- */
@@ -221,14 +222,14 @@ static void on_accounts(struct net_task *task, struct net_loop *l)
     if (z->account_count > 1)
         qsort(z->accounts, z->account_count, sizeof *z->accounts, by_name);
     choose_page(z);
-    struct net_loops *loops = z->ask->monitor->config.host->loops;
+    struct net_loops *loops = l->group;
     for (unsigned i = 0, n = g->count; i < n; i++) /* the last one may free g */
         net_post(&loops->loops[i], &g->parts[i].task);
 }
 
 void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here))
 {
-    unsigned count = z->ask->monitor->config.host->loops->count;
+    unsigned count = js_view_options(z->node)->loops->count;
     struct gathering *g = calloc(1, sizeof *g + count * sizeof g->parts[0]);
     if (g == NULL) {
         done(z, z->ask->home);
@@ -263,6 +264,8 @@ void jsz_free(struct jsz *z)
 struct summing {
     struct net_task task; /* first */
     struct ask *ask;
+    const struct js_node *node;
+    void *view_options; /* the request's own, during the check for a stall */
     struct jsz_stats stats;
     void (*done)(struct ask *a, const struct jsz_stats *stats);
 };
@@ -272,10 +275,33 @@ static void add_sum(void *ctx, const struct js_account_view *a)
     add_stats(ctx, a);
 }
 
+static void remember_sums(struct monitor *m, const struct jsz_stats *stats)
+{
+    pthread_mutex_lock(&m->lock);
+    if (m->last_sums != NULL || (m->last_sums = malloc(sizeof *m->last_sums)) != NULL) {
+        *m->last_sums = *stats;
+        m->last_sums->meta = NULL;
+    }
+    pthread_mutex_unlock(&m->lock);
+}
+
+static void use_last_sums(struct ask *a)
+{
+    struct summing *s = a->view_options;
+    pthread_mutex_lock(&a->monitor->lock);
+    if (a->monitor->last_sums != NULL)
+        s->stats = *a->monitor->last_sums;
+    pthread_mutex_unlock(&a->monitor->lock);
+    a->view_options = s->view_options;
+    s->done(a, &s->stats);
+    free(s);
+}
+
 static void on_summed(struct net_task *task, struct net_loop *l)
 {
     struct summing *s = (struct summing *)task;
     (void)l;
+    remember_sums(s->ask->monitor, &s->stats);
     s->done(s->ask, &s->stats);
     forget_meta(&s->stats);
     free(s);
@@ -285,19 +311,29 @@ static void on_sum(struct net_task *task, struct net_loop *l)
 {
     struct summing *s = (struct summing *)task;
     (void)l;
-    js_view_accounts(s->ask->monitor->jetstream, add_sum, &s->stats);
+    js_view_accounts(s->node, add_sum, &s->stats);
     describe_meta(s->ask, &s->stats, 2);
     task->fn = on_summed;
     net_post(s->ask->home, task);
 }
 
+static void begin_sum(struct ask *a)
+{
+    struct summing *s = a->view_options;
+    a->view_options = s->view_options;
+    net_post(js_view_home(s->node), &s->task);
+}
+
 void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats))
 {
-    struct summing *s = a->monitor->jetstream == NULL ? NULL : calloc(1, sizeof *s);
+    const struct js_node *node = a->monitor->jetstream;
+    struct summing *s = node == NULL ? NULL : calloc(1, sizeof *s);
     if (s == NULL) {
         done(a, NULL);
         return;
     }
-    *s = (struct summing){.task = {.fn = on_sum}, .ask = a, .done = done};
-    net_post(js_view_home(a->monitor->jetstream), &s->task);
+    *s = (struct summing){
+        .task = {.fn = on_sum}, .ask = a, .node = node, .view_options = a->view_options, .done = done};
+    a->view_options = s;
+    stall_check(a, STALL_API_LOOP, begin_sum, use_last_sums);
 }

@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/float_text.h"
+#include "server/monitor/stall.h"
 
 #define METRICS_ACCOUNTS 256
 #define PREFIX_MAX       64 /* bytes */
@@ -177,6 +178,16 @@ static void gather_jetstream(struct ask *a)
         free_scrape(s); /* jsz_new has ended the request */
 }
 
+static void with_streams(struct ask *a)
+{
+    ask_heavy(a, gather_jetstream);
+}
+
+static void without_streams(struct ask *a)
+{
+    ask_end_in_job(a, a->home, write_views, a->view_options);
+}
+
 static void on_view(void *ctx, const struct monitor_answer *answer);
 
 /* The scrape becomes a heavy request only after the last view. Scrapes that held every slot would otherwise
@@ -189,9 +200,9 @@ static void request_next(struct scrape *s)
                     &(struct monitor_question){
                         .view = views[s->answered].view, .form = MONITOR_JSON, .done = on_view, .ctx = s});
     else if (a->monitor->jetstream != NULL)
-        ask_heavy(a, gather_jetstream);
+        stall_check(a, STALL_ALL_LOOPS, with_streams, without_streams);
     else
-        ask_end_in_job(a, a->home, write_views, s);
+        without_streams(a);
 }
 
 static void on_view(void *ctx, const struct monitor_answer *answer)

@@ -298,12 +298,12 @@ const struct fabric *monitor_peers(const struct monitor *m)
 
 void monitor_loop_start(struct monitor *m, struct net_loop *l)
 {
-    m->pieces[l->index].loop = l;
+    m->pieces[l->slot].loop = l;
 }
 
 void monitor_loop_stop(struct monitor *m, struct net_loop *l)
 {
-    pieces_end(&m->pieces[l->index]);
+    pieces_end(&m->pieces[l->slot]);
 }
 
 void monitor_reloaded(struct monitor *m, const struct options *o)
@@ -352,5 +352,6 @@ void monitor_free(struct monitor *m)
     net_tls_context_drop(m->tls);
     pthread_mutex_destroy(&m->lock);
     arena_free(m->arena);
+    free(m->last_sums);
     free(m);
 }

@@ -21,8 +21,8 @@ struct monitor_config {
     struct client_host *host;
     const struct server_identity *identity;
     const atomic_int *port; /* that clients connect to */
-    unsigned loops;
-    int argc; /* the command line, with nothing secret in it; may be 0 */
+    unsigned loops;         /* with the workers */
+    int argc;               /* the command line, with nothing secret in it; may be 0 */
     char *const *argv;
 };
 

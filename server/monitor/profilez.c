@@ -173,7 +173,7 @@ static void begin(struct ask *a, const struct row *row, const struct profilez_op
     if (row->source != SOURCE_CPU) {
         ask_end_in_job(a, l, write_answer, z);
     } else if (stacks_record()) {
-        pieces_add_at(&a->monitor->pieces[l->index], &z->work, l->now + o->duration);
+        pieces_add_at(&a->monitor->pieces[l->slot], &z->work, l->now + o->duration);
     } else {
         free(z);
         refuse(a, 500, "Failed to start CPU profile: cpu profiling already in use");

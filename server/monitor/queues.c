@@ -6,6 +6,7 @@
 #include "jetstream/node/view.h"
 #include "net/mailbox.h"
 #include "server/monitor/ask.h"
+#include "server/monitor/stall.h"
 
 struct options_of_queues {
     bool all;
@@ -68,6 +69,15 @@ static void write_queues(struct net_task *task, struct net_loop *l)
     ask_end(a, l);
 }
 
+static void begin(struct ask *a)
+{
+    struct queues *q = a->view_options;
+    if (q->node != NULL)
+        net_post(js_view_home(q->node), &q->task);
+    else
+        write_queues(&q->task, a->home);
+}
+
 void ask_ipqueuesz(struct ask *a)
 {
     static const struct codec_json_field rows[] = {
@@ -79,8 +89,6 @@ void ask_ipqueuesz(struct ask *a)
     *q = (struct queues){.task = {.fn = write_queues}, .ask = a, .node = a->monitor->jetstream};
     if (!ask_read(a, &(struct ask_options){.table = &table, .query = read_query}, &q->options))
         return;
-    if (q->node != NULL)
-        net_post(js_view_home(q->node), &q->task);
-    else
-        write_queues(&q->task, a->home);
+    a->view_options = q;
+    stall_check(a, STALL_API_LOOP, begin, stall_refuse);
 }

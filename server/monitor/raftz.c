@@ -5,6 +5,7 @@
 
 #include "jetstream/cluster/host.h"
 #include "jetstream/node/view.h"
+#include "server/monitor/stall.h"
 
 #include <stdlib.h>
 
@@ -151,14 +152,14 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 {
     struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
     js_view_begin(p->z->node, l, &p->walk);
-    pieces_add(&p->z->ask->monitor->pieces[l->index], &p->work);
+    pieces_add(&p->z->ask->monitor->pieces[l->slot], &p->work);
 }
 
 /* On the loop that knows the meta group, which is the system account's. */
 static void on_home(struct net_task *task, struct net_loop *l)
 {
     struct raftz *z = (struct raftz *)task;
-    struct net_loops *loops = z->ask->monitor->config.host->loops;
+    struct net_loops *loops = l->group;
     const struct account *system = accounts_system(accounts_now(&z->ask->monitor->config.host->accounts));
     const struct raft_group *meta = js_cluster_meta(js_node_cluster(z->node));
     if (meta != NULL && system != NULL && slice_eq(system->name, z->options.account))
@@ -169,7 +170,7 @@ static void on_home(struct net_task *task, struct net_loop *l)
 
 static void begin(struct ask *a)
 {
-    unsigned count = a->monitor->config.host->loops->count;
+    unsigned count = net_workers(a->home->group)->count;
     struct raftz *z = calloc(1, sizeof *z + count * sizeof z->parts[0]);
     if (z == NULL) {
         ask_fail(a, a->home, 500, "out of memory");
@@ -184,6 +185,11 @@ static void begin(struct ask *a)
     for (unsigned i = 0; i < count; i++)
         z->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = on_loop}, .z = z};
     net_post(js_view_home(z->node), &z->task);
+}
+
+static void begin_heavy(struct ask *a)
+{
+    ask_heavy(a, begin);
 }
 
 /* A reload may take the account away meanwhile. */
@@ -211,5 +217,5 @@ void ask_raftz(struct ask *a)
     else if (o->account.len == 0)
         ask_fail(a, a->home, 404, "No Raft nodes returned, check supplied filters");
     else
-        ask_heavy(a, begin);
+        stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
 }

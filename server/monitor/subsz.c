@@ -221,7 +221,7 @@ static void begin(struct ask *a)
     s->json.depth = 1;
     s->json.value = true;
     codec_json_array(&s->json);
-    pieces_add(&a->monitor->pieces[a->home->index], &s->work);
+    pieces_add(&a->monitor->pieces[a->home->slot], &s->work);
 }
 
 void ask_subsz(struct ask *a)

@@ -65,7 +65,7 @@ void varz_gather(struct monitor *m, struct varz *v)
                        .cpu = cpu_percent(m, usage.cpu_ns),
                        .cores = processors_allowed(),
                        .connections = ledger_used(&h->connections)};
-    for (unsigned i = 0; i < h->loops->count; i++) {
+    for (unsigned i = 0; i < h->delivery->count; i++) {
         const struct client_counters *n = &h->per_loop[i].counters;
         v->total_connections += load(&n->total);
         add_traffic(v, n, &h->delivery->per_loop[i]);

@@ -225,7 +225,7 @@ static void begin(struct ask *a)
     *w = (struct wanted){
         .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = delivery_text_grow}};
     w->end = &w->first;
-    pieces_add(&a->monitor->pieces[a->home->index], &w->work);
+    pieces_add(&a->monitor->pieces[a->home->slot], &w->work);
 }
 
 void wanted_ask(struct ask *a, const struct wanted_options *o)

@@ -1,4 +1,6 @@
 #include "sim/sim_disk.h"
+
+#include "base/blocking.h"
 #include "sim/sim_tree.h"
 
 #include <errno.h>
@@ -189,6 +191,7 @@ static int sim_close(struct disk_file *base)
 
 static int sim_open(struct disk *base, const char *path, int flags, struct disk_file **out)
 {
+    blocking_call("open");
     struct sim_disk *d = disk_of(base);
     int rc = enter(d, SIM_OPEN, (flags & (DISK_CREATE | DISK_TRUNC)) != 0, path, 0);
     if (rc == 0)
@@ -218,6 +221,7 @@ static void rot_read(struct sim_disk *d, const char *path, uint8_t *buf, size_t 
 
 static ssize_t sim_pread(struct disk_file *base, void *buf, size_t len, uint64_t at)
 {
+    blocking_call("pread");
     struct sim_file *f = (struct sim_file *)base;
     int rc = enter_file(f, SIM_READ, false, len);
     if (rc < 0)
@@ -242,6 +246,7 @@ static uint64_t most_size(const struct sim_disk *d, const struct sim_node *n)
 
 static ssize_t sim_pwritev(struct disk_file *base, const struct iovec *iov, int count, uint64_t at)
 {
+    blocking_call("pwritev");
     struct sim_file *f = (struct sim_file *)base;
     struct sim_disk *d = f->disk;
     size_t len = 0;
@@ -273,6 +278,7 @@ static ssize_t sim_pwritev(struct disk_file *base, const struct iovec *iov, int 
 
 static int sim_truncate(struct disk_file *base, uint64_t size)
 {
+    blocking_call("truncate");
     struct sim_file *f = (struct sim_file *)base;
     struct sim_disk *d = f->disk;
     int rc = enter_file(f, SIM_TRUNCATE, true, size);
@@ -294,6 +300,7 @@ static int sim_truncate(struct disk_file *base, uint64_t size)
 
 static int sim_reserve(struct disk_file *base, uint64_t size)
 {
+    blocking_call("reserve");
     struct sim_file *f = (struct sim_file *)base;
     struct sim_disk *d = f->disk;
     int rc = enter_file(f, SIM_RESERVE, false, size);
@@ -311,6 +318,7 @@ static int sim_reserve(struct disk_file *base, uint64_t size)
 
 static int sim_sync(struct disk_file *base)
 {
+    blocking_call("sync");
     struct sim_file *f = (struct sim_file *)base;
     int rc = enter_file(f, SIM_SYNC, true, 0);
     if (f->life != f->disk->life)
@@ -352,6 +360,7 @@ static int sim_lock(struct disk_file *base)
 
 static int sim_stat(struct disk *base, const char *path, struct disk_stat *out)
 {
+    blocking_call("stat");
     struct sim_disk *d = disk_of(base);
     struct sim_place at;
     int rc = enter(d, SIM_STAT, false, path, 0);
@@ -382,6 +391,7 @@ static int check_rename(const struct sim_place *from, const struct sim_place *to
 
 static int sim_rename(struct disk *base, const char *from_path, const char *to_path)
 {
+    blocking_call("rename");
     struct sim_disk *d = disk_of(base);
     struct sim_place from, to;
     int rc = enter(d, SIM_RENAME, true, from_path, 0);
@@ -398,6 +408,7 @@ static int sim_rename(struct disk *base, const char *from_path, const char *to_p
 
 static int sim_unlink(struct disk *base, const char *path)
 {
+    blocking_call("unlink");
     struct sim_disk *d = disk_of(base);
     struct sim_place at;
     int rc = enter(d, SIM_UNLINK, true, path, 0);
@@ -414,6 +425,7 @@ static int sim_unlink(struct disk *base, const char *path)
 
 static int sim_mkdir(struct disk *base, const char *path)
 {
+    blocking_call("mkdir");
     struct sim_disk *d = disk_of(base);
     struct sim_place at;
     int rc = enter(d, SIM_MKDIR, true, path, 0);
@@ -431,6 +443,7 @@ static int sim_mkdir(struct disk *base, const char *path)
 
 static int sim_rmdir(struct disk *base, const char *path)
 {
+    blocking_call("rmdir");
     struct sim_disk *d = disk_of(base);
     struct sim_place at;
     int rc = enter(d, SIM_RMDIR, true, path, 0);
@@ -464,6 +477,7 @@ static int find_dir(struct sim_disk *d, const char *path, struct sim_node **out)
 /* In an order of the seed's choice, so that nobody comes to rely on one. */
 static int sim_list(struct disk *base, const char *path, disk_list_fn fn, void *ctx)
 {
+    blocking_call("list");
     struct sim_disk *d = disk_of(base);
     struct sim_node *dir = NULL;
     int rc = enter(d, SIM_LIST, false, path, 0);
@@ -495,6 +509,7 @@ static int sim_list(struct disk *base, const char *path, disk_list_fn fn, void *
 
 static int sim_sync_dir(struct disk *base, const char *path)
 {
+    blocking_call("sync_dir");
     struct sim_disk *d = disk_of(base);
     struct sim_node *dir;
     int rc = enter(d, SIM_SYNC_DIR, true, path, 0);
@@ -507,6 +522,7 @@ static int sim_sync_dir(struct disk *base, const char *path)
 
 static int sim_space(struct disk *base, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
 {
+    blocking_call("space");
     struct sim_disk *d = disk_of(base);
     struct sim_place at;
     int rc = enter(d, SIM_SPACE, false, path, 0);

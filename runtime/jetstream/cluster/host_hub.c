@@ -77,27 +77,45 @@ static void run_free(struct net_task *task, struct net_loop *l)
 {
     struct js_cluster *c = (struct js_cluster *)((char *)task - offsetof(struct js_cluster, hub.free));
     (void)l;
+    js_hub_save(c);
     if (c->meta.group == NULL)
         return; /* it is opened as one that may lead */
     js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_OBSERVER});
     js_meta_campaign(c);
 }
 
+void js_hub_save(struct js_cluster *c)
+{
+    if (atomic_load_explicit(&c->hub.unsaved, memory_order_relaxed) &&
+        atomic_exchange(&c->hub.unsaved, false))
+        note(c, (enum hub)atomic_load(&c->hub.known));
+}
+
+static void run_joined(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    js_hub_save((struct js_cluster *)((char *)task - offsetof(struct js_cluster, hub.joined)));
+}
+
+/* Runs on a connection loop, so the API loop writes the file. */
 bool js_cluster_joins(struct js_cluster *c, bool same_domain)
 {
     int known = UNHEARD;
     if (!same_domain) {
         if (atomic_exchange(&c->hub.known, APART) != APART) {
-            note(c, APART);
+            atomic_store(&c->hub.unsaved, true);
             c->hub.free.fn = run_free;
             net_post(c->home, &c->hub.free);
         }
         return false;
     }
-    if (atomic_compare_exchange_strong(&c->hub.known, &known, JOINED))
-        note(c, JOINED); /* before anything of the hub's table is here */
-    else if (known == APART)
+    if (atomic_compare_exchange_strong(&c->hub.known, &known, JOINED)) {
+        atomic_store(&c->hub.unsaved, true);
+        c->hub.joined.fn = run_joined;
+        net_post(c->home, &c->hub.joined);
+    } else if (known == APART) {
         log_wrn(c->options.log,
                 "JetStream of this cluster stays independent, although its hub has the same domain");
+    }
     return known != APART;
 }

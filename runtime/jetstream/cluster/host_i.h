@@ -143,10 +143,15 @@ void js_meta_campaign(struct js_cluster *);
 
 struct js_hub {
     atomic_int known;     /* of host_hub.c */
+    atomic_bool unsaved;  /* `known` is not on the disk yet */
     struct net_task free; /* its servers do not lead */
+    struct net_task joined;
 };
 /* What is known of the hub from earlier lives. */
 void js_hub_open(struct js_cluster *);
+/* [home] Writes what is known of the hub, if that has changed. It precedes every message of the meta group.
+ */
+void js_hub_save(struct js_cluster *);
 /* [any] Its servers lead the meta group, or have not been heard yet. */
 bool js_hub_leads(const struct js_cluster *);
 

@@ -131,6 +131,8 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct js_wire *w = (struct js_wire *)box;
     const struct ear *e = l->tag < w->count ? &w->ears[l->tag] : NULL;
+    if (w->delivery->loop == w->cluster->home)
+        js_hub_save(w->cluster);
     if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject))
         raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
     return true;
@@ -174,7 +176,7 @@ bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
 {
     struct account *system = accounts_system(accounts_now(c->options.accounts));
     w->cluster = c;
-    w->delivery = &c->options.delivery->per_loop[loop];
+    w->delivery = delivery_on(c->options.delivery, &c->options.loops->loops[loop]);
     w->free = NONE;
     for (size_t i = 0; i < WIRE_BUCKETS; i++)
         w->groups[i] = NONE;

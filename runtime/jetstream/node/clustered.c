@@ -57,7 +57,7 @@ static bool is_locked(const struct js_node *n)
 bool js_clustered_open(struct js_node *n, char err[256])
 {
     const struct js_node_options *o = &n->options;
-    struct storage_port *ports[NET_LOOPS_MAX];
+    struct storage_port *ports[NET_LOOPS_MAX + 1];
     if (!o->clustering.on)
         return true;
     if (is_locked(n)) {

@@ -13,7 +13,8 @@
 
 struct js_shard *js_node_place(struct js_node *n)
 {
-    return &n->shards[n->placed++ % n->options.loops->count];
+    return &n->shards[n->placed++ % (n->shard_count - 1)]; /* The last one is the API loop. */
+    ;
 }
 
 /* ---- what the API needs ---- */

@@ -1,8 +1,9 @@
-/* node.h: JetStream on one server: the engines of streams and consumers on the loops of the server.
+/* node.h: JetStream on one server: the engines of streams and consumers on worker loops (net/loop.h).
  *
  * Each stream lives on one loop, its shard, with its consumers: published messages, acks and requests come in
  * by mailboxes, and what it stores is synced by one storage thread for all. Which streams there are, and what
- * clients ask on $JS.API.>, is decided on one loop (meta's), which gives the shards tasks.
+ * clients ask on $JS.API.>, is decided on the API loop (meta's), which has no streams and gives the shards
+ * tasks.
  *
  * docs/internals/jetstream.md follows a message through the files of this directory.
  *
@@ -43,7 +44,7 @@ struct js_node_clustering {
 struct js_node_options {
     struct env *env;
     struct log *log;
-    struct net_loops *loops;
+    struct net_loops *loops; /* at least two: the shards, and last the API loop */
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
     const char *dir;     /* the store directory: streams live below its folder "jetstream" */
@@ -89,7 +90,7 @@ bool js_node_limit(struct js_node *, const struct js_node_limits *);
 void js_node_linked(struct js_node *, slice server_name, bool there);
 
 /* [any] The hub of the system account is there: is JetStream of both one? Without a cluster the domain alone
- * tells. May write a few bytes to the disk. */
+ * tells. */
 bool js_node_joins(struct js_node *, bool same_domain);
 
 /* [any] May this server lead the account's streams and consumers that have replicas? If not, others do. */

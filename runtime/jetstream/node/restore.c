@@ -214,7 +214,7 @@ static void cleaned(void *ctx)
 
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
 {
-    const struct env_job job = {.work = fn, .done = done, .ctx = r};
+    const struct env_job job = {.work = fn, .done = done, .ctx = r, .disk = true};
     if (env_job(r->node->home->el, &job) < 0) { /* the pool is full: rather late than never */
         fn(r);
         done(r);

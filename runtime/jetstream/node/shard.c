@@ -18,7 +18,7 @@
 static void run_groups(struct net_task *task, struct net_loop *l)
 {
     struct js_writer *w = (struct js_writer *)((char *)task - offsetof(struct js_writer, groups.run));
-    (void)l;
+    epoch_leave(&l->reader); /* The storage reads nothing shared, and a stalled disk shall hold no garbage. */
     atomic_store(&w->groups.posted, false);
     while (storage_run(w->storage))
         ;
@@ -27,7 +27,7 @@ static void run_groups(struct net_task *task, struct net_loop *l)
 static void run_bulk(struct net_task *task, struct net_loop *l)
 {
     struct js_writer *w = (struct js_writer *)((char *)task - offsetof(struct js_writer, bulk.run));
-    (void)l;
+    epoch_leave(&l->reader);
     atomic_store(&w->bulk.posted, false);
     while (storage_run_bulk(w->storage))
         ;
@@ -198,7 +198,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     size_t cache = w->cache.budget / o->loops->count;
     s->node = node;
     s->loop = &o->loops->loops[index];
-    s->delivery = &o->delivery->per_loop[index];
+    s->delivery = delivery_on(o->delivery, s->loop);
     s->poll.fn = run_poll;
     js_clock_start(s);
     s->host = (struct store_host){.disk = o->env->disk,

@@ -1,0 +1,204 @@
+#include "base/log_queue.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+enum item_kind { ITEM_LINE, ITEM_SINK, ITEM_REOPEN };
+
+struct item {
+    struct item *next;
+    enum item_kind kind;
+    struct log_line line;
+    struct log_sink *sink;
+    uint64_t dropped_after; /* lines that found the queue full while this item was its last */
+    uint8_t text[];
+};
+
+struct log_queue {
+    pthread_t thread;
+    struct log_sink *sink; /* the thread's */
+    pthread_mutex_t lock;  /* guards all below, and never covers I/O */
+    pthread_cond_t queued, drained;
+    struct item *first, *last; /* `first` stays in the list while it is being written */
+    size_t bytes;
+    uint64_t lost;
+    bool stopping;
+};
+
+static size_t size_of(const struct item *item)
+{
+    return sizeof *item + item->line.text.len;
+}
+
+/* ---- the thread ---- */
+
+/* Returns false if a line was lost. */
+static bool carry_out(struct log_queue *q, const struct item *item)
+{
+    switch (item->kind) {
+    case ITEM_LINE:
+        return q->sink->write(q->sink, &item->line);
+    case ITEM_SINK:
+        q->sink->close(q->sink);
+        q->sink = item->sink;
+        return true;
+    case ITEM_REOPEN:
+        return log_sink_reopen(q->sink, &item->line);
+    }
+    return false;
+}
+
+static void report_dropped(struct log_queue *q, const struct item *item)
+{
+    char text[96];
+    struct log_line note = item->line;
+    int n = snprintf(text, sizeof text, "The log was too slow: %llu lines were dropped",
+                     (unsigned long long)item->dropped_after);
+    note.level = LOG_WRN;
+    note.text = slice_make(text, (size_t)n);
+    q->sink->write(q->sink, &note);
+}
+
+static void *serve(void *ctx)
+{
+    struct log_queue *q = ctx;
+    pthread_mutex_lock(&q->lock);
+    while (q->first != NULL || !q->stopping) {
+        struct item *item = q->first;
+        if (item == NULL) {
+            pthread_cond_broadcast(&q->drained);
+            pthread_cond_wait(&q->queued, &q->lock);
+            continue;
+        }
+        pthread_mutex_unlock(&q->lock);
+        bool written = carry_out(q, item);
+        pthread_mutex_lock(&q->lock);
+        q->lost += !written;
+        q->first = item->next;
+        q->bytes -= size_of(item);
+        if (item->dropped_after > 0) {
+            pthread_mutex_unlock(&q->lock);
+            report_dropped(q, item);
+            pthread_mutex_lock(&q->lock);
+        }
+        free(item);
+    }
+    pthread_mutex_unlock(&q->lock);
+    return NULL;
+}
+
+/* ---- callers ---- */
+
+static struct item *item_new(enum item_kind kind, const struct log_line *line)
+{
+    struct item *item = calloc(1, sizeof *item + line->text.len);
+    if (item == NULL)
+        return NULL;
+    item->kind = kind;
+    item->line = *line;
+    item->line.text = slice_make(memcpy(item->text, slice_ptr(line->text), line->text.len), line->text.len);
+    return item;
+}
+
+/* NULL stands for a line for which there was no memory. An empty queue takes a line of any size. */
+static void push(struct log_queue *q, struct item *item)
+{
+    pthread_mutex_lock(&q->lock);
+    bool empty = q->first == NULL;
+    if (item == NULL || (item->kind == ITEM_LINE && !empty && q->bytes + size_of(item) > LOG_QUEUE_BYTES)) {
+        q->lost++;
+        if (!empty)
+            q->last->dropped_after++;
+        free(item);
+    } else {
+        *(empty ? &q->first : &q->last->next) = item;
+        q->last = item;
+        q->bytes += size_of(item);
+        if (empty)
+            pthread_cond_signal(&q->queued);
+    }
+    pthread_mutex_unlock(&q->lock);
+}
+
+void log_queue_line(struct log_queue *q, const struct log_line *line)
+{
+    push(q, item_new(ITEM_LINE, line));
+}
+
+bool log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now)
+{
+    struct item *item = item_new(ITEM_SINK, now);
+    if (item == NULL)
+        return false;
+    item->sink = sink;
+    push(q, item);
+    return true;
+}
+
+void log_queue_reopen(struct log_queue *q, const struct log_line *now)
+{
+    push(q, item_new(ITEM_REOPEN, now));
+}
+
+void log_queue_flush(struct log_queue *q, int ms)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    int64_t ns = until.tv_nsec + ms * INT64_C(1000000);
+    until.tv_sec += (time_t)(ns / 1000000000);
+    until.tv_nsec = (long)(ns % 1000000000);
+    pthread_mutex_lock(&q->lock);
+    while (q->first != NULL && pthread_cond_timedwait(&q->drained, &q->lock, &until) == 0)
+        continue;
+    pthread_mutex_unlock(&q->lock);
+}
+
+uint64_t log_queue_lost(struct log_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    uint64_t lost = q->lost;
+    pthread_mutex_unlock(&q->lock);
+    return lost;
+}
+
+/* ---- lifecycle ---- */
+
+static void destroy(struct log_queue *q)
+{
+    pthread_cond_destroy(&q->drained);
+    pthread_cond_destroy(&q->queued);
+    pthread_mutex_destroy(&q->lock);
+    free(q);
+}
+
+struct log_queue *log_queue_new(struct log_sink *sink)
+{
+    pthread_condattr_t monotonic;
+    struct log_queue *q = calloc(1, sizeof *q);
+    if (q == NULL)
+        return NULL;
+    q->sink = sink;
+    pthread_mutex_init(&q->lock, NULL);
+    pthread_cond_init(&q->queued, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&q->drained, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    if (pthread_create(&q->thread, NULL, serve, q) == 0)
+        return q;
+    destroy(q);
+    return NULL;
+}
+
+void log_queue_free(struct log_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    q->stopping = true;
+    pthread_cond_signal(&q->queued);
+    pthread_mutex_unlock(&q->lock);
+    pthread_join(q->thread, NULL);
+    q->sink->close(q->sink);
+    destroy(q);
+}

@@ -1,0 +1,41 @@
+#include "server/monitor/stall.h"
+
+#include "jetstream/node/view.h"
+#include "net/await.h"
+
+#include <stdlib.h>
+
+struct check {
+    struct ask *ask;
+    void (*running)(struct ask *a);
+    void (*stalled)(struct ask *a);
+};
+
+static void on_checked(void *ctx, bool stalled)
+{
+    const struct check c = *(struct check *)ctx;
+    free(ctx);
+    (stalled ? c.stalled : c.running)(c.ask);
+}
+
+void stall_check(struct ask *a, enum stall_scope scope, void (*running)(struct ask *a),
+                 void (*stalled)(struct ask *a))
+{
+    const struct js_node *node = a->monitor->jetstream;
+    struct check *c = node == NULL ? NULL : malloc(sizeof *c);
+    if (c == NULL) {
+        running(a);
+        return;
+    }
+    struct net_loop *api = js_view_home(node);
+    *c = (struct check){.ask = a, .running = running, .stalled = stalled};
+    if (scope == STALL_API_LOOP)
+        net_await(a->home, api, 1, on_checked, c);
+    else
+        net_await(a->home, api->group->loops, api->group->count, on_checked, c);
+}
+
+void stall_refuse(struct ask *a)
+{
+    ask_fail(a, a->home, 503, STALL_TEXT);
+}
