@@ -392,7 +392,7 @@ static void meet(struct leaf *f, const struct codec_info *info)
     l->peer.traces = info->proto >= LINK_TRACES;
     f->isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
     f->info_on_connect = info->info_on_connect;
-    memcpy(f->nonce, info->nonce.ptr, info->nonce.len < sizeof f->nonce ? info->nonce.len : sizeof f->nonce);
+    memcpy(f->nonce, slice_ptr(info->nonce), slice_first(info->nonce, sizeof f->nonce).len);
     keep(f->packs, sizeof f->packs, info->compression);
     if (!begin_tls(f, info))
         go_on(f);
