@@ -109,6 +109,8 @@ static const char *status_text(int status)
         return "Request Entity Too Large";
     case 431:
         return "Request Header Fields Too Large";
+    case 501:
+        return "Not Implemented";
     case 503:
         return "Service Unavailable";
     case 505:

@@ -48,6 +48,8 @@ static const struct row {
      {{{"contentions", "count"}, {"delay", "nanoseconds"}}, 2, {"contentions", "count"}, 1}},
 };
 
+static const char no_stacks[] = "Call stacks are not available in an embedded server";
+
 struct profilez {
     struct work work; /* first: the end of a recording */
     struct ask *ask;
@@ -220,6 +222,8 @@ void ask_profilez(struct ask *a)
         codec_out_put(&out, SLICE_LIT(" not found"));
         why[out.len] = '\0';
         refuse(a, 404, why);
+    } else if ((row->source == SOURCE_CPU || row->source == SOURCE_THREADS) && !stacks_available()) {
+        refuse(a, 501, no_stacks);
     } else if (row->source == SOURCE_CPU && a->form == MONITOR_JSON &&
                (o.duration <= 0 || o.duration > REQUEST_MAX)) {
         codec_duration_text(o.duration, span);
@@ -243,5 +247,8 @@ static void write_stacks(void *ctx)
 
 void ask_stacksz(struct ask *a)
 {
-    ask_end_in_job(a, a->home, write_stacks, a);
+    if (stacks_available())
+        ask_end_in_job(a, a->home, write_stacks, a);
+    else
+        refuse(a, 501, no_stacks);
 }

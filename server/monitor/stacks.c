@@ -121,6 +121,11 @@ static void time_thread(int tid)
     recording.timer_count++;
 }
 
+bool stacks_available(void)
+{
+    return true;
+}
+
 bool stacks_record(void)
 {
     if (!begin())

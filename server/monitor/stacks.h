@@ -25,6 +25,8 @@ struct stacks {
     size_t lost;  /* samples for which there was no room */
 };
 
+/* [any] Returns false in a process whose signals are not the server's, where no recording can begin. */
+bool stacks_available(void);
 /* [any] Begin to sample every thread that there is now. false: another recording runs, or there is no memory.
  */
 bool stacks_record(void);
