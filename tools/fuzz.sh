@@ -29,10 +29,12 @@ for src in fuzz/fuzz_${name:-*}.c; do
         "build/fuzz/fuzz/$target" -merge=1 -use_counters=0 "fuzz/corpus/$short" build/fuzz/small || failed=$((failed + 1))
         continue
     fi
-    dict=()
-    [ ! -f "fuzz/dict/$short.dict" ] || dict=("-dict=fuzz/dict/$short.dict")
+    own=()
+    [ ! -f "fuzz/dict/$short.dict" ] || own+=("-dict=fuzz/dict/$short.dict")
+    # With the features of a whole server, libFuzzer's entropic schedule takes two thirds of the time.
+    [ "$short" != world ] || own+=(-entropic=0)
     echo "==> $target for $seconds s" >&2
-    "build/fuzz/fuzz/$target" -max_total_time="$seconds" "${run_options[@]}" "${dict[@]}" \
+    "build/fuzz/fuzz/$target" -max_total_time="$seconds" "${run_options[@]}" "${own[@]}" \
         -artifact_prefix="build/fuzz/$short-" "build/fuzz/corpus/$short" "fuzz/corpus/$short" || failed=$((failed + 1))
 done
 echo "$((ran - failed)) passed, $failed failed"

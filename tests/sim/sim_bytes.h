@@ -4,6 +4,12 @@
 
 #include "sim/sim_server.h"
 
+/* Listens on a port of the clients' host, 10.0.1.1, and becomes the first connection that a server makes to
+ * it. Does not run the world. */
+struct sim_client *sim_peer_accept(struct sim_server *s, uint16_t port);
+/* Returns whether the connection exists now. Does not run the world. */
+bool sim_client_is_open(const struct sim_client *c);
+
 /* Queues bytes to be sent. */
 void sim_client_put(struct sim_client *c, slice bytes);
 /* Returns what the client has received and not consumed; valid until the world runs again. */

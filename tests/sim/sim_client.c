@@ -13,12 +13,13 @@ struct sim_client {
     struct sim_server *server;
     uint16_t port;
     struct env_pipe *pipe;
+    struct env_listener *listener; /* until a server has connected to it */
     char *out;
     size_t out_len, out_at, out_cap;
     char *in; /* NUL-terminated */
     size_t in_len, in_at, in_cap;
     char *before; /* the last result of expect */
-    bool paused, closed, want_close, fresh;
+    bool paused, closed, want_close, fresh, accepts;
 };
 
 /* ---- the loop of all clients ---- */
@@ -81,14 +82,37 @@ static void on_writable(void *ctx)
 
 static const struct env_pipe_handler pipe_handler = {.readable = on_readable, .writable = on_writable};
 
+static void stop_listening(struct sim_client *c)
+{
+    if (c->listener != NULL)
+        env_listener_close(c->listener);
+    c->listener = NULL;
+}
+
+static void on_acceptable(void *ctx)
+{
+    struct sim_client *c = ctx;
+    if (env_accept(c->listener, &c->pipe) < 0)
+        return;
+    stop_listening(c);
+    if (env_pipe_attach(c->pipe, c->server->town->loop, &pipe_handler, c) < 0)
+        sim_die("cannot accept");
+    set_want(c);
+}
+
 static void begin(struct sim_client *c)
 {
     struct env_addr a = {.len = sizeof(struct sockaddr_in)};
     struct sockaddr_in *in = (struct sockaddr_in *)&a.sa;
     in->sin_family = AF_INET;
     in->sin_port = htons(c->port);
-    in->sin_addr.s_addr = htonl(0x0a000001 + c->server->number);
     c->fresh = false;
+    if (c->accepts) {
+        if (env_listen(c->server->town->loop, &a, 1, on_acceptable, c, &c->listener) < 0)
+            sim_die("cannot listen on port %u", c->port);
+        return;
+    }
+    in->sin_addr.s_addr = htonl(0x0a000001 + c->server->number);
     if (env_connect(sim_env_base(c->server->town->client_env), &a, &c->pipe) < 0 ||
         env_pipe_attach(c->pipe, c->server->town->loop, &pipe_handler, c) < 0)
         sim_die("cannot connect");
@@ -101,6 +125,8 @@ static void on_wake(void *ctx)
         struct sim_client *c = t->clients[i];
         if (c->fresh)
             begin(c);
+        if (c->want_close)
+            stop_listening(c);
         if (c->pipe == NULL)
             continue;
         if (c->want_close) {
@@ -123,6 +149,7 @@ static void on_stop(void *ctx)
 {
     struct town *t = ctx;
     for (unsigned i = 0; i < t->client_count; i++) {
+        stop_listening(t->clients[i]);
         if (t->clients[i]->pipe != NULL)
             env_pipe_close(t->clients[i]->pipe, false);
         t->clients[i]->pipe = NULL;
@@ -171,6 +198,13 @@ struct sim_client *sim_peer_new(struct sim_server *s, uint16_t port)
     return c;
 }
 
+struct sim_client *sim_peer_accept(struct sim_server *s, uint16_t port)
+{
+    struct sim_client *c = sim_peer_new(s, port);
+    c->accepts = true;
+    return c;
+}
+
 struct sim_client *sim_client_new(struct sim_server *s, bool hello)
 {
     struct sim_client *c = sim_peer_new(s, SIM_CLIENT_PORT);
@@ -183,18 +217,24 @@ struct sim_client *sim_client_new(struct sim_server *s, bool hello)
     return c;
 }
 
+/* Makes room for `len` more bytes of output and a NUL. */
+static void reserve(struct sim_client *c, size_t len)
+{
+    if (c->out_len + len + 1 <= c->out_cap)
+        return;
+    c->out_cap = 2 * (c->out_len + len + 1);
+    c->out = realloc(c->out, c->out_cap);
+    if (c->out == NULL)
+        sim_die("out of memory");
+}
+
 void sim_client_send(struct sim_client *c, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
     int n = vsnprintf(NULL, 0, fmt, args);
     va_end(args);
-    if (c->out_len + (size_t)n + 1 > c->out_cap) {
-        c->out_cap = 2 * (c->out_len + (size_t)n + 1);
-        c->out = realloc(c->out, c->out_cap);
-        if (c->out == NULL)
-            sim_die("out of memory");
-    }
+    reserve(c, (size_t)n);
     va_start(args, fmt);
     vsnprintf(c->out + c->out_len, (size_t)n + 1, fmt, args);
     va_end(args);
@@ -204,13 +244,22 @@ void sim_client_send(struct sim_client *c, const char *fmt, ...)
 
 void sim_client_put(struct sim_client *c, slice bytes)
 {
-    for (size_t i = 0; i < bytes.len; i++)
-        sim_client_send(c, "%c", bytes.ptr[i]);
+    if (bytes.len == 0)
+        return;
+    reserve(c, bytes.len);
+    memcpy(c->out + c->out_len, bytes.ptr, bytes.len);
+    c->out_len += bytes.len;
+    env_loop_wake(c->server->town->loop);
 }
 
 slice sim_client_received(const struct sim_client *c)
 {
     return c->in == NULL ? SLICE_EMPTY : slice_make(c->in + c->in_at, c->in_len - c->in_at);
+}
+
+bool sim_client_is_open(const struct sim_client *c)
+{
+    return c->pipe != NULL;
 }
 
 bool sim_client_is_closed(const struct sim_client *c)

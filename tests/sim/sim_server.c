@@ -304,7 +304,9 @@ void sim_server_log(struct sim_server *s, FILE *f)
 bool sim_server_reload(struct sim_server *s, const char *config)
 {
     char err[SETTINGS_ERROR_MAX];
-    return server_reload(sim_server_core(s), load(config), err);
+    bool reloaded = server_reload(sim_server_core(s), load(config), err);
+    log_to_fn(s->log, take_log, s); /* New log options have opened stderr. */
+    return reloaded;
 }
 
 void sim_server_run(struct sim_server *s, int64_t ns)
