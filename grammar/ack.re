@@ -1,7 +1,7 @@
 /* ack.re: what an acknowledgement begins with. */
 #include "codec/text_lex.h"
 
-enum codec_ack_kind ack_lex(slice *text)
+enum codec_ack_kind codec_ack_lex(slice *text)
 {
     const uint8_t *cur = text->len == 0 ? (const uint8_t *)"" : text->ptr, *end = cur + text->len, *mark = cur;
     enum codec_ack_kind kind;

@@ -1,7 +1,7 @@
 /* duration.re: the terms of a duration (Go's time.ParseDuration) and the suffixes of sizes. */
 #include "codec/text_lex.h"
 
-enum duration_term duration_lex(slice *text, slice *number, slice *unit)
+enum duration_term codec_duration_lex(slice *text, slice *number, slice *unit)
 {
     const uint8_t *cur = text->len == 0 ? (const uint8_t *)"" : text->ptr, *end = cur + text->len, *mark = cur, *begin = cur, *name;
     enum duration_term term;
@@ -50,7 +50,7 @@ done:
     return term;
 }
 
-int64_t size_suffix_lex(slice text)
+int64_t codec_size_suffix_lex(slice text)
 {
     const uint8_t *cur = text.len == 0 ? (const uint8_t *)"" : text.ptr, *end = cur + text.len, *mark = cur;
     int64_t factor = 0;

@@ -71,7 +71,7 @@
 
 %% write data;
 
-enum http_line http_line_scan(struct codec_http *ps, enum http_part part, slice in)
+enum http_line codec_http_line_scan(struct codec_http *ps, enum http_part part, slice in)
 {
     static const int starts[] = {
         [HTTP_PART_REQUEST] = http_en_request, [HTTP_PART_RESPONSE] = http_en_response,

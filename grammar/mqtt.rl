@@ -73,7 +73,7 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
     if (left.len < n)
         return CODEC_MQTT_TRUNCATED;
     *out = slice_first(left, n);
-    enum codec_mqtt_error error = mqtt_properties_check(*out, where, &id, &r->at);
+    enum codec_mqtt_error error = codec_mqtt_properties_check(*out, where, &id, &r->at);
     r->at += (size_t)(left.ptr - r->body.ptr);
     r->in_property = error != CODEC_MQTT_OK;
     r->fault.value = id;
@@ -287,7 +287,7 @@ static int start_of(const struct codec_mqtt_event *e)
     return starts[e->type][v5];
 }
 
-enum codec_mqtt_error mqtt_body_read(struct mqtt_reader *r, slice body)
+enum codec_mqtt_error codec_mqtt_body_read(struct mqtt_reader *r, slice body)
 {
     const uint8_t *p = body.ptr, *pe = p + body.len, *eof = pe, *list = NULL;
     struct codec_mqtt_event *e = r->event;

@@ -58,7 +58,7 @@
 
 %% write data noerror nofinal noentry;
 
-size_t mqtt_property_read(slice bytes, struct codec_mqtt_property *q, enum codec_mqtt_error *error)
+size_t codec_mqtt_property_read(slice bytes, struct codec_mqtt_property *q, enum codec_mqtt_error *error)
 {
     *q = (struct codec_mqtt_property){.id = 0};
     *error = CODEC_MQTT_TRUNCATED;

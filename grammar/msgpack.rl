@@ -54,7 +54,7 @@
 
 %% write data noerror nofinal noentry;
 
-size_t msgpack_head_read(slice in, struct msgpack_head *head)
+size_t codec_msgpack_head_read(slice in, struct msgpack_head *head)
 {
     *head = (struct msgpack_head){MSGPACK_NIL, 0};
     if (in.len == 0)

@@ -26,7 +26,7 @@
 
 %% write data noerror nofinal noentry;
 
-size_t proxy_line_scan(struct codec_proxy *ps, const uint8_t *line, size_t len)
+size_t codec_proxy_line_scan(struct codec_proxy *ps, const uint8_t *line, size_t len)
 {
     const uint8_t *p = line + ps->seen, *pe = line + len;
     size_t length = 0;
@@ -70,7 +70,7 @@ size_t proxy_line_scan(struct codec_proxy *ps, const uint8_t *line, size_t len)
 
 %% write data noerror nofinal noentry;
 
-enum codec_proxy_error proxy_head_read(const uint8_t head[CODEC_PROXY_V2_HEAD_LEN], struct codec_proxy_event *e,
+enum codec_proxy_error codec_proxy_head_read(const uint8_t head[CODEC_PROXY_V2_HEAD_LEN], struct codec_proxy_event *e,
                                        uint16_t *length, uint64_t *at)
 {
     const uint8_t *p = head, *pe = head + CODEC_PROXY_V2_HEAD_LEN, *eof = NULL; /* never at its end in error */

@@ -2,7 +2,7 @@
  * letter case, floats, null) is PULL_OTHER: the JSON reader takes over. */
 #include "codec/text_lex.h"
 
-enum pull_token pull_lex(slice *text, slice *value)
+enum pull_token codec_pull_lex(slice *text, slice *value)
 {
     const uint8_t *cur = text->len == 0 ? (const uint8_t *)"" : text->ptr, *end = cur + text->len, *mark = cur, *begin;
     enum pull_token token;

@@ -63,7 +63,7 @@
 
 %% write data noerror nofinal;
 
-void raft_msg_read(enum raft_part part, const uint8_t *p, struct codec_raft_event *e)
+void codec_raft_msg_read(enum raft_part part, const uint8_t *p, struct codec_raft_event *e)
 {
     static const struct {
         int start;
@@ -98,7 +98,7 @@ void raft_msg_read(enum raft_part part, const uint8_t *p, struct codec_raft_even
 
 %% write data noerror nofinal noentry;
 
-size_t raft_lterm_read(const uint8_t *begin, size_t n, uint64_t *lterm)
+size_t codec_raft_lterm_read(const uint8_t *begin, size_t n, uint64_t *lterm)
 {
     const uint8_t *p = begin, *pe = begin + n;
     uint64_t value = 0;

@@ -4,7 +4,7 @@
  *     byte 1   MASK length(7); 126: 2 bytes of length follow, 127: 8 bytes
  *     then     4 bytes of mask when MASK is set
  *
- * What the first two bytes may be depends on the frames before: ws_judge in ws.c. */
+ * What the first two bytes may be depends on the frames before: codec_ws_judge in ws.c. */
 #include <codec/bytes.h>
 #include <codec/ws_head.h>
 
@@ -21,7 +21,7 @@
     }
     action second {
         f->length = *p & 0x7f;
-        error = ws_judge(ps, *p & 0x80, f->length);
+        error = codec_ws_judge(ps, *p & 0x80, f->length);
         if (error != CODEC_WS_OK)
             fbreak;
     }
@@ -45,7 +45,7 @@
 
 %% write data noerror nofinal;
 
-enum codec_ws_error ws_head_scan(struct codec_ws *ps, const uint8_t *head, size_t len, bool *complete)
+enum codec_ws_error codec_ws_head_scan(struct codec_ws *ps, const uint8_t *head, size_t len, bool *complete)
 {
     const uint8_t *p = head + ps->seen, *pe = head + len;
     struct codec_ws_event *f = &ps->frame;

@@ -19,7 +19,7 @@ static slice trim(slice s)
 
 struct codec_ack codec_ack_read(slice payload)
 {
-    enum codec_ack_kind kind = ack_lex(&payload);
+    enum codec_ack_kind kind = codec_ack_lex(&payload);
     return (struct codec_ack){kind, kind == CODEC_ACK_UNKNOWN ? payload : trim(payload)};
 }
 

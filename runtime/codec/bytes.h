@@ -5,7 +5,6 @@
 
 #include <midge/slice.h>
 #include <stdint.h>
-#include <string.h>
 
 static inline uint16_t bytes_u16be(const uint8_t *p)
 {
@@ -68,6 +67,19 @@ static inline void bytes_copy(uint8_t *to, const uint8_t *from, size_t n)
         to[n - 1] = from[n - 1];
         to[0] = from[0];
     }
+}
+
+/* Compares two texts without regard to the case of ASCII letters. No locale affects it. */
+static inline bool bytes_equal_folded(slice a, slice b)
+{
+    if (a.len != b.len)
+        return false;
+    for (size_t i = 0; i < a.len; i++) {
+        unsigned lower = a.ptr[i] | 0x20u;
+        if (a.ptr[i] != b.ptr[i] && (lower != (b.ptr[i] | 0x20u) || lower < 'a' || lower > 'z'))
+            return false;
+    }
+    return true;
 }
 
 /* A copy at *at, which goes on behind it: how several texts get into one piece of memory. */

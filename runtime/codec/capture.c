@@ -1,4 +1,6 @@
 /* capture.c: recorded sessions, read and written as values (value.h). */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* It needs wire.c. */
 #include <stdalign.h>
 #include <midge/capture.h>
 
@@ -135,3 +137,5 @@ const char *codec_capture_error_text(int kind)
     }
     return "unknown error";
 }
+
+#endif

@@ -1,6 +1,6 @@
 /* duration.c: Go's durations. The terms are found by grammar/duration.re; here is the arithmetic, whose
  * limits and rounding are Go's: whole parts in 64-bit integers, fractions cut to nanoseconds. */
-#include <stdio.h>
+#include "codec/sink.h"
 #include "codec/text_lex.h"
 #include <midge/quote.h>
 
@@ -68,7 +68,7 @@ enum codec_duration_error codec_duration_read(slice text, int64_t *ns, slice *un
     uint64_t sum = 0;
     for (;;) {
         slice number, name;
-        enum duration_term term = duration_lex(&text, &number, &name);
+        enum duration_term term = codec_duration_lex(&text, &number, &name);
         switch (term) {
         case DURATION_END:
             if (sum == TOP && !negative)
@@ -116,15 +116,18 @@ static size_t put_decimal(char *p, uint64_t value, unsigned digits, const char *
     uint64_t power = 1;
     for (unsigned i = 0; i < digits; i++)
         power *= 10;
-    int n = sprintf(p, "%llu", (unsigned long long)(value / power));
+    struct sink s = {(uint8_t *)p, 0};
+    sink_number(&s, value / power);
     uint64_t fraction = value % power;
-    if (fraction != 0) {
-        for (; fraction % 10 == 0; digits--)
-            fraction /= 10;
-        n += sprintf(p + n, ".%0*llu", (int)digits, (unsigned long long)fraction);
+    if (fraction != 0)
+        sink_byte(&s, '.');
+    for (; fraction != 0; fraction %= power) {
+        power /= 10;
+        sink_byte(&s, (uint8_t)('0' + fraction / power));
     }
-    n += sprintf(p + n, "%s", unit);
-    return (size_t)n;
+    sink_put(&s, slice_str(unit));
+    p[s.len] = '\0';
+    return s.len;
 }
 
 size_t codec_duration_text(int64_t ns, char buf[CODEC_DURATION_TEXT])
@@ -134,7 +137,7 @@ size_t codec_duration_text(int64_t ns, char buf[CODEC_DURATION_TEXT])
     if (ns < 0)
         *p++ = '-';
     if (v == 0) {
-        p += sprintf(p, "0s");
+        p += put_decimal(p, 0, 0, "s");
     } else if (v < 1000) {
         p += put_decimal(p, v, 0, "ns");
     } else if (v < 1000000) {
@@ -144,9 +147,9 @@ size_t codec_duration_text(int64_t ns, char buf[CODEC_DURATION_TEXT])
     } else {
         uint64_t hours = v / unit_ns[DURATION_H], minutes = v / unit_ns[DURATION_M] % 60;
         if (hours > 0)
-            p += sprintf(p, "%lluh", (unsigned long long)hours);
+            p += put_decimal(p, hours, 0, "h");
         if (hours > 0 || minutes > 0)
-            p += sprintf(p, "%llum", (unsigned long long)minutes);
+            p += put_decimal(p, minutes, 0, "m");
         p += put_decimal(p, v % unit_ns[DURATION_M], 9, "s");
     }
     return (size_t)(p - buf);
@@ -158,7 +161,7 @@ bool codec_size_read(slice text, int64_t *bytes)
     while (digits < text.len && text.ptr[digits] >= '0' && text.ptr[digits] <= '9')
         digits++;
     uint64_t value;
-    int64_t factor = size_suffix_lex(slice_from(text, digits));
+    int64_t factor = codec_size_suffix_lex(slice_from(text, digits));
     if (digits == 0 || factor == 0 || !read_whole(slice_first(text, digits), &value) ||
         value > (uint64_t)(INT64_MAX / factor))
         return false;

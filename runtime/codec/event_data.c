@@ -1,10 +1,12 @@
 /* event_data.c: walks the tables of event_shape.c, from events to objects and back. */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
 #include <stdalign.h>
 #include "codec/event_shape.h"
 
 #define MEMBERS_MAX 32 /* the longest table with all that its parts add */
 
-void maker_add(struct maker *m, const char *key, struct codec_value value)
+void codec_maker_add(struct maker *m, const char *key, struct codec_value value)
 {
     if (m->count < m->cap)
         m->members[m->count++] = (struct codec_member){slice_str(key), value};
@@ -12,7 +14,7 @@ void maker_add(struct maker *m, const char *key, struct codec_value value)
         m->arena->used = m->arena->cap + 1; /* told as an arena that is full */
 }
 
-struct codec_out maker_out(struct codec_arena *arena, size_t size)
+struct codec_out codec_maker_out(struct codec_arena *arena, size_t size)
 {
     uint8_t *block = codec_arena_take(arena, size, 1);
     return codec_out_on(block, block == NULL ? 0 : size);
@@ -57,39 +59,39 @@ static void field_to(const struct codec_event *e, const struct field *f, struct 
     case FIELD_TEXT: {
         slice text = *(const slice *)at;
         if (is_there(e, f, text.len > 0))
-            maker_add(m, f->key, codec_value_text(text));
+            codec_maker_add(m, f->key, codec_value_text(text));
         break;
     }
     case FIELD_NUMBER: {
         uint64_t number = load(at, f->size);
         if (is_there(e, f, number != 0))
-            maker_add(m, f->key, codec_value_number(number));
+            codec_maker_add(m, f->key, codec_value_number(number));
         break;
     }
     case FIELD_BOOL:
         if (*(const bool *)at)
-            maker_add(m, f->key, codec_value_bool(true));
+            codec_maker_add(m, f->key, codec_value_bool(true));
         break;
     case FIELD_ID:
-        maker_add(m, f->key, codec_value_text(slice_make(at, 8)));
+        codec_maker_add(m, f->key, codec_value_text(slice_make(at, 8)));
         break;
     default:
-        part_to(e, f, m);
+        codec_part_to(e, f, m);
         break;
     }
 }
 
 bool codec_event_to_value(const struct codec_event *e, struct codec_arena *arena, struct codec_value *value)
 {
-    const struct shape *shape = shape_of_event(e);
+    const struct shape *shape = codec_shape_of_event(e);
     struct maker m = {.arena = arena, .cap = MEMBERS_MAX};
     m.members = codec_arena_take(arena, sizeof(*m.members) * MEMBERS_MAX, alignof(struct codec_member));
     if (shape == NULL || m.members == NULL)
         return false;
-    maker_add(&m, "event", codec_value_text(slice_str(codec_event_name(e))));
-    maker_add(&m, "offset", codec_value_number(e->offset));
+    codec_maker_add(&m, "event", codec_value_text(slice_str(codec_event_name(e))));
+    codec_maker_add(&m, "offset", codec_value_number(e->offset));
     if (e->protocol == CODEC_MQTT && e->mqtt.version == 5 && e->mqtt.type != CODEC_MQTT_CONNECT)
-        maker_add(&m, "version", codec_value_number(5));
+        codec_maker_add(&m, "version", codec_value_number(5));
     for (size_t i = 0; i < shape->count; i++)
         field_to(e, &shape->fields[i], &m);
     *value = (struct codec_value){.type = CODEC_VALUE_OBJECT};
@@ -101,7 +103,7 @@ bool codec_event_to_value(const struct codec_event *e, struct codec_arena *arena
 /* --------------------------------------------------------------------------------------------- from an
  * object */
 
-bool text_from(const struct codec_value *object, const char *key, slice *text)
+bool codec_text_from(const struct codec_value *object, const char *key, slice *text)
 {
     const struct codec_value *v = codec_value_get(object, key);
     if (v == NULL)
@@ -110,7 +112,7 @@ bool text_from(const struct codec_value *object, const char *key, slice *text)
     return v->type == CODEC_VALUE_TEXT;
 }
 
-bool number_from(const struct codec_value *object, const char *key, uint64_t max, uint64_t *number)
+bool codec_number_from(const struct codec_value *object, const char *key, uint64_t max, uint64_t *number)
 {
     const struct codec_value *v = codec_value_get(object, key);
     if (v == NULL)
@@ -140,10 +142,10 @@ static bool field_from(const struct codec_value *object, const struct field *f, 
         *(bool *)field_at(e, f->has) = true;
     switch (f->type) {
     case FIELD_TEXT:
-        return text_from(object, f->key, at) && (v != NULL || !f->always);
+        return codec_text_from(object, f->key, at) && (v != NULL || !f->always);
     case FIELD_NUMBER: {
         uint64_t number = 0, max = f->size == 8 ? UINT64_MAX : (UINT64_C(1) << (8 * f->size)) - 1;
-        if (!number_from(object, f->key, max, &number))
+        if (!codec_number_from(object, f->key, max, &number))
             return false;
         store(at, f->size, number);
         return true;
@@ -157,13 +159,13 @@ static bool field_from(const struct codec_value *object, const struct field *f, 
         return true;
     case FIELD_ID: {
         slice id = SLICE_EMPTY;
-        if (!text_from(object, f->key, &id) || id.len != 8)
+        if (!codec_text_from(object, f->key, &id) || id.len != 8)
             return false;
         memcpy(at, id.ptr, 8);
         return true;
     }
     default:
-        return part_from(object, f, e, arena);
+        return codec_part_from(object, f, e, arena);
     }
 }
 
@@ -175,15 +177,15 @@ bool codec_event_from_value(const struct codec_value *object, enum codec_protoco
     uint64_t version = 4;
     *e = (struct codec_event){.protocol = protocol, .direction = direction};
     *why = "event";
-    if (!text_from(object, "event", &name))
+    if (!codec_text_from(object, "event", &name))
         return false;
-    const struct shape *shape = shape_of_name(name, e);
+    const struct shape *shape = codec_shape_of_name(name, e);
     if (shape == NULL)
         return false;
-    if (*why = "offset", !number_from(object, "offset", UINT64_MAX, &e->offset))
+    if (*why = "offset", !codec_number_from(object, "offset", UINT64_MAX, &e->offset))
         return false;
     if (protocol == CODEC_MQTT) {
-        if (*why = "version", !number_from(object, "version", 5, &version))
+        if (*why = "version", !codec_number_from(object, "version", 5, &version))
             return false;
         e->mqtt.version = (uint8_t)version;
     }
@@ -195,3 +197,5 @@ bool codec_event_from_value(const struct codec_value *object, enum codec_protoco
     *why = "";
     return codec_arena_ok(arena);
 }
+
+#endif

@@ -1,6 +1,8 @@
 /* event_parts.c: the members of events that are more than a scalar. Each has a function that makes the member
  * and one that reads it. Arrays are sized before they are made; arena space that runs out is told by the
  * arena. */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
 #include <arpa/inet.h>
 #include <stdalign.h>
 #include <stdio.h>
@@ -50,15 +52,16 @@ static bool is_json(slice text)
 static void json_to(slice text, struct maker *m)
 {
     if (!is_json(text)) {
-        maker_add(m, "text", codec_value_text(text));
+        codec_maker_add(m, "text", codec_value_text(text));
         return;
     }
     size_t end = text.len;
     while (text.ptr[end - 1] != '}')
         end--;
-    maker_add(m, "json", (struct codec_value){.type = CODEC_VALUE_JSON, .text = slice_first(text, end)});
+    codec_maker_add(m, "json",
+                    (struct codec_value){.type = CODEC_VALUE_JSON, .text = slice_first(text, end)});
     if (end < text.len)
-        maker_add(m, "tail", codec_value_text(slice_from(text, end)));
+        codec_maker_add(m, "tail", codec_value_text(slice_from(text, end)));
 }
 
 static bool json_from(const struct codec_value *object, slice *text, struct codec_arena *arena)
@@ -66,10 +69,10 @@ static bool json_from(const struct codec_value *object, slice *text, struct code
     const struct codec_value *json = codec_value_get(object, "json");
     slice tail = SLICE_EMPTY;
     if (json == NULL)
-        return codec_value_get(object, "text") != NULL && text_from(object, "text", text);
-    if (json->type != CODEC_VALUE_JSON || !text_from(object, "tail", &tail))
+        return codec_value_get(object, "text") != NULL && codec_text_from(object, "text", text);
+    if (json->type != CODEC_VALUE_JSON || !codec_text_from(object, "tail", &tail))
         return false;
-    struct codec_out out = maker_out(arena, json->text.len + tail.len);
+    struct codec_out out = codec_maker_out(arena, json->text.len + tail.len);
     codec_out_put(&out, json->text);
     codec_out_put(&out, tail);
     *text = codec_out_slice(&out);
@@ -92,7 +95,7 @@ static void queues_to(const char *key, slice queues, size_t count, struct maker 
     slice queue;
     for (size_t i = 0; i < v.array.count && codec_fabric_queue_next(&queues, &queue); i++)
         v.array.items[i] = codec_value_text(queue);
-    maker_add(m, key, v);
+    codec_maker_add(m, key, v);
 }
 
 static bool queues_from(const struct codec_value *v, slice *queues, size_t *count, struct codec_arena *arena)
@@ -107,7 +110,7 @@ static bool queues_from(const struct codec_value *v, slice *queues, size_t *coun
             return false;
         size += v->array.items[i].text.len + 1;
     }
-    struct codec_out out = maker_out(arena, size);
+    struct codec_out out = codec_maker_out(arena, size);
     for (size_t i = 0; i < v->array.count; i++) {
         codec_out_put(&out, v->array.items[i].text);
         codec_out_byte(&out, ' ');
@@ -120,9 +123,9 @@ static bool queues_from(const struct codec_value *v, slice *queues, size_t *coun
 static void max_to(const struct codec_client_unsub *u, struct maker *m)
 {
     if (u->has_max)
-        maker_add(m, "max", codec_value_number(u->max));
+        codec_maker_add(m, "max", codec_value_number(u->max));
     else if (u->max_text.len > 0)
-        maker_add(m, "max", codec_value_text(u->max_text));
+        codec_maker_add(m, "max", codec_value_text(u->max_text));
 }
 
 static bool max_from(const struct codec_value *v, struct codec_client_unsub *u)
@@ -220,7 +223,7 @@ static bool gives_back(slice block, const struct codec_value *headers, unsigned 
                        struct codec_arena *arena)
 {
     struct codec_arena probe = *arena; /* the copy is thrown away */
-    struct codec_out out = maker_out(&probe, block.len + 1);
+    struct codec_out out = codec_maker_out(&probe, block.len + 1);
     write_headers(&out, headers, status, text);
     return out.len == block.len && codec_out_ok(&out) && memcmp(out.ptr, block.ptr, block.len) == 0;
 }
@@ -244,13 +247,13 @@ static void headers_to(slice block, struct maker *m)
     bool whole = count_headers(block, &fields) && fields <= HEADERS_MAX &&
                  headers_object(block, fields, &headers, &status, &text, m->arena) && names_fit(&headers);
     if (whole && status != 0)
-        maker_add(m, "status", codec_value_number(status));
+        codec_maker_add(m, "status", codec_value_number(status));
     if (whole && text.len > 0)
-        maker_add(m, "description", codec_value_text(text));
+        codec_maker_add(m, "description", codec_value_text(text));
     if (whole)
-        maker_add(m, "headers", headers);
+        codec_maker_add(m, "headers", headers);
     if (!whole || !gives_back(block, &headers, status, text, m->arena))
-        maker_add(m, "headers_raw", codec_value_text(block));
+        codec_maker_add(m, "headers_raw", codec_value_text(block));
 }
 
 static void body_to(const struct codec_event *e, const struct field *f, struct maker *m)
@@ -259,12 +262,12 @@ static void body_to(const struct codec_event *e, const struct field *f, struct m
     uint32_t hdr = f->extra == 0 ? 0 : *(const uint32_t *)field_at(e, f->extra);
     if (!*(const bool *)field_at(e, f->has)) {
         if (hdr > 0)
-            maker_add(m, "header_size", codec_value_number(hdr));
+            codec_maker_add(m, "header_size", codec_value_number(hdr));
         return;
     }
     if (hdr > 0)
         headers_to(slice_first(payload, hdr), m);
-    maker_add(m, "payload", codec_value_text(slice_from(payload, hdr)));
+    codec_maker_add(m, "payload", codec_value_text(slice_from(payload, hdr)));
 }
 
 static bool headers_valid(const struct codec_value *headers)
@@ -293,9 +296,9 @@ static bool body_from(const struct codec_value *object, const struct field *f, s
     slice raw = SLICE_EMPTY, text = SLICE_EMPTY, payload = SLICE_EMPTY;
     uint64_t status = 0, hdr_size = 0;
     uint32_t *hdr = f->extra == 0 ? NULL : field_at(e, f->extra);
-    if (!text_from(object, "headers_raw", &raw) || !text_from(object, "description", &text) ||
-        !text_from(object, "payload", &payload) || !number_from(object, "status", 999, &status) ||
-        !number_from(object, "header_size", UINT32_MAX, &hdr_size) || !headers_valid(headers))
+    if (!codec_text_from(object, "headers_raw", &raw) || !codec_text_from(object, "description", &text) ||
+        !codec_text_from(object, "payload", &payload) || !codec_number_from(object, "status", 999, &status) ||
+        !codec_number_from(object, "header_size", UINT32_MAX, &hdr_size) || !headers_valid(headers))
         return false;
     if (codec_value_get(object, "payload") == NULL) { /* the payload comes apart */
         if (hdr != NULL)
@@ -307,7 +310,7 @@ static bool body_from(const struct codec_value *object, const struct field *f, s
     if (raw.len == 0 && has_headers)
         write_headers(&count, headers, (unsigned)status, text);
     size_t block = raw.len > 0 ? raw.len : count.len;
-    struct codec_out out = maker_out(arena, block + payload.len);
+    struct codec_out out = codec_maker_out(arena, block + payload.len);
     if (raw.len > 0)
         codec_out_put(&out, raw);
     else if (has_headers)
@@ -406,7 +409,7 @@ static uint8_t property_id(slice name)
 static bool write_property(struct codec_out *out, uint8_t id, const struct codec_value *v)
 {
     struct codec_mqtt_property q = {.id = id};
-    switch (mqtt_property_value(id)) {
+    switch (codec_mqtt_property_value(id)) {
     case CODEC_MQTT_STRING:
     case CODEC_MQTT_BINARY:
         q.text = v->text;
@@ -448,12 +451,12 @@ static void properties_to(const char *key, slice properties, struct maker *m)
         return;
     struct codec_value object = properties_object(properties, m->arena);
     struct codec_arena probe = *m->arena;
-    struct codec_out out = maker_out(&probe, properties.len + 1);
-    maker_add(m, key, object);
+    struct codec_out out = codec_maker_out(&probe, properties.len + 1);
+    codec_maker_add(m, key, object);
     write_properties(&out, &object);
     if (!codec_out_ok(&out) || !slice_eq(codec_out_slice(&out), properties)) {
         bool will = strcmp(key, "will_properties") == 0;
-        maker_add(m, will ? "will_properties_raw" : "properties_raw", codec_value_text(properties));
+        codec_maker_add(m, will ? "will_properties_raw" : "properties_raw", codec_value_text(properties));
     }
 }
 
@@ -462,14 +465,14 @@ static bool properties_from(const struct codec_value *object, const char *key, s
 {
     bool will = strcmp(key, "will_properties") == 0;
     const struct codec_value *v = codec_value_get(object, key);
-    if (!text_from(object, will ? "will_properties_raw" : "properties_raw", properties))
+    if (!codec_text_from(object, will ? "will_properties_raw" : "properties_raw", properties))
         return false;
     if (v == NULL || properties->len > 0)
         return true;
     struct codec_out count = codec_out_on(NULL, 0);
     if (!write_properties(&count, v))
         return false;
-    struct codec_out out = maker_out(arena, count.len);
+    struct codec_out out = codec_maker_out(arena, count.len);
     write_properties(&out, v);
     *properties = codec_out_slice(&out);
     return codec_out_ok(&out);
@@ -488,19 +491,19 @@ static void filters_to(const struct codec_mqtt_filters *filters, bool with_optio
         struct maker one = {.arena = m->arena, .cap = 5};
         one.members = codec_arena_take(m->arena, 5 * sizeof(*one.members), alignof(struct codec_member));
         one.cap = one.members == NULL ? 0 : 5;
-        maker_add(&one, "filter", codec_value_text(f.filter));
-        maker_add(&one, "qos", codec_value_number(f.qos));
+        codec_maker_add(&one, "filter", codec_value_text(f.filter));
+        codec_maker_add(&one, "qos", codec_value_number(f.qos));
         if (f.no_local)
-            maker_add(&one, "no_local", codec_value_bool(true));
+            codec_maker_add(&one, "no_local", codec_value_bool(true));
         if (f.retain_as_published)
-            maker_add(&one, "retain_as_published", codec_value_bool(true));
+            codec_maker_add(&one, "retain_as_published", codec_value_bool(true));
         if (f.retain_handling != 0)
-            maker_add(&one, "retain_handling", codec_value_number(f.retain_handling));
+            codec_maker_add(&one, "retain_handling", codec_value_number(f.retain_handling));
         list.array.items[i] = (struct codec_value){.type = CODEC_VALUE_OBJECT};
         list.array.items[i].object.items = one.members;
         list.array.items[i].object.count = one.count;
     }
-    maker_add(m, "filters", list);
+    codec_maker_add(m, "filters", list);
 }
 
 static bool bool_from(const struct codec_value *object, const char *key, bool *b)
@@ -517,8 +520,8 @@ static bool filter_from(const struct codec_value *v, bool with_options, struct c
     if (!with_options)
         return f->filter = v->text, v->type == CODEC_VALUE_TEXT;
     if (v->type != CODEC_VALUE_OBJECT || codec_value_get(v, "filter") == NULL ||
-        !text_from(v, "filter", &f->filter) || !number_from(v, "qos", 2, &qos) ||
-        !number_from(v, "retain_handling", 2, &handling) || !bool_from(v, "no_local", &f->no_local) ||
+        !codec_text_from(v, "filter", &f->filter) || !codec_number_from(v, "qos", 2, &qos) ||
+        !codec_number_from(v, "retain_handling", 2, &handling) || !bool_from(v, "no_local", &f->no_local) ||
         !bool_from(v, "retain_as_published", &f->retain_as_published))
         return false;
     f->options = (uint8_t)(qos | (f->no_local ? 4u : 0) | (f->retain_as_published ? 8u : 0) | handling << 4);
@@ -538,7 +541,7 @@ static bool filters_from(const struct codec_value *v, bool with_options, struct 
             return false;
         size += n;
     }
-    struct codec_out out = maker_out(arena, size);
+    struct codec_out out = codec_maker_out(arena, size);
     for (size_t i = 0; i < v->array.count; i++) {
         filter_from(&v->array.items[i], with_options, &f);
         n = codec_mqtt_filter_encode(&f, with_options, NULL, 0);
@@ -557,7 +560,7 @@ static void codes_to(slice codes, struct maker *m)
     for (size_t i = 0; i < list.array.count; i++)
         list.array.items[i] = codec_value_number(codes.ptr[i]);
     if (codes.len > 0)
-        maker_add(m, "codes", list);
+        codec_maker_add(m, "codes", list);
 }
 
 static bool codes_from(const struct codec_value *v, slice *codes, struct codec_arena *arena)
@@ -581,18 +584,18 @@ static bool codes_from(const struct codec_value *v, slice *codes, struct codec_a
 
 static void hex_to(const char *key, const uint8_t *bytes, size_t n, struct maker *m)
 {
-    struct codec_out out = maker_out(m->arena, 2 * n);
+    struct codec_out out = codec_maker_out(m->arena, 2 * n);
     for (size_t i = 0; i < n; i++) {
         codec_out_byte(&out, "0123456789abcdef"[bytes[i] >> 4]);
         codec_out_byte(&out, "0123456789abcdef"[bytes[i] & 15]);
     }
-    maker_add(m, key, codec_value_text(slice_make(out.ptr, out.ptr == NULL ? 0 : out.len)));
+    codec_maker_add(m, key, codec_value_text(slice_make(out.ptr, out.ptr == NULL ? 0 : out.len)));
 }
 
 static bool hex_from(const struct codec_value *object, const char *key, uint8_t *bytes, size_t n)
 {
     slice text = SLICE_EMPTY;
-    if (!text_from(object, key, &text))
+    if (!codec_text_from(object, key, &text))
         return false;
     if (codec_value_get(object, key) == NULL)
         return true;
@@ -623,9 +626,9 @@ static void address_to(const char *key, const uint8_t *address, enum codec_proxy
         return;
     char text[CODEC_PROXY_ADDRESS_TEXT] = "";
     inet_ntop(family == CODEC_PROXY_IPV4 ? AF_INET : AF_INET6, address, text, sizeof(text));
-    struct codec_out out = maker_out(m->arena, sizeof(text));
+    struct codec_out out = codec_maker_out(m->arena, sizeof(text));
     codec_out_put(&out, slice_str(text));
-    maker_add(m, key, codec_value_text(slice_make(out.ptr, out.ptr == NULL ? 0 : out.len)));
+    codec_maker_add(m, key, codec_value_text(slice_make(out.ptr, out.ptr == NULL ? 0 : out.len)));
 }
 
 static bool address_from(const struct codec_value *object, const char *key, uint8_t *address,
@@ -633,7 +636,7 @@ static bool address_from(const struct codec_value *object, const char *key, uint
 {
     slice text = SLICE_EMPTY;
     char z[CODEC_PROXY_ADDRESS_TEXT] = "";
-    if (!text_from(object, key, &text) || text.len >= sizeof(z))
+    if (!codec_text_from(object, key, &text) || text.len >= sizeof(z))
         return false;
     if (family == CODEC_PROXY_UNSPEC)
         return true;
@@ -645,7 +648,7 @@ static bool address_from(const struct codec_value *object, const char *key, uint
 /* ------------------------------------------------------------------------------------------------- both ways
  */
 
-void part_to(const struct codec_event *e, const struct field *f, struct maker *m)
+void codec_part_to(const struct codec_event *e, const struct field *f, struct maker *m)
 {
     const void *at = field_at(e, f->at);
     switch (f->type) {
@@ -675,7 +678,7 @@ void part_to(const struct codec_event *e, const struct field *f, struct maker *m
             hex_to(f->key, at, f->size, m);
         break;
     case FIELD_MASKED:
-        maker_add(m, f->key, codec_value_text(masked(*(const slice *)at, &e->ws, m->arena)));
+        codec_maker_add(m, f->key, codec_value_text(masked(*(const slice *)at, &e->ws, m->arena)));
         break;
     default: /* FIELD_ADDRESS */
         address_to(f->key, at, *(const enum codec_proxy_family *)field_at(e, f->extra), m);
@@ -683,8 +686,8 @@ void part_to(const struct codec_event *e, const struct field *f, struct maker *m
     }
 }
 
-bool part_from(const struct codec_value *object, const struct field *f, struct codec_event *e,
-               struct codec_arena *arena)
+bool codec_part_from(const struct codec_value *object, const struct field *f, struct codec_event *e,
+                     struct codec_arena *arena)
 {
     void *at = field_at(e, f->at);
     const struct codec_value *v = codec_value_get(object, f->key);
@@ -706,7 +709,7 @@ bool part_from(const struct codec_value *object, const struct field *f, struct c
     case FIELD_HEX:
         return hex_from(object, f->key, at, f->size);
     case FIELD_MASKED:
-        if (!text_from(object, f->key, at))
+        if (!codec_text_from(object, f->key, at))
             return false;
         if (codec_value_get(object, "size") == NULL)
             e->ws.length = ((slice *)at)->len;
@@ -716,3 +719,5 @@ bool part_from(const struct codec_value *object, const struct field *f, struct c
         return address_from(object, f->key, at, *(enum codec_proxy_family *)field_at(e, f->extra));
     }
 }
+
+#endif

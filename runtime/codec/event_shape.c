@@ -1,4 +1,6 @@
 /* event_shape.c: the keys of each event. What the types mean: event_shape.h. */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
 #include "codec/event_shape.h"
 
 #define AT(member)   (uint16_t) offsetof(struct codec_event, member)
@@ -490,7 +492,7 @@ static const struct shape *shape_of_kind(const struct codec_event *e, int kind)
     return NULL;
 }
 
-const struct shape *shape_of_event(const struct codec_event *e)
+const struct shape *codec_shape_of_event(const struct codec_event *e)
 {
     return shape_of_kind(e, kind_of(e));
 }
@@ -556,7 +558,7 @@ static const struct shape *fabric_shape(slice name, struct codec_event *e)
     return shape_of_kind(e, kind);
 }
 
-const struct shape *shape_of_name(slice name, struct codec_event *e)
+const struct shape *codec_shape_of_name(slice name, struct codec_event *e)
 {
     if (e->protocol >= CODEC_NATS_ROUTE && e->protocol <= CODEC_NATS_LEAF)
         return fabric_shape(name, e);
@@ -572,8 +574,10 @@ const struct shape *shape_of_name(slice name, struct codec_event *e)
 
 const char *codec_event_name(const struct codec_event *e)
 {
-    const struct shape *shape = shape_of_event(e);
+    const struct shape *shape = codec_shape_of_event(e);
     if (shape == NULL)
         return "";
     return shape->name[0] == '\0' ? codec_fabric_verb_name(e->fabric.verb) : shape->name;
 }
+
+#endif

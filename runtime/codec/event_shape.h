@@ -44,8 +44,8 @@ struct shape {
 
 /* The shape of an event, or of a name; NULL: there is none. Reading by name sets what else is needed in the
  * event (its kind, verb, version). */
-const struct shape *shape_of_event(const struct codec_event *event);
-const struct shape *shape_of_name(slice name, struct codec_event *event);
+const struct shape *codec_shape_of_event(const struct codec_event *event);
+const struct shape *codec_shape_of_name(slice name, struct codec_event *event);
 
 /* The object being made: members are appended in order. */
 struct maker {
@@ -54,10 +54,10 @@ struct maker {
     size_t count, cap;
 };
 
-void maker_add(struct maker *m, const char *key, struct codec_value value);
+void codec_maker_add(struct maker *m, const char *key, struct codec_value value);
 
 /* Bytes copied together in the arena. */
-struct codec_out maker_out(struct codec_arena *arena, size_t size);
+struct codec_out codec_maker_out(struct codec_arena *arena, size_t size);
 
 static inline void *field_at(const struct codec_event *e, uint16_t at)
 {
@@ -65,12 +65,12 @@ static inline void *field_at(const struct codec_event *e, uint16_t at)
 }
 
 /* Fields that are more than a scalar: into the object, and out of it. */
-void part_to(const struct codec_event *e, const struct field *f, struct maker *m);
-bool part_from(const struct codec_value *object, const struct field *f, struct codec_event *e,
-               struct codec_arena *arena);
+void codec_part_to(const struct codec_event *e, const struct field *f, struct maker *m);
+bool codec_part_from(const struct codec_value *object, const struct field *f, struct codec_event *e,
+                     struct codec_arena *arena);
 
 /* A member that must be text, or may be missing (then *text is left alone). */
-bool text_from(const struct codec_value *object, const char *key, slice *text);
-bool number_from(const struct codec_value *object, const char *key, uint64_t max, uint64_t *number);
+bool codec_text_from(const struct codec_value *object, const char *key, slice *text);
+bool codec_number_from(const struct codec_value *object, const char *key, uint64_t max, uint64_t *number);
 
 #endif

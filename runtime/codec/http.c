@@ -1,6 +1,6 @@
 /* http.c: HTTP/1.1 messages: what the headers say about the body, and the body. Lines are read by
  * grammar/http.rl. */
-#include <strings.h>
+#include "codec/bytes.h"
 #include "codec/http_line.h"
 #include "codec/sink.h"
 
@@ -62,7 +62,7 @@ static enum codec_rc read_line(struct codec_http *ps, enum http_part what, slice
 {
     size_t room = ps->max_head > ps->head ? ps->max_head - ps->head : 0;
     slice shown = slice_first(in, room);
-    switch (http_line_scan(ps, what, shown)) {
+    switch (codec_http_line_scan(ps, what, shown)) {
     case HTTP_LINE_DONE:
         *empty = false;
         return CODEC_EVENT;
@@ -154,8 +154,7 @@ bool codec_http_has_token(slice value, slice token)
         slice word = trim_right(slice_first(value, n));
         while (word.len > 0 && (word.ptr[0] == ' ' || word.ptr[0] == '\t'))
             word = slice_from(word, 1);
-        if (word.len == token.len &&
-            strncasecmp((const char *)word.ptr, (const char *)token.ptr, token.len) == 0)
+        if (bytes_equal_folded(word, token))
             return true;
         value = slice_from(value, comma == NULL ? n : n + 1);
     }
@@ -174,8 +173,7 @@ static enum codec_http_error heed(struct codec_http *ps, enum codec_http_name id
         ps->length = length;
         return ps->chunked ? CODEC_HTTP_BAD_CODING : CODEC_HTTP_OK;
     case CODEC_HTTP_TRANSFER_ENCODING:
-        if (ps->chunked || ps->has_length || value.len != 7 ||
-            strncasecmp((const char *)value.ptr, "chunked", 7) != 0)
+        if (ps->chunked || ps->has_length || !bytes_equal_folded(value, SLICE_LIT("chunked")))
             return CODEC_HTTP_BAD_CODING;
         ps->chunked = true;
         return CODEC_HTTP_OK;

@@ -22,6 +22,6 @@ enum http_line {
 };
 
 /* Scans a line on from parser->pos; marks are described in the grammar. */
-enum http_line http_line_scan(struct codec_http *parser, enum http_part part, slice in);
+enum http_line codec_http_line_scan(struct codec_http *parser, enum http_part part, slice in);
 
 #endif

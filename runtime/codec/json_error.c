@@ -2,7 +2,7 @@
 #include "codec/utf8.h"
 #include <midge/json.h>
 #include <midge/quote.h>
-#include <stdio.h>
+#include "codec/sink.h"
 
 static void put(struct codec_out *out, const char *text)
 {
@@ -82,9 +82,9 @@ static void put_place(struct codec_out *out, const struct codec_json_error *e, s
         width = escape_at(text, e->offset).len;
     else if (e->kind != CODEC_JSON_E_DEPTH && wrong.len > 0)
         width = utf8_decode(wrong, &rune);
-    char place[40];
-    snprintf(place, sizeof(place), " at offset %zu", e->offset + width);
-    put(out, place);
+    uint8_t digits[20];
+    put(out, " at offset ");
+    codec_out_put(out, sink_digits(digits, e->offset + width));
 }
 
 static void put_syntax(struct codec_out *out, const struct codec_json_error *e, slice text)
@@ -138,8 +138,10 @@ static void put_got(struct codec_out *out, const struct codec_json_error *e, sli
 /* "server.Info" without its package. */
 static const char *short_name(const char *name)
 {
-    const char *dot = strrchr(name, '.');
-    return dot == NULL ? name : dot + 1;
+    size_t at = strlen(name);
+    while (at > 0 && name[at - 1] != '.')
+        at--;
+    return name + at;
 }
 
 static void put_type(struct codec_out *out, const struct codec_json_error *e, slice text)
@@ -161,9 +163,9 @@ static void put_type(struct codec_out *out, const struct codec_json_error *e, sl
     put(out, e->want);
     if (e->field != NULL && !e->element && e->field->type == CODEC_JSON_T_BYTES &&
         e->got == CODEC_JSON_STRING) {
-        char place[64];
-        snprintf(place, sizeof(place), ": illegal base64 data at input byte %zu", e->base64_at);
-        put(out, place);
+        uint8_t digits[20];
+        put(out, ": illegal base64 data at input byte ");
+        codec_out_put(out, sink_digits(digits, e->base64_at));
     }
 }
 

@@ -2,6 +2,7 @@
  * frames. */
 #include "codec/json_lex.h"
 #include "codec/json_table.h"
+#include "codec/sink.h"
 #include <midge/base64.h>
 
 struct frame {
@@ -53,8 +54,8 @@ static void path_add_key(struct codec_json_error *e, const struct codec_json_tok
 
 static void path_add_index(struct codec_json_error *e, size_t index)
 {
-    char digits[24];
-    path_add(e, slice_make(digits, (size_t)snprintf(digits, sizeof(digits), "%zu", index)));
+    uint8_t digits[20];
+    path_add(e, sink_digits(digits, index));
 }
 
 /* The value at hand does not fit. The first such error is kept; true if it is this one. */

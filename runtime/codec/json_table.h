@@ -3,7 +3,6 @@
 #define CODEC_JSON_TABLE_H
 
 #include <midge/json.h>
-#include <stdio.h>
 
 /* An integer member of 1, 2, 4 or 8 bytes; unsigned values are the low bits. */
 void codec_json_put_integer(uint8_t *member, size_t size, uint64_t value);

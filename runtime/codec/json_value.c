@@ -1,9 +1,11 @@
 /* Strings and numbers out of their text. */
 #include "codec/utf8.h"
-#include <math.h>
 #include <midge/json.h>
+#ifndef CODEC_FREESTANDING
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#endif
 
 /* --------------------------------------------------------------------------------------- strings */
 
@@ -145,6 +147,17 @@ bool codec_json_int64(const struct codec_json_token *number, int64_t *value)
     return true;
 }
 
+#ifdef CODEC_FREESTANDING
+
+bool codec_json_double(const struct codec_json_token *number, double *value)
+{
+    (void)number;
+    (void)value;
+    return false;
+}
+
+#else
+
 /* strtod heeds the locale's decimal point, so it is given none: digits and an exponent. Digits beyond those
  * that can decide a rounding (less than 800) are folded into one that says "and something more". */
 bool codec_json_double(const struct codec_json_token *number, double *value)
@@ -195,3 +208,5 @@ bool codec_json_double(const struct codec_json_token *number, double *value)
     *value = v;
     return true;
 }
+
+#endif

@@ -1,9 +1,12 @@
 /* The writer: bytes as Go's encoding/json makes them. */
 #include "codec/json_table.h"
 #include "codec/utf8.h"
-#include <math.h>
 #include <midge/base64.h>
+#ifndef CODEC_FREESTANDING
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
+#endif
 
 static void put_text(struct codec_json_writer *w, const char *s)
 {
@@ -101,7 +104,7 @@ static void put_unicode(struct codec_json_writer *w, uint32_t rune)
 static void put_escape(struct codec_json_writer *w, uint8_t c)
 {
     static const char from[] = "\"\\\b\f\n\r\t", to[] = "\"\\bfnrt";
-    const char *at = c == 0 ? NULL : strchr(from, c);
+    const char *at = memchr(from, c, strlen(from));
     if (at == NULL) {
         put_unicode(w, c);
         return;
@@ -193,6 +196,17 @@ void codec_json_raw(struct codec_json_writer *w, slice json)
     separate(w);
     codec_out_put(w->out, json);
 }
+
+#ifdef CODEC_FREESTANDING
+
+/* The digits of a double need snprintf and strtod. No output has this much room, so codec_out_ok fails. */
+void codec_json_float(struct codec_json_writer *w, double value)
+{
+    (void)value;
+    w->out->len = SIZE_MAX;
+}
+
+#else
 
 /* A decimal: 0.d1d2d3... times ten to the `point`. */
 struct decimal {
@@ -304,6 +318,8 @@ void codec_json_float(struct codec_json_writer *w, double value)
     else
         put_plain(w, &d);
 }
+
+#endif
 
 /* --------------------------------------------------------------------------------- key and value */
 

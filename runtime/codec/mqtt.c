@@ -338,7 +338,7 @@ static enum codec_mqtt_error judge_whole(const struct codec_mqtt_event *e, struc
 static enum codec_rc read_body(struct codec_mqtt *ps, slice body, size_t head, struct codec_mqtt_event *e)
 {
     struct mqtt_reader r = {.event = e, .accept_v5 = ps->accept_v5, .accept_legacy = ps->accept_legacy};
-    enum codec_mqtt_error error = mqtt_body_read(&r, body);
+    enum codec_mqtt_error error = codec_mqtt_body_read(&r, body);
     if (error == CODEC_MQTT_OK) {
         r.fault = (struct codec_mqtt_fault){.type = e->type};
         fill(e, &r);

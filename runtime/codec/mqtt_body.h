@@ -21,20 +21,21 @@ struct mqtt_reader {
 };
 
 /* Reads a whole body; of PUBLISH the variable header alone, whose length the caller has found. */
-enum codec_mqtt_error mqtt_body_read(struct mqtt_reader *r, slice body);
+enum codec_mqtt_error codec_mqtt_body_read(struct mqtt_reader *r, slice body);
 
 /* Which packets a property may stand in: a bit for each type, and one for the will. */
 #define MQTT_IN(type) (1u << CODEC_MQTT_##type)
 #define MQTT_IN_WILL  1u /* type 0 is no packet */
 
 /* Checks a list of properties of one kind of packet; *at is where a refused one begins. */
-enum codec_mqtt_error mqtt_properties_check(slice properties, unsigned where, uint8_t *id, size_t *at);
+enum codec_mqtt_error codec_mqtt_properties_check(slice properties, unsigned where, uint8_t *id, size_t *at);
 
 /* What the value of a property is; 0: its id is not known. */
-enum codec_mqtt_value mqtt_property_value(uint8_t id);
+enum codec_mqtt_value codec_mqtt_property_value(uint8_t id);
 
 /* Reads one property off the front; returns the bytes it takes. 0: *error says why, TRUNCATED when the bytes
  * end. */
-size_t mqtt_property_read(slice bytes, struct codec_mqtt_property *property, enum codec_mqtt_error *error);
+size_t codec_mqtt_property_read(slice bytes, struct codec_mqtt_property *property,
+                                enum codec_mqtt_error *error);
 
 #endif

@@ -82,7 +82,7 @@ const char *codec_mqtt_property_name(uint8_t id)
     return rule_of(id)->name;
 }
 
-enum codec_mqtt_value mqtt_property_value(uint8_t id)
+enum codec_mqtt_value codec_mqtt_property_value(uint8_t id)
 {
     return rule_of(id)->value;
 }
@@ -119,14 +119,14 @@ static bool may_repeat(uint8_t id, unsigned where)
     return id == CODEC_MQTT_USER_PROPERTY || (id == CODEC_MQTT_SUBSCRIPTION_ID && where == MQTT_IN(PUBLISH));
 }
 
-enum codec_mqtt_error mqtt_properties_check(slice properties, unsigned where, uint8_t *id, size_t *at)
+enum codec_mqtt_error codec_mqtt_properties_check(slice properties, unsigned where, uint8_t *id, size_t *at)
 {
     uint64_t seen = 0;
     for (slice left = properties; left.len > 0;) {
         struct codec_mqtt_property q;
         enum codec_mqtt_error error;
         *at = properties.len - left.len;
-        size_t n = mqtt_property_read(left, &q, &error);
+        size_t n = codec_mqtt_property_read(left, &q, &error);
         *id = q.id;
         if (n == 0)
             return error;
@@ -147,7 +147,7 @@ enum codec_mqtt_error mqtt_properties_check(slice properties, unsigned where, ui
 bool codec_mqtt_property_next(slice *properties, struct codec_mqtt_property *q)
 {
     enum codec_mqtt_error error;
-    size_t n = mqtt_property_read(*properties, q, &error);
+    size_t n = codec_mqtt_property_read(*properties, q, &error);
     *properties = slice_from(*properties, n);
     return n > 0;
 }

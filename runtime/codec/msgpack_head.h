@@ -21,6 +21,6 @@ struct msgpack_head {
 };
 
 /* Bytes of the head at the front of `in`; 0 when they are not all there (at most 9). */
-size_t msgpack_head_read(slice in, struct msgpack_head *head);
+size_t codec_msgpack_head_read(slice in, struct msgpack_head *head);
 
 #endif

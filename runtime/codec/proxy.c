@@ -1,4 +1,6 @@
 /* proxy.c: decides which kind of PROXY header a connection begins with and reads it (grammar/proxy.rl). */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* Addresses need inet_pton and inet_ntop. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <midge/proxy.h>
@@ -99,7 +101,7 @@ static enum codec_proxy_error read_words(const struct codec_proxy *ps, slice lin
 static enum codec_rc next_v1(struct codec_proxy *ps, slice *in, struct codec_proxy_event *e)
 {
     slice line = slice_first(*in, CODEC_PROXY_V1_MAX);
-    size_t length = proxy_line_scan(ps, line.ptr, line.len);
+    size_t length = codec_proxy_line_scan(ps, line.ptr, line.len);
     if (length == 0)
         return line.len == CODEC_PROXY_V1_MAX ? fail(ps, e, CODEC_PROXY_LINE_TOO_LONG, CODEC_PROXY_V1_MAX)
                                               : more(e, 1);
@@ -132,7 +134,7 @@ static enum codec_rc next_v2(struct codec_proxy *ps, slice *in, struct codec_pro
         return more(e, CODEC_PROXY_V2_HEAD_LEN - in->len);
     uint16_t length = 0;
     uint64_t at = 0;
-    enum codec_proxy_error error = proxy_head_read(in->ptr, e, &length, &at);
+    enum codec_proxy_error error = codec_proxy_head_read(in->ptr, e, &length, &at);
     if (error != CODEC_PROXY_OK)
         return fail(ps, e, error, at);
     size_t width = address_len(e->family);
@@ -295,3 +297,5 @@ const char *codec_proxy_error_text(int kind)
     }
     return "unknown error";
 }
+
+#endif

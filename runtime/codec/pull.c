@@ -53,7 +53,7 @@ static int64_t *number_of(struct codec_pull *p, enum pull_token key)
 static bool take_member(slice *text, enum pull_token key, struct codec_pull *p)
 {
     slice value;
-    enum pull_token token = pull_lex(text, &value);
+    enum pull_token token = codec_pull_lex(text, &value);
     int64_t *number = number_of(p, key);
     if (number != NULL && token == PULL_INTEGER)
         return *number = integer(value), true;
@@ -70,21 +70,21 @@ static bool take_member(slice *text, enum pull_token key, struct codec_pull *p)
 static bool read_plain(slice text, struct codec_pull *p)
 {
     slice value;
-    if (pull_lex(&text, &value) != PULL_OPEN)
+    if (codec_pull_lex(&text, &value) != PULL_OPEN)
         return false;
-    enum pull_token token = pull_lex(&text, &value);
+    enum pull_token token = codec_pull_lex(&text, &value);
     if (token != PULL_CLOSE) {
-        for (;; token = pull_lex(&text, &value)) {
+        for (;; token = codec_pull_lex(&text, &value)) {
             if (!take_member(&text, token, p))
                 return false;
-            token = pull_lex(&text, &value);
+            token = codec_pull_lex(&text, &value);
             if (token == PULL_CLOSE)
                 break;
             if (token != PULL_COMMA)
                 return false;
         }
     }
-    return pull_lex(&text, &value) == PULL_END;
+    return codec_pull_lex(&text, &value) == PULL_END;
 }
 
 static bool is_space(uint8_t c)

@@ -100,7 +100,7 @@ static enum codec_rc next_append(struct codec_raft *ps, slice *in, struct codec_
 {
     if (in->len < CODEC_RAFT_APPEND_HEAD_LEN)
         return more(e, CODEC_RAFT_APPEND_HEAD_LEN - in->len);
-    raft_msg_read(RAFT_PART_APPEND_HEAD, in->ptr, e);
+    codec_raft_msg_read(RAFT_PART_APPEND_HEAD, in->ptr, e);
     ps->entries_left = e->append.count;
     return take(ps, in, CODEC_RAFT_APPEND_HEAD_LEN, after_entry(ps));
 }
@@ -119,7 +119,7 @@ static enum codec_rc next_entry(struct codec_raft *ps, slice *in, struct codec_r
     }
     if (in->len < RAFT_ENTRY_HEAD_LEN)
         return more(e, RAFT_ENTRY_HEAD_LEN - in->len);
-    raft_msg_read(RAFT_PART_ENTRY_HEAD, in->ptr, e);
+    codec_raft_msg_read(RAFT_PART_ENTRY_HEAD, in->ptr, e);
     uint64_t len = e->entry.data.len;
     if (len == 0)
         return fail(ps, e, CODEC_RAFT_EMPTY_ENTRY, ps->at);
@@ -135,7 +135,7 @@ static enum codec_rc next_entry(struct codec_raft *ps, slice *in, struct codec_r
 /* Bytes that are no number are not an error: old servers send none, and what follows it is ignored. */
 static void read_end(slice tail, struct codec_raft_append_end *end)
 {
-    size_t n = raft_lterm_read(tail.ptr, tail.len, &end->lterm);
+    size_t n = codec_raft_lterm_read(tail.ptr, tail.len, &end->lterm);
     end->has_lterm = n > 0;
     end->extra = slice_from(tail, n);
 }
@@ -154,7 +154,7 @@ static enum codec_rc next_peer_state(struct codec_raft *ps, slice *in, struct co
     if (in->len < RAFT_PEER_STATE_HEAD_LEN)
         return more(e, RAFT_PEER_STATE_HEAD_LEN - in->len);
     struct codec_raft_peer_state *st = &e->peer_state;
-    raft_msg_read(RAFT_PART_PEER_STATE_HEAD, in->ptr, e);
+    codec_raft_msg_read(RAFT_PART_PEER_STATE_HEAD, in->ptr, e);
     uint64_t peers = (uint64_t)st->peer_count * CODEC_RAFT_ID_LEN;
     if (peers > ps->length - RAFT_PEER_STATE_HEAD_LEN)
         return fail(ps, e, CODEC_RAFT_PEERS_BEYOND, 4);
@@ -196,7 +196,7 @@ enum codec_rc codec_raft_next(struct codec_raft *ps, slice *in, struct codec_raf
     enum raft_part part;
     size_t len;
     if (fixed_part(ps->next, &part, &len))
-        raft_msg_read(part, in->ptr, e);
+        codec_raft_msg_read(part, in->ptr, e);
     else
         e->proposal = slice_first(*in, (size_t)ps->length);
     return take(ps, in, (size_t)ps->length, CODEC_RAFT_NONE);
@@ -237,7 +237,7 @@ bool codec_raft_entry_next(slice *entries, struct codec_raft_entry *entry)
     if (entries->len < RAFT_ENTRY_HEAD_LEN)
         return false;
     struct codec_raft_event e;
-    raft_msg_read(RAFT_PART_ENTRY_HEAD, entries->ptr, &e);
+    codec_raft_msg_read(RAFT_PART_ENTRY_HEAD, entries->ptr, &e);
     size_t len = e.entry.data.len;
     if (len == 0 || len > entries->len - 4)
         return false;

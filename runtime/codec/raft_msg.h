@@ -18,9 +18,9 @@ enum raft_part {
 };
 
 /* Reads one part of fixed length, all of whose bytes are at p, into the event. */
-void raft_msg_read(enum raft_part part, const uint8_t *p, struct codec_raft_event *event);
+void codec_raft_msg_read(enum raft_part part, const uint8_t *p, struct codec_raft_event *event);
 
 /* Reads a number off the front of n bytes; returns the bytes it takes, 0 when there is none (*lterm is 0). */
-size_t raft_lterm_read(const uint8_t *begin, size_t n, uint64_t *lterm);
+size_t codec_raft_lterm_read(const uint8_t *begin, size_t n, uint64_t *lterm);
 
 #endif

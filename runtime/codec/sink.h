@@ -52,4 +52,12 @@ static inline void sink_number(struct sink *s, uint64_t value)
     sink_put(s, slice_make(digits + at, sizeof(digits) - at));
 }
 
+/* Returns the decimal digits of a number, which lie in `room`. */
+static inline slice sink_digits(uint8_t room[20], uint64_t value)
+{
+    struct sink s = {room, 0};
+    sink_number(&s, value);
+    return slice_make(room, s.len);
+}
+
 #endif

@@ -19,13 +19,13 @@ enum duration_term {
     DURATION_OTHER_UNIT,
     DURATION_BAD, /* no number */
 };
-enum duration_term duration_lex(slice *text, slice *number, slice *unit);
+enum duration_term codec_duration_lex(slice *text, slice *number, slice *unit);
 
 /* The factor of a size's suffix, which is all of the text; 0 when it is none. */
-int64_t size_suffix_lex(slice text);
+int64_t codec_size_suffix_lex(slice text);
 
 /* What an acknowledgement begins with, *text is the rest. */
-enum codec_ack_kind ack_lex(slice *text);
+enum codec_ack_kind codec_ack_lex(slice *text);
 
 /* Members of a pull request in their usual form: plain strings, plain numbers. */
 enum pull_token {
@@ -49,6 +49,6 @@ enum pull_token {
     PULL_END,
     PULL_OTHER, /* anything that needs the JSON reader */
 };
-enum pull_token pull_lex(slice *text, slice *value);
+enum pull_token codec_pull_lex(slice *text, slice *value);
 
 #endif

@@ -5,6 +5,9 @@
 
 #include <midge/slice.h>
 
+/* The static library shows this symbol to the programs that link it, so it carries its prefix. */
+#define transform_lex codec_transform_lex
+
 /* What one token of a destination does. */
 enum transform_function {
     TRANSFORM_LITERAL, /* stands for itself */

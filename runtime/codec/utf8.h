@@ -4,6 +4,12 @@
 
 #include <midge/slice.h>
 
+/* The static library shows these symbols to the programs that link it, so they carry its prefix. */
+#define utf8_decode_long codec_utf8_decode_long
+#define utf8_encode      codec_utf8_encode
+#define utf8_printable   codec_utf8_printable
+#define utf8_valid       codec_utf8_valid
+
 #define UTF8_REPLACEMENT 0xfffdu
 
 /* utf8_decode of a character that is not ASCII. */

@@ -232,7 +232,7 @@ static size_t extent(slice in, size_t limit, size_t *need, enum codec_value_erro
     *error = CODEC_VALUE_OK;
     do {
         struct msgpack_head head;
-        size_t n = msgpack_head_read(slice_from(in, at), &head);
+        size_t n = codec_msgpack_head_read(slice_from(in, at), &head);
         if (n == 0)
             return *need = 1, 0;
         at += n;
@@ -319,7 +319,7 @@ static enum codec_value_error build_msgpack(slice in, struct codec_arena *arena,
     do {
         struct msgpack_head head;
         enum codec_value_error error;
-        in = slice_from(in, msgpack_head_read(in, &head));
+        in = slice_from(in, codec_msgpack_head_read(in, &head));
         if (key_due) {
             struct level *top = &b.levels[b.depth - 1];
             error = take_text(&in, &head, &top->value->object.items[top->next].key);

@@ -2,7 +2,7 @@
 #include <midge/base64.h>
 #include <midge/json.h>
 #include <midge/value.h>
-#include <msgpack.h>
+#include "codec/bytes.h"
 #include "codec/utf8.h"
 
 /* A container being written, and which of its children is next. */
@@ -150,67 +150,111 @@ bool codec_value_write_json(struct codec_out *out, const struct codec_value *val
 /* --------------------------------------------------------------------------------------------- MessagePack
  */
 
-static int to_out(void *out, const char *bytes, size_t len)
+/* Writes a type byte and a big-endian number of `width` bytes. */
+static void pack_head(struct codec_out *out, unsigned type, uint64_t number, size_t width)
 {
-    codec_out_put(out, slice_make(bytes, len));
-    return 0;
+    uint8_t head[9] = {(uint8_t)type};
+    bytes_put_be(head + 1, number, width);
+    codec_out_put(out, slice_make(head, 1 + width));
 }
 
-static void pack_text(msgpack_packer *pk, slice text, bool bytes)
+/* Writes the shortest form of a family whose types count up from `type`, which has `width` bytes, and double
+ * in width. */
+static void pack_shortest(struct codec_out *out, unsigned type, size_t width, uint64_t number)
 {
-    static const char nothing[1];
-    const void *body = text.len == 0 ? nothing : (const void *)text.ptr;
-    if (!bytes && utf8_valid(text)) {
-        msgpack_pack_str(pk, text.len);
-        msgpack_pack_str_body(pk, body, text.len);
-    } else {
-        msgpack_pack_bin(pk, text.len);
-        msgpack_pack_bin_body(pk, body, text.len);
-    }
+    for (; width < 8 && number >> (8 * width) != 0; width *= 2)
+        type++;
+    pack_head(out, type, number, width);
 }
 
-static void pack_scalar(msgpack_packer *pk, const struct codec_value *v)
+static void pack_uint(struct codec_out *out, uint64_t number)
+{
+    if (number < 0x80)
+        pack_head(out, (unsigned)number, 0, 0);
+    else
+        pack_shortest(out, 0xcc, 1, number);
+}
+
+static void pack_negative(struct codec_out *out, int64_t integer)
+{
+    unsigned type = 0xd0;
+    size_t width = 1;
+    for (; width < 8 && integer < -(INT64_C(1) << (8 * width - 1)); width *= 2)
+        type++;
+    if (integer >= -32)
+        pack_head(out, (uint8_t)integer, 0, 0);
+    else
+        pack_head(out, type, (uint64_t)integer, width);
+}
+
+/* MessagePack counts bytes and items in 32 bits. */
+static bool can_pack(uint64_t count)
+{
+    return count <= UINT32_MAX;
+}
+
+static bool pack_text(struct codec_out *out, slice text, bool bytes)
+{
+    if (!can_pack(text.len))
+        return false;
+    if (bytes || !utf8_valid(text))
+        pack_shortest(out, 0xc4, 1, text.len);
+    else if (text.len < 32)
+        pack_head(out, 0xa0 | (unsigned)text.len, 0, 0);
+    else
+        pack_shortest(out, 0xd9, 1, text.len);
+    codec_out_put(out, text);
+    return true;
+}
+
+static bool pack_count(struct codec_out *out, unsigned short_type, unsigned type, size_t count)
+{
+    if (!can_pack(count))
+        return false;
+    if (count < 16)
+        pack_head(out, short_type | (unsigned)count, 0, 0);
+    else
+        pack_shortest(out, type, 2, count);
+    return true;
+}
+
+/* Writes a scalar, or the head of an array or object. Returns false if it is too long for MessagePack. */
+static bool pack_value(struct codec_out *out, const struct codec_value *v)
 {
     switch (v->type) {
     case CODEC_VALUE_BOOL:
-        if (v->boolean)
-            msgpack_pack_true(pk);
-        else
-            msgpack_pack_false(pk);
-        break;
+        pack_head(out, v->boolean ? 0xc3 : 0xc2, 0, 0);
+        return true;
     case CODEC_VALUE_INT:
-        msgpack_pack_int64(pk, v->integer);
-        break;
+        if (v->integer < 0)
+            pack_negative(out, v->integer);
+        else
+            pack_uint(out, (uint64_t)v->integer);
+        return true;
     case CODEC_VALUE_UINT:
-        msgpack_pack_uint64(pk, v->number);
-        break;
+        pack_uint(out, v->number);
+        return true;
     case CODEC_VALUE_TEXT:
     case CODEC_VALUE_BYTES:
     case CODEC_VALUE_JSON:
-        pack_text(pk, v->text, v->type == CODEC_VALUE_BYTES);
-        break;
+        return pack_text(out, v->text, v->type == CODEC_VALUE_BYTES);
+    case CODEC_VALUE_ARRAY:
+        return pack_count(out, 0x90, 0xdc, v->array.count);
+    case CODEC_VALUE_OBJECT:
+        return pack_count(out, 0x80, 0xde, v->object.count);
     default:
-        msgpack_pack_nil(pk);
-        break;
+        pack_head(out, 0xc0, 0, 0);
+        return true;
     }
 }
 
 bool codec_value_write_msgpack(struct codec_out *out, const struct codec_value *value)
 {
-    msgpack_packer pk;
     struct walk walk = {.depth = 0};
     const struct codec_value *v = value;
-    msgpack_packer_init(&pk, out, to_out);
     for (;;) {
-        if (!is_container(v)) {
-            pack_scalar(&pk, v);
-        } else if (!enter(&walk, v)) {
+        if ((is_container(v) && !enter(&walk, v)) || !pack_value(out, v))
             return false;
-        } else if (v->type == CODEC_VALUE_ARRAY) {
-            msgpack_pack_array(&pk, v->array.count);
-        } else {
-            msgpack_pack_map(&pk, v->object.count);
-        }
         for (v = NULL; v == NULL && walk.depth > 0;) {
             struct level *top = &walk.levels[walk.depth - 1];
             bool array = top->value->type == CODEC_VALUE_ARRAY;
@@ -220,7 +264,8 @@ bool codec_value_write_msgpack(struct codec_out *out, const struct codec_value *
                 v = &top->value->array.items[top->next++];
             } else {
                 const struct codec_member *m = &top->value->object.items[top->next++];
-                pack_text(&pk, m->key, false);
+                if (!pack_text(out, m->key, false))
+                    return false;
                 v = &m->value;
             }
         }

@@ -1,4 +1,6 @@
 /* wire.c: one face for all protocols. */
+#include <midge/codec.h>
+#ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
 #include <midge/wire.h>
 #include <midge/gateway.h>
 #include <midge/leaf.h>
@@ -327,3 +329,5 @@ const char *codec_event_error_text(const struct codec_event *e)
     }
     return "no protocol";
 }
+
+#endif

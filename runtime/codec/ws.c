@@ -13,7 +13,7 @@ static bool is_control(unsigned opcode)
     return opcode == CODEC_WS_OP_CLOSE || opcode == CODEC_WS_OP_PING || opcode == CODEC_WS_OP_PONG;
 }
 
-enum codec_ws_error ws_judge(const struct codec_ws *ps, bool mask_bit, uint64_t length)
+enum codec_ws_error codec_ws_judge(const struct codec_ws *ps, bool mask_bit, uint64_t length)
 {
     const struct codec_ws_event *f = &ps->frame;
     if (f->rsv23)
@@ -124,7 +124,7 @@ enum codec_rc codec_ws_next(struct codec_ws *ps, slice *in, struct codec_ws_even
     if (ps->seen == 0)
         ps->frame = (struct codec_ws_event){.length = 0};
     if (!ps->head_complete) {
-        enum codec_ws_error error = ws_head_scan(ps, in->ptr, in->len, &ps->head_complete);
+        enum codec_ws_error error = codec_ws_head_scan(ps, in->ptr, in->len, &ps->head_complete);
         if (error != CODEC_WS_OK)
             return fail(ps, e, error, ps->seen - 1u);
         if (!ps->head_complete)

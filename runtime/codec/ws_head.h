@@ -6,10 +6,11 @@
 
 /* Scans a frame's head on from parser->seen into parser->frame. *complete: all of it is there, parser->seen
  * is its length. On an error parser->seen counts the refused byte. */
-enum codec_ws_error ws_head_scan(struct codec_ws *parser, const uint8_t *head, size_t len, bool *complete);
+enum codec_ws_error codec_ws_head_scan(struct codec_ws *parser, const uint8_t *head, size_t len,
+                                       bool *complete);
 
 /* Judges the first two bytes: those of the first stand in parser->frame, mask bit and 7-bit length are told.
  */
-enum codec_ws_error ws_judge(const struct codec_ws *parser, bool mask_bit, uint64_t length);
+enum codec_ws_error codec_ws_judge(const struct codec_ws *parser, bool mask_bit, uint64_t length);
 
 #endif

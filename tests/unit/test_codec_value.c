@@ -151,9 +151,61 @@ static void test_value_too_deep(void)
     CU_ASSERT_PTR_NULL(codec_value_get(&v[0], "x"));
 }
 
+static bool packs_as(struct codec_value value, slice head, size_t rest)
+{
+    static uint8_t bytes[70000];
+    struct codec_out out = codec_out_on(bytes, sizeof(bytes));
+    return codec_value_write_msgpack(&out, &value) && out.len == head.len + rest &&
+           slice_starts(codec_out_slice(&out), head);
+}
+
+/* Each value takes its shortest form. These are the values on both sides of each change of form. */
+static void test_msgpack_forms(void)
+{
+    static const uint8_t zeros[65536];
+    static struct codec_value nulls[65536];
+    static struct codec_member members[16];
+#define INT(n, head) \
+    CU_ASSERT(packs_as((struct codec_value){.type = CODEC_VALUE_INT, .integer = (n)}, SLICE_LIT(head), 0))
+#define TEXT(kind, n, head) \
+    CU_ASSERT(packs_as((struct codec_value){.type = (kind), .text = {zeros, (n)}}, SLICE_LIT(head), n))
+#define ARRAY(n, head)                                                                         \
+    CU_ASSERT(packs_as((struct codec_value){.type = CODEC_VALUE_ARRAY, .array = {nulls, (n)}}, \
+                       SLICE_LIT(head), n))
+    INT(127, "\x7f");
+    INT(128, "\xcc\x80");
+    INT(255, "\xcc\xff");
+    INT(256, "\xcd\1\0");
+    INT(65536, "\xce\0\1\0\0");
+    INT(4294967295, "\xce\xff\xff\xff\xff");
+    INT(4294967296, "\xcf\0\0\0\1\0\0\0\0");
+    INT(-32, "\xe0");
+    INT(-33, "\xd0\xdf");
+    INT(-128, "\xd0\x80");
+    INT(-129, "\xd1\xff\x7f");
+    INT(-32769, "\xd2\xff\xff\x7f\xff");
+    INT(INT32_MIN, "\xd2\x80\0\0\0");
+    INT(INT64_MIN, "\xd3\x80\0\0\0\0\0\0\0");
+    TEXT(CODEC_VALUE_TEXT, 31, "\xbf");
+    TEXT(CODEC_VALUE_TEXT, 32, "\xd9\x20");
+    TEXT(CODEC_VALUE_TEXT, 256, "\xda\1\0");
+    TEXT(CODEC_VALUE_TEXT, 65536, "\xdb\0\1\0\0");
+    TEXT(CODEC_VALUE_BYTES, 0, "\xc4\0");
+    TEXT(CODEC_VALUE_BYTES, 65535, "\xc5\xff\xff");
+    TEXT(CODEC_VALUE_BYTES, 65536, "\xc6\0\1\0\0");
+    ARRAY(15, "\x9f");
+    ARRAY(16, "\xdc\0\x10");
+    ARRAY(65536, "\xdd\0\1\0\0");
+    CU_ASSERT(packs_as((struct codec_value){.type = CODEC_VALUE_OBJECT, .object = {members, 15}},
+                       SLICE_LIT("\x8f"), 30));
+    CU_ASSERT(packs_as((struct codec_value){.type = CODEC_VALUE_OBJECT, .object = {members, 16}},
+                       SLICE_LIT("\xde\0\x10"), 32));
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_values_json),
     UNIT_TEST(test_values_msgpack),
+    UNIT_TEST(test_msgpack_forms),
     UNIT_TEST(test_value_too_deep),
 };
 UNIT_MAIN("codec_value", tests)

@@ -21,11 +21,11 @@ enum codec_base64 {
 CODEC_API size_t codec_base64_size(size_t n, enum codec_base64 kind);
 
 /* Writes codec_base64_size characters, no NUL. */
-CODEC_API void codec_base64_encode(slice bytes, enum codec_base64 kind, uint8_t *out);
+CODEC_API void codec_base64_encode(codec_slice bytes, enum codec_base64 kind, uint8_t *out);
 
 /* At most 3 bytes for each 4 characters begun are written at out (which may be NULL: only check and count).
  * false: not base64; *error_at is the character that Go names. */
-CODEC_API bool codec_base64_decode(slice text, enum codec_base64 kind, uint8_t *out, size_t *len,
+CODEC_API bool codec_base64_decode(codec_slice text, enum codec_base64 kind, uint8_t *out, size_t *len,
                                    size_t *error_at);
 
 #ifdef __cplusplus

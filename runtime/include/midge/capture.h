@@ -42,7 +42,7 @@ struct codec_capture_record {
     uint64_t time;
     uint64_t connection;
     enum codec_direction direction;
-    slice bytes; /* in the reader's input */
+    codec_slice bytes; /* in the reader's input */
 };
 
 struct codec_capture {
@@ -55,7 +55,7 @@ struct codec_capture {
 /* The reader: {0} is one at the start of a capture. The first event is the header (record->bytes is empty and
  * parser->begun has become true), all others are records. The pull interface of codec.h; *need as
  * event->need. */
-CODEC_API enum codec_rc codec_capture_next(struct codec_capture *parser, slice *in,
+CODEC_API enum codec_rc codec_capture_next(struct codec_capture *parser, codec_slice *in,
                                            struct codec_capture_record *record, size_t *need);
 
 /* The writers. A record of more than CODEC_CAPTURE_BYTES_MAX bytes becomes several. */

@@ -68,38 +68,39 @@ enum codec_client_error {
 };
 
 struct codec_client_pub {
-    slice line; /* the whole argument text, as a trace or an error line shows it */
-    slice subject;
-    slice reply;     /* empty when has_reply is false */
-    slice size_text; /* the digits as written: a MSG made of this must repeat them. HPUB: of the total size */
-    slice hdr_text;  /* the digits of the header size, empty for PUB */
-    uint32_t size;   /* bytes of header and body together, without CRLF */
-    uint32_t hdr_size; /* bytes of the header block, 0 for PUB; not more than size */
+    codec_slice line; /* the whole argument text, as a trace or an error line shows it */
+    codec_slice subject;
+    codec_slice reply; /* empty when has_reply is false */
+    codec_slice
+        size_text; /* the digits as written: a MSG made of this must repeat them. HPUB: of the total size */
+    codec_slice hdr_text; /* the digits of the header size, empty for PUB */
+    uint32_t size;        /* bytes of header and body together, without CRLF */
+    uint32_t hdr_size;    /* bytes of the header block, 0 for PUB; not more than size */
     bool has_reply;
     bool payload_complete; /* payload is all there and its CRLF was checked */
-    slice payload;         /* header block and body, `size` bytes; empty when not complete */
+    codec_slice payload;   /* header block and body, `size` bytes; empty when not complete */
 };
 
 struct codec_client_sub {
-    slice line;
-    slice subject;
-    slice queue; /* empty when there is none: an argument is never empty */
-    slice sid;
+    codec_slice line;
+    codec_slice subject;
+    codec_slice queue; /* empty when there is none: an argument is never empty */
+    codec_slice sid;
 };
 
 struct codec_client_unsub {
-    slice line;
-    slice sid;
-    bool has_max;   /* false also when the second argument is not a number of 1 to 9 digits */
-    uint32_t max;   /* 0 when has_max is false */
-    slice max_text; /* the second argument as written, whether valid or not */
+    codec_slice line;
+    codec_slice sid;
+    bool has_max;         /* false also when the second argument is not a number of 1 to 9 digits */
+    uint32_t max;         /* 0 when has_max is false */
+    codec_slice max_text; /* the second argument as written, whether valid or not */
 };
 
 /* What a log line about an error needs. */
 struct codec_client_fault {
-    slice arg;  /* the argument text that was refused; UNKNOWN_OP: empty */
-    slice rest; /* UNKNOWN_OP: the bytes at hand from the refused one on */
-    int state;  /* UNKNOWN_OP: the number by which nats-server's log calls the place in the grammar */
+    codec_slice arg;  /* the argument text that was refused; UNKNOWN_OP: empty */
+    codec_slice rest; /* UNKNOWN_OP: the bytes at hand from the refused one on */
+    int state;        /* UNKNOWN_OP: the number by which nats-server's log calls the place in the grammar */
 };
 
 struct codec_client_event {
@@ -107,8 +108,8 @@ struct codec_client_event {
     size_t need;              /* with CODEC_MORE: bytes missing at least, 0 when not known */
     struct codec_error error; /* with CODEC_ERROR: kind is an enum codec_client_error */
     union {
-        slice text;
-        slice payload;
+        codec_slice text;
+        codec_slice payload;
         struct codec_client_pub pub;
         struct codec_client_sub sub;
         struct codec_client_unsub unsub;
@@ -134,7 +135,7 @@ struct codec_client {
 
 CODEC_API void codec_client_init(struct codec_client *p);
 
-CODEC_API enum codec_rc codec_client_next(struct codec_client *p, slice *in,
+CODEC_API enum codec_rc codec_client_next(struct codec_client *p, codec_slice *in,
                                           struct codec_client_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
@@ -156,7 +157,9 @@ static inline bool codec_client_at_verb(const struct codec_client *p)
  * written. 0: it cannot be written (a name that is empty or holds a blank or a line end, a text that would
  * not be read back). What the parser made of bytes can always be written, and is read back as the same event.
  * A PUB or HPUB whose payload is not complete is its line alone; the PAYLOAD that follows is the payload and
- * CRLF. Numbers are written as size_text and hdr_text have them, or as digits when those are empty. */
+ * CRLF. Numbers are written as size_text and hdr_text have them, or as digits when those are empty.
+ * A reply that is not empty and a max that is not 0 are written even if has_reply or has_max is false. A PUB
+ * with a hdr_size cannot be written: that is an HPUB. */
 CODEC_API size_t codec_client_encode(const struct codec_client_event *event, uint8_t *out, size_t cap);
 
 /* ------------------------------------------------------------------------------ server to client */
@@ -185,16 +188,16 @@ enum codec_server_error {
 };
 
 struct codec_server_msg {
-    slice line; /* the whole argument text */
-    slice subject;
-    slice sid;
-    slice reply;     /* empty when there is none */
-    slice size_text; /* the digits as written; HMSG: of the total size */
-    slice hdr_text;  /* HMSG: the digits of the header size */
-    uint32_t size;   /* bytes of header and body together */
+    codec_slice line; /* the whole argument text */
+    codec_slice subject;
+    codec_slice sid;
+    codec_slice reply;     /* empty when there is none */
+    codec_slice size_text; /* the digits as written; HMSG: of the total size */
+    codec_slice hdr_text;  /* HMSG: the digits of the header size */
+    uint32_t size;         /* bytes of header and body together */
     uint32_t hdr_size;
     bool payload_complete;
-    slice payload; /* header block and body, empty when not complete */
+    codec_slice payload; /* header block and body, empty when not complete */
 };
 
 struct codec_server_event {
@@ -202,8 +205,8 @@ struct codec_server_event {
     size_t need;
     struct codec_error error; /* an enum codec_server_error */
     union {
-        slice text;
-        slice payload;
+        codec_slice text;
+        codec_slice payload;
         struct codec_server_msg msg;
     };
 };
@@ -220,7 +223,7 @@ struct codec_server {
 };
 
 CODEC_API void codec_server_init(struct codec_server *p);
-CODEC_API enum codec_rc codec_server_next(struct codec_server *p, slice *in,
+CODEC_API enum codec_rc codec_server_next(struct codec_server *p, codec_slice *in,
                                           struct codec_server_event *event);
 
 /* As for codec_client. */

@@ -22,17 +22,17 @@ struct codec_connect {
     bool verbose;  /* +OK after verbs */
     bool pedantic; /* check publish subjects */
     bool tls_required;
-    slice nkey; /* public user nkey */
-    slice jwt;
-    slice sig; /* of the nonce, base64 */
-    slice auth_token;
-    slice user;
-    slice pass;
-    slice name;
-    slice lang;
-    slice version;
+    codec_slice nkey; /* public user nkey */
+    codec_slice jwt;
+    codec_slice sig; /* of the nonce, base64 */
+    codec_slice auth_token;
+    codec_slice user;
+    codec_slice pass;
+    codec_slice name;
+    codec_slice lang;
+    codec_slice version;
     int64_t protocol; /* 0 or 1: asynchronous INFO */
-    slice account;
+    codec_slice account;
     bool new_account;
     bool headers;
     bool no_responders;
@@ -40,8 +40,8 @@ struct codec_connect {
     bool has_import;
     struct codec_permission may_export;
     bool has_export;
-    slice remote_account;
-    slice proxy_sig;
+    codec_slice remote_account;
+    codec_slice proxy_sig;
 };
 
 /* What a server holds of a connection before its first CONNECT: verbose, pedantic and echo on, all else
@@ -49,7 +49,7 @@ struct codec_connect {
 CODEC_API void codec_connect_defaults(struct codec_connect *c);
 
 /* Read the JSON over *c. Unknown members are ignored. */
-CODEC_API bool codec_connect_read(struct codec_connect *c, slice json, struct codec_arena *arena,
+CODEC_API bool codec_connect_read(struct codec_connect *c, codec_slice json, struct codec_arena *arena,
                                   struct codec_json_error *error);
 
 /* A copy whose strings lie in the arena; false when it is full (see codec_json_copy). */
@@ -64,52 +64,52 @@ struct codec_route_connect {
     bool echo;
     bool verbose;
     bool pedantic;
-    slice user;
-    slice pass;
+    codec_slice user;
+    codec_slice pass;
     bool tls_required;
     bool headers;
-    slice name; /* the sender's server_id */
-    slice cluster;
+    codec_slice name; /* the sender's server_id */
+    codec_slice cluster;
     bool cluster_dynamic;
     bool lnoc;
     bool lnocu;
     bool ln;
-    slice gateway; /* gateway name; of a gateway only */
-    slice lang;    /* an application on the wrong port */
+    codec_slice gateway; /* gateway name; of a gateway only */
+    codec_slice lang;    /* an application on the wrong port */
 };
 
-CODEC_API bool codec_route_connect_read(struct codec_route_connect *c, slice json, struct codec_arena *arena,
-                                        struct codec_json_error *error);
+CODEC_API bool codec_route_connect_read(struct codec_route_connect *c, codec_slice json,
+                                        struct codec_arena *arena, struct codec_json_error *error);
 CODEC_API void codec_route_connect_write(struct codec_out *out, const struct codec_route_connect *c);
 
 /* Of a leaf node. */
 struct codec_leaf_connect {
-    slice version;
-    slice nkey;
-    slice jwt;
-    slice sig;
-    slice user;
-    slice pass;
-    slice auth_token;
-    slice server_id;
-    slice domain;
-    slice name;
+    codec_slice version;
+    codec_slice nkey;
+    codec_slice jwt;
+    codec_slice sig;
+    codec_slice user;
+    codec_slice pass;
+    codec_slice auth_token;
+    codec_slice server_id;
+    codec_slice domain;
+    codec_slice name;
     bool is_hub;
-    slice cluster;
+    codec_slice cluster;
     bool headers;
     bool jetstream;
     struct codec_json_strings deny_pub;
     bool isolate;
-    slice compress_mode;
-    slice gateway; /* never sent, only checked */
-    slice remote_account;
+    codec_slice compress_mode;
+    codec_slice gateway; /* never sent, only checked */
+    codec_slice remote_account;
     int64_t protocol;
-    slice lang;      /* an application on the wrong port */
-    slice proxy_sig; /* of a proxy that it came through, over the nonce */
+    codec_slice lang;      /* an application on the wrong port */
+    codec_slice proxy_sig; /* of a proxy that it came through, over the nonce */
 };
 
-CODEC_API bool codec_leaf_connect_read(struct codec_leaf_connect *c, slice json, struct codec_arena *arena,
-                                       struct codec_json_error *error);
+CODEC_API bool codec_leaf_connect_read(struct codec_leaf_connect *c, codec_slice json,
+                                       struct codec_arena *arena, struct codec_json_error *error);
 CODEC_API void codec_leaf_connect_write(struct codec_out *out, const struct codec_leaf_connect *c);
 
 CODEC_API extern const struct codec_json_table codec_connect_table;

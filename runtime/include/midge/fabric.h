@@ -93,35 +93,36 @@ enum codec_fabric_error {
 };
 
 struct codec_fabric_interest {
-    slice line;    /* the whole argument text */
-    slice origin;  /* LS+ and LS- on a route: cluster of the leaf nodes, "_" for those without; else empty */
-    slice account; /* empty where the dialect has none */
-    slice subject;
-    slice queue;       /* empty: plain interest */
-    slice weight_text; /* with a queue, as written */
-    uint32_t weight;   /* members of the group behind the sender; 0 when weight_text is no number */
+    codec_slice line; /* the whole argument text */
+    codec_slice
+        origin; /* LS+ and LS- on a route: cluster of the leaf nodes, "_" for those without; else empty */
+    codec_slice account; /* empty where the dialect has none */
+    codec_slice subject;
+    codec_slice queue;       /* empty: plain interest */
+    codec_slice weight_text; /* with a queue, as written */
+    uint32_t weight;         /* members of the group behind the sender; 0 when weight_text is no number */
 };
 
 struct codec_fabric_msg {
-    slice line;
-    slice origin;  /* LMSG on a route; else empty */
-    slice account; /* empty where the dialect has none */
-    slice subject;
-    slice reply;        /* empty: none */
-    slice queues;       /* the list as written: names between blanks, see codec_fabric_queue_next */
-    size_t queue_count; /* names in it */
-    slice size_text;    /* the digits as written: of the total size */
-    slice hdr_text;     /* of the header size; empty for a form without */
-    uint32_t size;      /* bytes of header and body together, without CRLF */
-    uint32_t hdr_size;  /* bytes of the header block; 0: none */
+    codec_slice line;
+    codec_slice origin;  /* LMSG on a route; else empty */
+    codec_slice account; /* empty where the dialect has none */
+    codec_slice subject;
+    codec_slice reply;     /* empty: none */
+    codec_slice queues;    /* the list as written: names between blanks, see codec_fabric_queue_next */
+    size_t queue_count;    /* names in it */
+    codec_slice size_text; /* the digits as written: of the total size */
+    codec_slice hdr_text;  /* of the header size; empty for a form without */
+    uint32_t size;         /* bytes of header and body together, without CRLF */
+    uint32_t hdr_size;     /* bytes of the header block; 0: none */
     bool has_reply;
     bool payload_complete; /* payload is all there and its CRLF was checked */
-    slice payload;         /* header block and body, `size` bytes; empty when not complete */
+    codec_slice payload;   /* header block and body, `size` bytes; empty when not complete */
 };
 
 struct codec_fabric_fault {
-    slice arg;  /* the argument text that was refused; UNKNOWN_OP: empty */
-    slice rest; /* UNKNOWN_OP: the bytes at hand from the refused one on */
+    codec_slice arg;  /* the argument text that was refused; UNKNOWN_OP: empty */
+    codec_slice rest; /* UNKNOWN_OP: the bytes at hand from the refused one on */
 };
 
 struct codec_fabric_event {
@@ -131,8 +132,8 @@ struct codec_fabric_event {
     size_t need;              /* with CODEC_MORE: bytes missing at least, 0 when not known */
     struct codec_error error; /* with CODEC_ERROR: kind is an enum codec_fabric_error */
     union {
-        slice text;
-        slice payload;
+        codec_slice text;
+        codec_slice payload;
         struct codec_fabric_interest interest;
         struct codec_fabric_msg msg;
         struct codec_fabric_fault fault; /* with CODEC_ERROR */
@@ -154,7 +155,7 @@ struct codec_fabric {
     struct codec_error failure; /* what every call after an error repeats */
 };
 
-CODEC_API enum codec_rc codec_fabric_next(struct codec_fabric *p, slice *in,
+CODEC_API enum codec_rc codec_fabric_next(struct codec_fabric *p, codec_slice *in,
                                           struct codec_fabric_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
@@ -173,7 +174,7 @@ static inline bool codec_fabric_at_verb(const struct codec_fabric *p)
 }
 
 /* Takes the first name off a queue list; false at its end. */
-CODEC_API bool codec_fabric_queue_next(slice *queues, slice *queue);
+CODEC_API bool codec_fabric_queue_next(codec_slice *queues, codec_slice *queue);
 
 /* No line of such a message is longer, without its payload. */
 static inline size_t codec_fabric_msg_room(const struct codec_fabric_msg *m)

@@ -38,8 +38,8 @@ struct codec_headers_event {
     size_t need;              /* with CODEC_MORE; always 0: not known */
     struct codec_error error; /* with CODEC_ERROR: an enum codec_headers_error */
     unsigned code;
-    slice name;
-    slice value;
+    codec_slice name;
+    codec_slice value;
 };
 
 /* Place, zero, use: {0} is a parser at the start of a block. */
@@ -56,7 +56,7 @@ struct codec_headers {
 };
 
 /* The next line; the pull interface of codec.h. */
-CODEC_API enum codec_rc codec_headers_next(struct codec_headers *h, slice *in,
+CODEC_API enum codec_rc codec_headers_next(struct codec_headers *h, codec_slice *in,
                                            struct codec_headers_event *event);
 
 CODEC_API const char *codec_headers_error_text(enum codec_headers_error kind);
@@ -66,26 +66,27 @@ CODEC_API const char *codec_headers_error_text(enum codec_headers_error kind);
 /* The first header of that name: the exact bytes of the name, behind a CR LF (so never at the start of the
  * block) and followed at once by a colon. The value is what stands behind the colon and any spaces, up to the
  * CR LF (or the end). false: there is none. */
-CODEC_API bool codec_headers_get(slice block, slice name, slice *value);
+CODEC_API bool codec_headers_get(codec_slice block, codec_slice name, codec_slice *value);
 
 /* --------------------------------------------------------------------------------------- writers */
 
 /* The pieces of a block: begin, any number of fields, end. A status of 0 is left out, and so is its
  * description. The caller sees to it that names and texts hold no CR, LF or colon that would end them. */
-CODEC_API void codec_headers_begin(struct codec_out *out, unsigned status, slice description);
-CODEC_API void codec_headers_field(struct codec_out *out, slice name, slice value);
+CODEC_API void codec_headers_begin(struct codec_out *out, unsigned status, codec_slice description);
+CODEC_API void codec_headers_field(struct codec_out *out, codec_slice name, codec_slice value);
 CODEC_API void codec_headers_end(struct codec_out *out);
 
 /* The block without the first header of that name (found as codec_headers_get does); nothing at all when no
  * header and no status is left. */
-CODEC_API void codec_headers_remove(struct codec_out *out, slice block, slice name);
+CODEC_API void codec_headers_remove(struct codec_out *out, codec_slice block, codec_slice name);
 
 /* The block without any header of that name. */
-CODEC_API void codec_headers_strip(struct codec_out *out, slice block, slice name);
+CODEC_API void codec_headers_strip(struct codec_out *out, codec_slice block, codec_slice name);
 
 /* The block with that header set: the first one of that name is removed and the new one stands last. A block
  * that is empty, or would be, begins anew. */
-CODEC_API void codec_headers_set(struct codec_out *out, slice block, slice name, slice value);
+CODEC_API void codec_headers_set(struct codec_out *out, codec_slice block, codec_slice name,
+                                 codec_slice value);
 
 #ifdef __cplusplus
 }

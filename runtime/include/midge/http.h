@@ -75,29 +75,35 @@ enum codec_http_error {
     CODEC_HTTP_BAD_CHUNK,     /* a chunk without its size or its CRLF */
 };
 
+struct codec_http_start {
+    codec_slice method, target; /* REQUEST */
+    codec_slice reason;         /* RESPONSE: may be empty */
+    uint16_t status;
+    uint8_t minor; /* of the version: 0 or 1 */
+};
+
+struct codec_http_header {
+    enum codec_http_name id;
+    codec_slice name, value; /* the value without the white space around it */
+};
+
+struct codec_http_end {
+    bool has_length, chunked, until_close;
+    bool upgrade;    /* Connection: upgrade and an Upgrade header are there */
+    bool keep_alive; /* the connection stays open after the message */
+    uint64_t length; /* of the body, when has_length */
+};
+
 struct codec_http_event {
     enum codec_http_kind kind;
     uint64_t offset;
     size_t need; /* with CODEC_MORE: bytes missing at least, 0 when not known */
     struct codec_error error;
     union {
-        struct {
-            slice method, target; /* REQUEST */
-            slice reason;         /* RESPONSE: may be empty */
-            uint16_t status;
-            uint8_t minor; /* of the version: 0 or 1 */
-        } start;
-        struct {
-            enum codec_http_name id;
-            slice name, value; /* the value without the white space around it */
-        } header;
-        struct {
-            bool has_length, chunked, until_close;
-            bool upgrade;    /* Connection: upgrade and an Upgrade header are there */
-            bool keep_alive; /* the connection stays open after the message */
-            uint64_t length; /* of the body, when has_length */
-        } end;
-        slice data;
+        struct codec_http_start start;
+        struct codec_http_header header;
+        struct codec_http_end end;
+        codec_slice data;
     };
 };
 
@@ -128,7 +134,8 @@ struct codec_http {
 
 CODEC_API void codec_http_init(struct codec_http *parser, enum codec_http_side side);
 
-CODEC_API enum codec_rc codec_http_next(struct codec_http *parser, slice *in, struct codec_http_event *event);
+CODEC_API enum codec_rc codec_http_next(struct codec_http *parser, codec_slice *in,
+                                        struct codec_http_event *event);
 
 /* The message whose END was just read has no body; the next one follows it. */
 CODEC_API void codec_http_no_body(struct codec_http *parser);
@@ -137,7 +144,7 @@ CODEC_API void codec_http_no_body(struct codec_http *parser);
 CODEC_API bool codec_http_may_close(const struct codec_http *parser);
 
 /* Does a comma-separated header value have this word, in any letter case? */
-CODEC_API bool codec_http_has_token(slice value, slice token);
+CODEC_API bool codec_http_has_token(codec_slice value, codec_slice token);
 
 /* The bytes of an event, written when they are at most cap: start line, header or trailer line with CRLF, the
  * empty line of END, the bytes of DATA (`chunked`: as a chunk, which is not empty), the "0" and CRLF of LAST,

@@ -21,13 +21,13 @@ struct codec_permission {
 };
 
 struct codec_info {
-    slice server_id; /* public server nkey, N... */
-    slice server_name;
-    slice version; /* semver without v */
-    int64_t proto; /* clients: 1; fabric: 0 to 3 */
-    slice git_commit;
-    slice go; /* runtime version */
-    slice host;
+    codec_slice server_id; /* public server nkey, N... */
+    codec_slice server_name;
+    codec_slice version; /* semver without v */
+    int64_t proto;       /* clients: 1; fabric: 0 to 3 */
+    codec_slice git_commit;
+    codec_slice go; /* runtime version */
+    codec_slice host;
     int64_t port;
     bool headers;
     bool auth_required;
@@ -36,19 +36,19 @@ struct codec_info {
     bool tls_available;
     int32_t max_payload; /* bytes; -1: unlimited */
     bool jetstream;
-    slice ip;           /* route and leaf: where to reach this server */
+    codec_slice ip;     /* route and leaf: where to reach this server */
     uint64_t client_id; /* connection id */
-    slice client_ip;
-    slice nonce; /* 15 characters to be signed */
-    slice cluster;
+    codec_slice client_ip;
+    codec_slice nonce; /* 15 characters to be signed */
+    codec_slice cluster;
     bool cluster_dynamic; /* the cluster name was generated */
-    slice domain;         /* JetStream domain */
+    codec_slice domain;   /* JetStream domain */
     struct codec_json_strings connect_urls;
     struct codec_json_strings ws_connect_urls;
-    bool ldm;             /* lame duck mode */
-    slice compression;    /* mode of routes and leaf nodes */
-    bool connect_info;    /* answers a CONNECT */
-    slice remote_account; /* account that the peer is bound to */
+    bool ldm;                   /* lame duck mode */
+    codec_slice compression;    /* mode of routes and leaf nodes */
+    bool connect_info;          /* answers a CONNECT */
+    codec_slice remote_account; /* account that the peer is bound to */
     bool acc_is_sys;
     int64_t api_lvl;                    /* JetStream API level */
     struct codec_permission may_import; /* fabric.md 3.11 and 5.6 */
@@ -61,18 +61,18 @@ struct codec_info {
     bool info_on_connect; /* leaf: CONNECT is answered by INFO */
     int64_t route_pool_size;
     int64_t route_pool_idx;
-    slice route_account; /* dedicated account of a route */
-    slice route_acc_add_reqid;
+    codec_slice route_account; /* dedicated account of a route */
+    codec_slice route_acc_add_reqid;
     uint8_t gossip_mode;
-    slice gateway; /* gateway name */
+    codec_slice gateway; /* gateway name */
     struct codec_json_strings gateway_urls;
-    slice gateway_url;
+    codec_slice gateway_url;
     uint8_t gateway_cmd;
-    slice gateway_cmd_payload; /* account name */
-    bool gateway_nrp;          /* new reply prefix */
-    bool gateway_iom;          /* interest-only mode */
+    codec_slice gateway_cmd_payload; /* account name */
+    bool gateway_nrp;                /* new reply prefix */
+    bool gateway_iom;                /* interest-only mode */
     struct codec_json_strings leafnode_urls;
-    slice xkey; /* public curve key, X... */
+    codec_slice xkey; /* public curve key, X... */
 };
 
 /* For json.h's read, write and copy, and for tables of other structs that hold these. */
@@ -81,7 +81,7 @@ CODEC_API extern const struct codec_json_table codec_info_table;
 
 /* Read the JSON over *info (zero it first, unless members are to be kept). Strings are copied into the arena.
  * Unknown members are ignored. */
-CODEC_API bool codec_info_read(struct codec_info *info, slice json, struct codec_arena *arena,
+CODEC_API bool codec_info_read(struct codec_info *info, codec_slice json, struct codec_arena *arena,
                                struct codec_json_error *error);
 
 /* How the line ends: servers put a space behind the JSON of their own INFO, none behind that of gateways and

@@ -64,15 +64,15 @@ enum codec_json_error_kind {
 };
 
 struct codec_json_token {
-    slice text;   /* as written; strings and keys with their quotes */
-    size_t at;    /* its offset in the text */
-    bool plain;   /* string, key: nothing in it needs decoding (no escape, ASCII only) */
-    bool integer; /* number: digits and perhaps a minus sign, nothing else */
+    codec_slice text; /* as written; strings and keys with their quotes */
+    size_t at;        /* its offset in the text */
+    bool plain;       /* string, key: nothing in it needs decoding (no escape, ASCII only) */
+    bool integer;     /* number: digits and perhaps a minus sign, nothing else */
 };
 
 /* About 1.3 KB; lives on the stack of a call. */
 struct codec_json {
-    slice text;
+    codec_slice text;
     size_t pos;
     unsigned depth;
     int expect;
@@ -81,7 +81,7 @@ struct codec_json {
     uint8_t in_object[CODEC_JSON_DEPTH / 8]; /* a bit a level */
 };
 
-CODEC_API void codec_json_init(struct codec_json *p, slice text);
+CODEC_API void codec_json_init(struct codec_json *p, codec_slice text);
 
 /* The next event; after END or BAD always the same. Slices point into the text. */
 CODEC_API enum codec_json_event codec_json_next(struct codec_json *p, struct codec_json_token *tok);
@@ -93,7 +93,7 @@ CODEC_API bool codec_json_again(struct codec_json *p);
 /* Behind the value that began with `first` (the event just returned). The value's text, from tok->at on, is
  * put in *raw when that is not NULL. false: BAD was met. */
 CODEC_API bool codec_json_skip(struct codec_json *p, enum codec_json_event first,
-                               const struct codec_json_token *tok, slice *raw);
+                               const struct codec_json_token *tok, codec_slice *raw);
 
 /* -------------------------------------------------------------------------------------------------- 2.
  * values */
@@ -104,12 +104,12 @@ CODEC_API bool codec_json_skip(struct codec_json *p, enum codec_json_event first
 CODEC_API size_t codec_json_decode(const struct codec_json_token *string, uint8_t *out);
 
 /* The decoded string equals `key` in any letter case (by Unicode's simple folding, as Go compares keys). */
-CODEC_API bool codec_json_key_is(const struct codec_json_token *string, slice key);
+CODEC_API bool codec_json_key_is(const struct codec_json_token *string, codec_slice key);
 
 /* false: not an integer as written (1.0 and 1e0 are not), or outside the type. */
 CODEC_API bool codec_json_int64(const struct codec_json_token *number, int64_t *value);
 CODEC_API bool codec_json_uint64(const struct codec_json_token *number, uint64_t *value);
-/* false: outside the range of a double. */
+/* false: outside the range of a double. A freestanding build has no doubles, and always returns false. */
 CODEC_API bool codec_json_double(const struct codec_json_token *number, double *value);
 
 /* -------------------------------------------------------------------------------------------- 3. typed
@@ -132,7 +132,7 @@ enum codec_json_type {
 };
 
 struct codec_json_strings {
-    slice *items; /* NULL: null or never given; not NULL with count 0: [] */
+    codec_slice *items; /* NULL: null or never given; not NULL with count 0: [] */
     size_t count;
 };
 
@@ -142,8 +142,8 @@ struct codec_json_ints {
 };
 
 struct codec_json_pair {
-    slice key;
-    slice value;
+    codec_slice key;
+    codec_slice value;
 };
 
 struct codec_json_map {
@@ -179,8 +179,8 @@ struct codec_json_field {
     const char *go_type;
     /* CUSTOM. read: `value` is the value's text, *member the member; false refuses it. refusal: what errors
      * say of that value, NULL: "can not unmarshal" it. empty: leave it out. */
-    bool (*read)(slice value, void *member, struct codec_arena *arena);
-    void (*refusal)(struct codec_out *out, slice value);
+    bool (*read)(codec_slice value, void *member, struct codec_arena *arena);
+    void (*refusal)(struct codec_out *out, codec_slice value);
     bool (*empty)(const void *member);
     void (*write)(struct codec_json_writer *w, const void *member);
 };
@@ -196,33 +196,24 @@ struct codec_json_table {
 
 #define CODEC_JSON_TABLES 8
 
-/* Rows of a table. */
-#define CODEC_JSON_FIELD(T, member, key, kind, flag)                                 \
-    {                                                                                \
-        .name = (key), .name_len = sizeof(key) - 1, .type = (kind), .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member)              \
-    }
-/* With a bool `has_member` that tells whether it was given. */
-#define CODEC_JSON_FIELD_HAS(T, member, has_member, key, kind, flag)                                        \
-    {                                                                                                       \
-        .name = (key), .name_len = sizeof(key) - 1, .type = (kind), .flags = (flag),                        \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .has = 1 + offsetof(T, has_member) \
-    }
-/* An object in place, perhaps absent (has_member), and an array of objects. */
-#define CODEC_JSON_FIELD_OBJECT(T, member, has_member, key, flag, tab)                                       \
+/* Rows of a table. They name no members, because C++17 has no designated initializers. */
+#define CODEC_JSON_ROW(T, member, key, kind, flag, has, tab)                                                 \
     {                                                                                                        \
-        .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_OBJECT, .flags = (flag),            \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .has = 1 + offsetof(T, has_member), \
-        .table = (tab)                                                                                       \
+        (key), sizeof(key) - 1, (kind), (flag), offsetof(T, member), sizeof(((T *)0)->member), (has), (tab), \
+            NULL, NULL, NULL, NULL, NULL                                                                     \
     }
-#define CODEC_JSON_FIELD_OBJECTS(T, member, key, flag, tab)                                        \
-    {                                                                                              \
-        .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_OBJECTS, .flags = (flag), \
-        .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab)            \
-    }
-#define CODEC_JSON_TABLE(go_name, T, rows)                                                                \
-    {                                                                                                     \
-        .name = (go_name), .fields = (rows), .count = sizeof(rows) / sizeof((rows)[0]), .size = sizeof(T) \
+#define CODEC_JSON_FIELD(T, member, key, kind, flag) CODEC_JSON_ROW(T, member, key, kind, flag, 0, NULL)
+/* With a bool `has_member` that tells whether it was given. */
+#define CODEC_JSON_FIELD_HAS(T, member, has_member, key, kind, flag) \
+    CODEC_JSON_ROW(T, member, key, kind, flag, 1 + offsetof(T, has_member), NULL)
+/* An object in place, perhaps absent (has_member), and an array of objects. */
+#define CODEC_JSON_FIELD_OBJECT(T, member, has_member, key, flag, tab) \
+    CODEC_JSON_ROW(T, member, key, CODEC_JSON_T_OBJECT, flag, 1 + offsetof(T, has_member), tab)
+#define CODEC_JSON_FIELD_OBJECTS(T, member, key, flag, tab) \
+    CODEC_JSON_ROW(T, member, key, CODEC_JSON_T_OBJECTS, flag, 0, tab)
+#define CODEC_JSON_TABLE(go_name, T, rows)                             \
+    {                                                                  \
+        (go_name), (rows), sizeof(rows) / sizeof((rows)[0]), sizeof(T) \
     }
 
 struct codec_json_error {
@@ -254,7 +245,7 @@ struct codec_json_options {
  * and clears those that can be absent (`has`, bytes, arrays, maps). A repeated key: the last one wins.
  * Errors in the syntax come before those in types, and of those the first is told; on error *into may be
  * partly overwritten. Strings and arrays live as long as the arena's block (and the text, when borrowed). */
-CODEC_API bool codec_json_read(const struct codec_json_table *table, void *into, slice text,
+CODEC_API bool codec_json_read(const struct codec_json_table *table, void *into, codec_slice text,
                                const struct codec_json_options *options, struct codec_json_error *error);
 
 /* A deep copy of a struct: every string, map and array is taken from the arena; what custom members point to
@@ -266,7 +257,7 @@ CODEC_API bool codec_json_copy(const struct codec_json_table *table, void *to, c
 /* What Go says about it, NUL-terminated; returns its length. `text` is what was read. A value or key that the
  * sentence quotes is cut after 128 bytes. */
 #define CODEC_JSON_ERROR_MAX 1024
-CODEC_API size_t codec_json_error_text(const struct codec_json_error *error, slice text,
+CODEC_API size_t codec_json_error_text(const struct codec_json_error *error, codec_slice text,
                                        char buf[CODEC_JSON_ERROR_MAX]);
 
 /* -------------------------------------------------------------------------------------------------- 4.
@@ -289,18 +280,19 @@ CODEC_API void codec_json_object(struct codec_json_writer *w);
 CODEC_API void codec_json_object_end(struct codec_json_writer *w);
 CODEC_API void codec_json_array(struct codec_json_writer *w);
 CODEC_API void codec_json_array_end(struct codec_json_writer *w);
-CODEC_API void codec_json_key(struct codec_json_writer *w, slice key);
-CODEC_API void codec_json_string(struct codec_json_writer *w, slice value);
+CODEC_API void codec_json_key(struct codec_json_writer *w, codec_slice key);
+CODEC_API void codec_json_string(struct codec_json_writer *w, codec_slice value);
 CODEC_API void codec_json_int(struct codec_json_writer *w, int64_t value);
 CODEC_API void codec_json_uint(struct codec_json_writer *w, uint64_t value);
-CODEC_API void codec_json_float(struct codec_json_writer *w, double value); /* NaN and infinities: null */
+/* NaN and infinities are written as null. A freestanding build has no doubles, and fails the output. */
+CODEC_API void codec_json_float(struct codec_json_writer *w, double value);
 CODEC_API void codec_json_bool(struct codec_json_writer *w, bool value);
 CODEC_API void codec_json_null(struct codec_json_writer *w);
 CODEC_API void codec_json_raw(struct codec_json_writer *w,
-                              slice json); /* a value that is JSON already, as it stands */
+                              codec_slice json); /* a value that is JSON already, as it stands */
 
 /* Key and value in one; keys of literals. */
-CODEC_API void codec_json_put_string(struct codec_json_writer *w, const char *key, slice value);
+CODEC_API void codec_json_put_string(struct codec_json_writer *w, const char *key, codec_slice value);
 CODEC_API void codec_json_put_int(struct codec_json_writer *w, const char *key, int64_t value);
 CODEC_API void codec_json_put_uint(struct codec_json_writer *w, const char *key, uint64_t value);
 CODEC_API void codec_json_put_float(struct codec_json_writer *w, const char *key, double value);

@@ -21,7 +21,8 @@ struct codec_arena {
 
 static inline struct codec_arena codec_arena_on(void *block, size_t size)
 {
-    return (struct codec_arena){(uint8_t *)block, size, 0};
+    struct codec_arena arena = {(uint8_t *)block, size, 0};
+    return arena;
 }
 
 /* n bytes, aligned (a power of two, at most alignof(max_align_t)), not cleared; NULL when they do not fit,
@@ -46,7 +47,8 @@ struct codec_out {
 
 static inline struct codec_out codec_out_on(void *block, size_t size)
 {
-    return (struct codec_out){(uint8_t *)block, size, 0, NULL};
+    struct codec_out out = {(uint8_t *)block, size, 0, NULL};
+    return out;
 }
 
 /* codec_out_room when the bytes do not fit. */
@@ -63,7 +65,7 @@ static inline uint8_t *codec_out_room(struct codec_out *out, size_t n)
     return out->ptr + at;
 }
 
-static inline void codec_out_put(struct codec_out *out, slice bytes)
+static inline void codec_out_put(struct codec_out *out, codec_slice bytes)
 {
     uint8_t *p = codec_out_room(out, bytes.len);
     if (p != NULL && bytes.len > 0)
@@ -83,7 +85,7 @@ static inline bool codec_out_ok(const struct codec_out *out)
 }
 
 /* What was put; only when codec_out_ok. Valid until the next put. */
-static inline slice codec_out_slice(const struct codec_out *out)
+static inline codec_slice codec_out_slice(const struct codec_out *out)
 {
     return slice_make(out->ptr, out->len);
 }

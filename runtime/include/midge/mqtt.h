@@ -152,12 +152,12 @@ struct codec_mqtt_property {
     uint8_t id;                  /* enum codec_mqtt_property_id */
     enum codec_mqtt_value value; /* which of the members below count */
     uint32_t number;             /* BYTE, U16, U32, VARINT */
-    slice text;                  /* STRING, BINARY; PAIR: the name */
-    slice pair;                  /* PAIR: its value */
+    codec_slice text;            /* STRING, BINARY; PAIR: the name */
+    codec_slice pair;            /* PAIR: its value */
 };
 
 /* Takes the first property off a list; false at its end, or where unchecked bytes are no property. */
-CODEC_API bool codec_mqtt_property_next(slice *properties, struct codec_mqtt_property *property);
+CODEC_API bool codec_mqtt_property_next(codec_slice *properties, struct codec_mqtt_property *property);
 
 /* Bytes of one property, written when they are at most cap; 0 when its id is not known or a text is too long.
  */
@@ -178,56 +178,56 @@ struct codec_mqtt_connect {
     bool will_retain;
     uint8_t will_qos;
     uint16_t keep_alive; /* seconds, 0: none */
-    slice client_id;
-    slice properties;
-    slice will_topic, will_payload, will_properties;
-    slice user_name;
-    slice password;
+    codec_slice client_id;
+    codec_slice properties;
+    codec_slice will_topic, will_payload, will_properties;
+    codec_slice user_name;
+    codec_slice password;
 };
 
 struct codec_mqtt_connack {
     bool session_present;
     uint8_t reason; /* 3.1.1: return code */
-    slice properties;
+    codec_slice properties;
 };
 
 struct codec_mqtt_publish {
     bool dup, retain;
     uint8_t qos;
     uint16_t packet_id; /* 0 when qos is 0 */
-    slice topic;
-    slice properties;
+    codec_slice topic;
+    codec_slice properties;
     uint32_t size; /* of the payload */
     bool payload_complete;
-    slice payload; /* empty when not complete */
+    codec_slice payload; /* empty when not complete */
 };
 
 /* PUBACK, PUBREC, PUBREL, PUBCOMP */
 struct codec_mqtt_ack {
     uint16_t packet_id;
     uint8_t reason; /* 5.0, 0 when left out */
-    slice properties;
+    codec_slice properties;
 };
 
 /* SUBSCRIBE and UNSUBSCRIBE */
 struct codec_mqtt_filters {
     uint16_t packet_id;
-    slice properties;
-    slice filters; /* SUBSCRIBE: with options; see codec_mqtt_filter_next */
+    codec_slice properties;
+    codec_slice filters; /* SUBSCRIBE: with options; see codec_mqtt_filter_next */
     uint32_t count;
 };
 
 /* SUBACK and UNSUBACK */
 struct codec_mqtt_codes {
     uint16_t packet_id;
-    slice properties;
-    slice codes; /* one byte a filter; UNSUBACK of 3.1.1: none */
+    codec_slice properties;
+    codec_slice codes; /* one byte a filter; UNSUBACK of 3.1.1: none */
 };
 
 /* DISCONNECT and AUTH */
 struct codec_mqtt_reason {
     uint8_t reason; /* 5.0, 0 when left out */
-    slice properties;
+    codec_slice properties;
 };
 
 /* With CODEC_ERROR. */
@@ -235,7 +235,7 @@ struct codec_mqtt_fault {
     enum codec_mqtt_type type; /* of the packet */
     enum codec_mqtt_field field;
     uint32_t value;
-    slice text;
+    codec_slice text;
 };
 
 struct codec_mqtt_event {
@@ -253,7 +253,7 @@ struct codec_mqtt_event {
         struct codec_mqtt_filters filters;
         struct codec_mqtt_codes codes;
         struct codec_mqtt_reason reason;
-        slice payload;
+        codec_slice payload;
         struct codec_mqtt_fault fault;
     };
 };
@@ -261,13 +261,14 @@ struct codec_mqtt_event {
 /* Walk the list of a SUBSCRIBE (with_options) or UNSUBSCRIBE; false at its end, or where unchecked bytes are
  * none. */
 struct codec_mqtt_filter {
-    slice filter;
+    codec_slice filter;
     uint8_t options; /* as on the wire; 3.1.1: the QoS */
     uint8_t qos;
     bool no_local, retain_as_published; /* 5.0 */
     uint8_t retain_handling;            /* 5.0 */
 };
-CODEC_API bool codec_mqtt_filter_next(slice *filters, bool with_options, struct codec_mqtt_filter *filter);
+CODEC_API bool codec_mqtt_filter_next(codec_slice *filters, bool with_options,
+                                      struct codec_mqtt_filter *filter);
 
 /* One entry of such a list (`options` is written, the members made of it are not looked at). 0 when the
  * filter is too long. */
@@ -303,7 +304,8 @@ struct codec_mqtt {
 
 CODEC_API void codec_mqtt_init(struct codec_mqtt *parser, enum codec_mqtt_side side);
 
-CODEC_API enum codec_rc codec_mqtt_next(struct codec_mqtt *parser, slice *in, struct codec_mqtt_event *event);
+CODEC_API enum codec_rc codec_mqtt_next(struct codec_mqtt *parser, codec_slice *in,
+                                        struct codec_mqtt_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
 static inline size_t codec_mqtt_payload_left(const struct codec_mqtt *p)
@@ -317,8 +319,10 @@ CODEC_API void codec_mqtt_payload_taken(struct codec_mqtt *p, size_t n);
 
 /* The bytes of an event, written when they are at most cap, in the version of the event (of CONNECT: its
  * level). A PUBLISH whose payload is not complete is its head; PAYLOAD is the bytes alone. What 5.0 lets be
- * left out is left out. 0: not to be encoded (a string, list or packet too long, an unknown type, a will's
- * QoS or retain flag without a will, in 3.1.1 a password without a user, DUP with QoS 0). */
+ * left out is left out. A user name, password or will that is not empty is written even if its has_ flag is
+ * false. 3.1.1 has no properties, and no reason codes outside CONNACK and SUBACK: version 4 omits them. 0:
+ * not to be encoded (a string, list or packet too long, an unknown type, a will's QoS or retain flag without
+ * a will, in 3.1.1 a password without a user, DUP with QoS 0). */
 CODEC_API size_t codec_mqtt_encode(const struct codec_mqtt_event *event, uint8_t *out, size_t cap);
 
 /* "CONNECT" ...; "" when the type is not known. */

@@ -27,13 +27,15 @@ enum codec_nkey_kind {
 
 /* A public key of that kind, as configuration files are checked: checksum and prefix right (the prefix's low
  * three bits are not looked at), at least one byte before the checksum and the prefix. */
-CODEC_API bool codec_nkey_is(slice text, enum codec_nkey_kind kind);
+CODEC_API bool codec_nkey_is(codec_slice text, enum codec_nkey_kind kind);
 
 /* A public key that can verify: exact prefix of one of the six kinds, 32 bytes. */
-CODEC_API bool codec_nkey_decode_public(slice text, enum codec_nkey_kind *kind, uint8_t key[CODEC_NKEY_KEY]);
+CODEC_API bool codec_nkey_decode_public(codec_slice text, enum codec_nkey_kind *kind,
+                                        uint8_t key[CODEC_NKEY_KEY]);
 
 /* A seed: its kind and secret. */
-CODEC_API bool codec_nkey_decode_seed(slice text, enum codec_nkey_kind *kind, uint8_t secret[CODEC_NKEY_KEY]);
+CODEC_API bool codec_nkey_decode_seed(codec_slice text, enum codec_nkey_kind *kind,
+                                      uint8_t secret[CODEC_NKEY_KEY]);
 
 CODEC_API void codec_nkey_encode_public(enum codec_nkey_kind kind, const uint8_t key[CODEC_NKEY_KEY],
                                         char text[CODEC_NKEY_PUBLIC]);

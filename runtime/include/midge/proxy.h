@@ -61,7 +61,8 @@ struct codec_proxy_event {
     uint8_t dest[16];
     uint16_t source_port;
     uint16_t dest_port;
-    slice extra; /* v1 UNKNOWN: the rest of the line; v2: what follows the addresses (TLVs), or all of it */
+    codec_slice
+        extra; /* v1 UNKNOWN: the rest of the line; v2: what follows the addresses (TLVs), or all of it */
     uint64_t offset; /* always 0 */
     size_t need;     /* with CODEC_MORE: bytes missing at least */
     struct codec_error error;
@@ -81,7 +82,7 @@ struct codec_proxy {
 CODEC_API void codec_proxy_init(struct codec_proxy *parser);
 
 /* One event a connection; after it CODEC_MORE with need 0. */
-CODEC_API enum codec_rc codec_proxy_next(struct codec_proxy *parser, slice *in,
+CODEC_API enum codec_rc codec_proxy_next(struct codec_proxy *parser, codec_slice *in,
                                          struct codec_proxy_event *event);
 
 /* Bytes of the header; written when they are at most cap. 0 for CODEC_PROXY_NONE, for a v1 line that would be

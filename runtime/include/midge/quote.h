@@ -15,18 +15,18 @@ extern "C" {
 #endif
 
 /* %q of a string. */
-CODEC_API void codec_quote(struct codec_out *out, slice bytes);
+CODEC_API void codec_quote(struct codec_out *out, codec_slice bytes);
 
 /* %q of the character at the front of bytes (not empty), in single quotes. */
-CODEC_API void codec_quote_char(struct codec_out *out, slice bytes);
+CODEC_API void codec_quote_char(struct codec_out *out, codec_slice bytes);
 
 /* In back quotes when all of it is visible and no back quote, else as %q: so Go's JSON errors show an escape.
  */
-CODEC_API void codec_quote_back(struct codec_out *out, slice bytes);
+CODEC_API void codec_quote_back(struct codec_out *out, codec_slice bytes);
 
 /* As Go's time package quotes what it cannot read: all that is not ASCII, and control characters but DEL, are
  * \x and two hex digits; `"` and `\` get a backslash. */
-CODEC_API void codec_quote_ascii(struct codec_out *out, slice bytes);
+CODEC_API void codec_quote_ascii(struct codec_out *out, codec_slice bytes);
 
 #ifdef __cplusplus
 }

@@ -99,7 +99,7 @@ struct codec_raft_append_head {
 
 struct codec_raft_entry {
     uint8_t type; /* enum codec_raft_entry_type, or unknown */
-    slice data;
+    codec_slice data;
 };
 
 /* What stands behind the entries. lterm is the sending leader's current term on entries of a catch up, 0 on
@@ -107,7 +107,7 @@ struct codec_raft_entry {
 struct codec_raft_append_end {
     bool has_lterm;
     uint64_t lterm;
-    slice extra;
+    codec_slice extra;
 };
 
 struct codec_raft_append_response {
@@ -120,10 +120,10 @@ struct codec_raft_append_response {
 struct codec_raft_peer_state {
     uint32_t cluster_size; /* may exceed the number of known peers */
     uint32_t peer_count;
-    slice peers; /* peer_count ids, one behind the other */
+    codec_slice peers; /* peer_count ids, one behind the other */
     bool has_extension;
     uint16_t extension; /* 0 undetermined, 1 domain extended, 2 not extended; 0 when missing */
-    slice extra;        /* bytes behind it, without meaning */
+    codec_slice extra;  /* bytes behind it, without meaning */
 };
 
 struct codec_raft_event {
@@ -139,7 +139,7 @@ struct codec_raft_event {
         struct codec_raft_append_end end;
         struct codec_raft_append_response append_response;
         struct codec_raft_peer_state peer_state;
-        slice proposal;                     /* PROPOSAL: the data of one normal entry */
+        codec_slice proposal;               /* PROPOSAL: the data of one normal entry */
         uint8_t removed[CODEC_RAFT_ID_LEN]; /* REMOVE_PEER */
     };
 };
@@ -156,25 +156,26 @@ struct codec_raft {
 
 /* What the body of a message on this subject is; `body_len` tells the two kinds of responses apart. NONE when
  * the subject is not one of RAFT's, or when a response has a length that neither kind has. */
-CODEC_API enum codec_raft_kind codec_raft_kind_of(slice subject, uint64_t body_len);
+CODEC_API enum codec_raft_kind codec_raft_kind_of(codec_slice subject, uint64_t body_len);
 
 /* Begin to read a body of `length` bytes; kind is a message, not ENTRY or APPEND_END. */
 CODEC_API void codec_raft_init(struct codec_raft *parser, enum codec_raft_kind kind, uint64_t length);
 
 /* The next event (see codec.h). After the last one: CODEC_MORE with need 0 and parser->next NONE; bytes given
  * beyond the body are an error. */
-CODEC_API enum codec_rc codec_raft_next(struct codec_raft *parser, slice *in, struct codec_raft_event *event);
+CODEC_API enum codec_rc codec_raft_next(struct codec_raft *parser, codec_slice *in,
+                                        struct codec_raft_event *event);
 
 /* The one event of a body that is not an append entry. False: event->error says why. */
-CODEC_API bool codec_raft_decode(enum codec_raft_kind kind, slice body, struct codec_raft_event *event);
+CODEC_API bool codec_raft_decode(enum codec_raft_kind kind, codec_slice body, struct codec_raft_event *event);
 
 /* A whole append entry, checked to its end. */
 struct codec_raft_append {
     struct codec_raft_append_head head;
     struct codec_raft_append_end end;
-    slice entries; /* raw; walk it with codec_raft_entry_next */
+    codec_slice entries; /* raw; walk it with codec_raft_entry_next */
 };
-CODEC_API bool codec_raft_append_decode(slice body, struct codec_raft_append *append,
+CODEC_API bool codec_raft_append_decode(codec_slice body, struct codec_raft_append *append,
                                         struct codec_error *error);
 
 /* The term of the leader that sent it: lterm when it has one, else the term it was created in. */
@@ -184,7 +185,7 @@ static inline uint64_t codec_raft_append_leader_term(const struct codec_raft_app
 }
 
 /* Takes the first entry off *entries. False at the end (or where unchecked bytes are no entry). */
-CODEC_API bool codec_raft_entry_next(slice *entries, struct codec_raft_entry *entry);
+CODEC_API bool codec_raft_entry_next(codec_slice *entries, struct codec_raft_entry *entry);
 
 /* Bytes that one event takes, written to out when they are at most cap. An append entry is its APPEND, ENTRY
  * and APPEND_END events one behind the other. 0: the event cannot be encoded (entry data above the limit,

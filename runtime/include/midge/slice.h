@@ -9,69 +9,92 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+/* Without an operating system (-ffreestanding) the library needs only the six functions below. It then leaves
+ * out what needs more: docs/codec-library.md has the list. */
+#if !defined(CODEC_FREESTANDING) && defined(__STDC_HOSTED__) && !__STDC_HOSTED__
+#define CODEC_FREESTANDING
+#endif
+
+#if !defined(CODEC_FREESTANDING) || defined(__cplusplus)
 #include <string.h>
+#else
+void *memchr(const void *bytes, int byte, size_t len);
+int memcmp(const void *a, const void *b, size_t len);
+void *memcpy(void *to, const void *from, size_t len);
+void *memmove(void *to, const void *from, size_t len);
+void *memset(void *to, int byte, size_t len);
+size_t strlen(const char *text);
+#endif
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
+/* `slice` is the short name. The headers use the long one, because `slice` is ambiguous in a C++ program that
+ * says `using namespace std`. */
 typedef struct slice {
     const uint8_t *ptr; /* may be NULL when len is 0 */
     size_t len;
-} slice;
+} codec_slice, slice;
 
-#define SLICE_EMPTY ((slice){NULL, 0})
+/* SLICE_LIT is a slice of a string literal, without its NUL. */
+#ifdef __cplusplus
+#define SLICE_EMPTY  (codec_slice{NULL, 0})
+#define SLICE_LIT(s) (codec_slice{(const uint8_t *)(s), sizeof(s) - 1})
+#else
+#define SLICE_EMPTY  ((codec_slice){NULL, 0})
+#define SLICE_LIT(s) ((codec_slice){(const uint8_t *)(s), sizeof(s) - 1})
+#endif
 
-/* A slice of a string literal, without its NUL. */
-#define SLICE_LIT(s) ((slice){(const uint8_t *)(s), sizeof(s) - 1})
-
-static inline slice slice_make(const void *ptr, size_t len)
+static inline codec_slice slice_make(const void *ptr, size_t len)
 {
-    return (slice){(const uint8_t *)ptr, len};
+    codec_slice s = {(const uint8_t *)ptr, len};
+    return s;
 }
 
 /* Of a NUL-terminated string; NULL gives the empty slice. */
-static inline slice slice_str(const char *s)
+static inline codec_slice slice_str(const char *s)
 {
     return s == NULL ? SLICE_EMPTY : slice_make(s, strlen(s));
 }
 
 /* Its pointer, never NULL, so that arithmetic on it is defined even when the slice is empty. */
-static inline const uint8_t *slice_ptr(slice s)
+static inline const uint8_t *slice_ptr(codec_slice s)
 {
     return s.ptr != NULL ? s.ptr : (const uint8_t *)"";
 }
 
-static inline bool slice_eq(slice a, slice b)
+static inline bool slice_eq(codec_slice a, codec_slice b)
 {
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
 }
 
-static inline bool slice_eq_str(slice a, const char *s)
+static inline bool slice_eq_str(codec_slice a, const char *s)
 {
     return slice_eq(a, slice_str(s));
 }
 
-static inline bool slice_starts(slice s, slice prefix)
+static inline bool slice_starts(codec_slice s, codec_slice prefix)
 {
     return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.ptr, prefix.ptr, prefix.len) == 0);
 }
 
 /* The part from byte `at` (at most s.len) to the end. */
-static inline slice slice_from(slice s, size_t at)
+static inline codec_slice slice_from(codec_slice s, size_t at)
 {
     return at >= s.len ? slice_make(s.ptr == NULL ? NULL : s.ptr + s.len, 0)
                        : slice_make(s.ptr + at, s.len - at);
 }
 
 /* The first n bytes (all of them when s is shorter). */
-static inline slice slice_first(slice s, size_t n)
+static inline codec_slice slice_first(codec_slice s, size_t n)
 {
     return slice_make(s.ptr, n < s.len ? n : s.len);
 }
 
 /* Byte order as memcmp, a proper prefix first. */
-static inline int slice_cmp(slice a, slice b)
+static inline int slice_cmp(codec_slice a, codec_slice b)
 {
     size_t n = a.len < b.len ? a.len : b.len;
     /* Bytes have a place: NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker) */

@@ -21,54 +21,54 @@ struct codec_subject {
     bool blank;       /* SP, TAB, LF, FF or CR somewhere */
 };
 
-CODEC_API struct codec_subject codec_subject_scan(slice subject);
+CODEC_API struct codec_subject codec_subject_scan(codec_slice subject);
 
 /* May be subscribed to: no empty token, nothing after `>`. */
-static inline bool codec_subject_is_subscription(slice subject)
+static inline bool codec_subject_is_subscription(codec_slice subject)
 {
     struct codec_subject s = codec_subject_scan(subject);
     return !s.empty_token && !s.after_gt;
 }
 
 /* May be published to in pedantic mode: no empty token, no wildcard. */
-static inline bool codec_subject_is_literal(slice subject)
+static inline bool codec_subject_is_literal(codec_slice subject)
 {
     struct codec_subject s = codec_subject_scan(subject);
     return !s.empty_token && s.wildcards == 0;
 }
 
 /* May stand in a configuration: as for a subscription, and no blanks. */
-static inline bool codec_subject_is_valid(slice subject)
+static inline bool codec_subject_is_valid(codec_slice subject)
 {
     struct codec_subject s = codec_subject_scan(subject);
     return !s.empty_token && !s.after_gt && !s.blank;
 }
 
 /* May be a message's destination: valid, without wildcards. */
-static inline bool codec_subject_is_destination(slice subject)
+static inline bool codec_subject_is_destination(codec_slice subject)
 {
     struct codec_subject s = codec_subject_scan(subject);
     return !s.empty_token && !s.blank && s.wildcards == 0;
 }
 
-static inline bool codec_subject_has_wildcard(slice subject)
+static inline bool codec_subject_has_wildcard(codec_slice subject)
 {
     return codec_subject_scan(subject).wildcards > 0;
 }
 
 /* The next token of *rest, which is advanced behind its dot; false when there was none left. Start with the
  * subject; an empty one has one empty token. *rest with a NULL pointer has none. */
-CODEC_API bool codec_subject_token(slice *rest, slice *token);
+CODEC_API bool codec_subject_token(codec_slice *rest, codec_slice *token);
 
 /* The pattern matches that literal: all tokens of the literal are taken as they are. An empty token is
  * matched by nothing. */
-CODEC_API bool codec_subject_matches(slice pattern, slice literal);
+CODEC_API bool codec_subject_matches(codec_slice pattern, codec_slice literal);
 
 /* Whatever `a` matches is also matched by `b`. */
-CODEC_API bool codec_subject_subset(slice a, slice b);
+CODEC_API bool codec_subject_subset(codec_slice a, codec_slice b);
 
 /* Some literal is matched by both. */
-CODEC_API bool codec_subject_collide(slice a, slice b);
+CODEC_API bool codec_subject_collide(codec_slice a, codec_slice b);
 
 #ifdef __cplusplus
 }

@@ -31,6 +31,17 @@ enum codec_value_type {
 };
 
 struct codec_member;
+struct codec_value;
+
+struct codec_value_array {
+    struct codec_value *items;
+    size_t count;
+};
+
+struct codec_value_object {
+    struct codec_member *items;
+    size_t count;
+};
 
 struct codec_value {
     enum codec_value_type type;
@@ -38,36 +49,45 @@ struct codec_value {
         bool boolean;
         int64_t integer;
         uint64_t number;
-        slice text; /* TEXT, BYTES, JSON */
-        struct {
-            struct codec_value *items;
-            size_t count;
-        } array;
-        struct {
-            struct codec_member *items;
-            size_t count;
-        } object;
+        codec_slice text; /* TEXT, BYTES, JSON */
+        struct codec_value_array array;
+        struct codec_value_object object;
     };
 };
 
 struct codec_member {
-    slice key;
+    codec_slice key;
     struct codec_value value;
 };
 
-static inline struct codec_value codec_value_text(slice text)
+/* The zero of a type: false, 0, or no text, items or members. */
+static inline struct codec_value codec_value_zero(enum codec_value_type type)
 {
-    return (struct codec_value){.type = CODEC_VALUE_TEXT, .text = text};
+    struct codec_value value;
+    memset(&value, 0, sizeof(value));
+    value.type = type;
+    return value;
+}
+
+static inline struct codec_value codec_value_text(codec_slice text)
+{
+    struct codec_value value = codec_value_zero(CODEC_VALUE_TEXT);
+    value.text = text;
+    return value;
 }
 
 static inline struct codec_value codec_value_number(uint64_t number)
 {
-    return (struct codec_value){.type = CODEC_VALUE_UINT, .number = number};
+    struct codec_value value = codec_value_zero(CODEC_VALUE_UINT);
+    value.number = number;
+    return value;
 }
 
 static inline struct codec_value codec_value_bool(bool b)
 {
-    return (struct codec_value){.type = CODEC_VALUE_BOOL, .boolean = b};
+    struct codec_value value = codec_value_zero(CODEC_VALUE_BOOL);
+    value.boolean = b;
+    return value;
 }
 
 /* The member of an object with that key; NULL: there is none, or `value` is no object. */
@@ -89,13 +109,13 @@ enum codec_value_error {
 
 /* One JSON text. Floats, null included as null; an object or array under a key that ends in "json" (or is
  * "json") is kept as CODEC_VALUE_JSON. */
-CODEC_API enum codec_value_error codec_value_read_json(slice text, struct codec_arena *arena,
+CODEC_API enum codec_value_error codec_value_read_json(codec_slice text, struct codec_arena *arena,
                                                        struct codec_value *value);
 
 /* One MessagePack value off the front of *in. CODEC_MORE: its bytes are not all there (*need at least are
  * missing); nothing is taken. No length that the bytes claim is believed before the bytes are there. A value
  * takes at most `limit` bytes. */
-CODEC_API enum codec_rc codec_value_read_msgpack(slice *in, size_t limit, struct codec_arena *arena,
+CODEC_API enum codec_rc codec_value_read_msgpack(codec_slice *in, size_t limit, struct codec_arena *arena,
                                                  struct codec_value *value, size_t *need,
                                                  enum codec_value_error *error);
 

@@ -82,7 +82,7 @@ struct codec_wire {
 CODEC_API void codec_wire_init(struct codec_wire *wire, enum codec_protocol protocol,
                                enum codec_direction direction);
 
-CODEC_API enum codec_rc codec_wire_next(struct codec_wire *wire, slice *in, struct codec_event *event);
+CODEC_API enum codec_rc codec_wire_next(struct codec_wire *wire, codec_slice *in, struct codec_event *event);
 
 /* Payload bytes that may be taken past the parser, as the protocols have it. */
 CODEC_API size_t codec_wire_payload_left(const struct codec_wire *wire);
@@ -100,11 +100,11 @@ CODEC_API const char *codec_event_error_text(const struct codec_event *event);
 /* "nats", "route", "gateway", "leaf", "mqtt", "http", "ws", "proxy", "raft". */
 CODEC_API const char *codec_protocol_name(enum codec_protocol protocol);
 /* Knows "client" (nats) and "websocket" (ws), too. NO_PROTOCOL for other names. */
-CODEC_API enum codec_protocol codec_protocol_of(slice name);
+CODEC_API enum codec_protocol codec_protocol_of(codec_slice name);
 
 /* Guesses the protocol from the first bytes that the dialler and the acceptor sent (either may be empty).
  * NO_PROTOCOL: not clear (yet). NATS dialects are told apart by what INFO and CONNECT say. */
-CODEC_API enum codec_protocol codec_protocol_guess(slice from_dialer, slice from_acceptor);
+CODEC_API enum codec_protocol codec_protocol_guess(codec_slice from_dialer, codec_slice from_acceptor);
 
 #ifdef __cplusplus
 }

@@ -76,7 +76,7 @@ struct codec_ws_event {
     bool masked;
     uint8_t mask[4];
     uint64_t length;     /* of the whole payload */
-    slice payload;       /* as on the wire */
+    codec_slice payload; /* as on the wire */
     uint64_t payload_at; /* where in the whole payload it begins */
     uint16_t code;       /* CLOSE: 0 when the payload is empty */
     size_t need;         /* with CODEC_MORE: bytes missing at least */
@@ -100,7 +100,7 @@ struct codec_ws {
 
 CODEC_API void codec_ws_init(struct codec_ws *parser, enum codec_ws_masking masking);
 
-CODEC_API enum codec_rc codec_ws_next(struct codec_ws *parser, slice *in, struct codec_ws_event *event);
+CODEC_API enum codec_rc codec_ws_next(struct codec_ws *parser, codec_slice *in, struct codec_ws_event *event);
 
 /* Masks or unmasks n bytes that begin at byte `at` of the payload; out may be in. */
 CODEC_API void codec_ws_mask(uint8_t *out, const uint8_t *in, size_t n, const uint8_t mask[4], uint64_t at);
@@ -118,7 +118,7 @@ CODEC_API size_t codec_ws_encode(const struct codec_ws_event *event, uint8_t *ou
 
 /* A close frame: the code (0: empty frame) and the text, cut to what a control frame holds; masked when mask
  * is not NULL. */
-CODEC_API size_t codec_ws_encode_close(unsigned code, slice text, const uint8_t mask[4], uint8_t *out,
+CODEC_API size_t codec_ws_encode_close(unsigned code, codec_slice text, const uint8_t mask[4], uint8_t *out,
                                        size_t cap);
 
 /* The sentence that the Go server logs and sends as the reason of its close frame, without the number. */
