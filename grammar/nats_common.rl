@@ -33,9 +33,11 @@
     # Arguments between blanks. They are counted, and judged by their number when the line is complete. A CR
     # that is not the one before the LF, or a CR or LF in the first place, makes a line `odd`: it is taken
     # apart again when it is complete (codec_line_split).
-    arg  = ( any - [ \t\r\n] )+ >arg_begin %arg_end;
-    args = ws* ( arg ( ws+ arg )* ws* ( '\n' | '\r' ( '\n' | ( any - '\n' ) @odd rest_of_line ) )
-               | [\r\n] >arg_begin >odd rest_of_line );
+    arg_byte  = any - [ \t\r\n];
+    arg       = arg_byte+ >arg_begin %arg_end;
+    args_end  = ws* ( '\n' | '\r' ( '\n' | ( any - '\n' ) @odd rest_of_line ) );
+    odd_start = [\r\n] >arg_begin >odd rest_of_line;
+    args      = ws* ( arg ( ws+ arg )* args_end | odd_start );
 
     # Everything to the end of the line is ignored, however long.
     ignored = rest_of_line;

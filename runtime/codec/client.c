@@ -1,7 +1,5 @@
 /* The client-to-server parser: what becomes of the lines that the machine in grammar/client.rl has found. */
-#include "codec/line.h"
-#include <midge/client.h>
-#include <strings.h>
+#include "codec/client_line.h"
 
 void codec_client_init(struct codec_client *p)
 {
@@ -88,8 +86,7 @@ static int place_in_verb(slice prefix)
     };
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         slice verb = slice_str(verbs[i].verb);
-        if (prefix.len >= verbs[i].from && prefix.len <= verb.len &&
-            strncasecmp((const char *)prefix.ptr, verbs[i].verb, prefix.len) == 0)
+        if (prefix.len >= verbs[i].from && bytes_equal_folded(prefix, slice_first(verb, prefix.len)))
             return verbs[i].first + (int)(prefix.len - verbs[i].from);
     }
     return 0;
@@ -130,43 +127,21 @@ void codec_client_payload_taken(struct codec_client *p, size_t n)
     p->line.offset += n;
 }
 
-/* The line is complete and *in stands behind it: bring the payload along when it is there, too. */
-static inline enum codec_rc with_payload(struct codec_client *p, slice *in, struct codec_client_event *ev)
-{
-    size_t size = ev->pub.size;
-    ev->pub.payload_complete = in->len >= size + 2 && in->ptr[size] == '\r' && in->ptr[size + 1] == '\n';
-    if (ev->pub.payload_complete) {
-        ev->pub.payload = slice_make(in->ptr, size);
-        codec_line_advance(&p->line, in, size + 2);
-        return CODEC_EVENT;
-    }
-    ev->pub.payload = SLICE_EMPTY;
-    p->phase = CODEC_IN_PAYLOAD;
-    p->left = size;
-    return CODEC_EVENT;
-}
-
 /* ----------------------------------------------------------------------------------------- lines */
 
+/* A PUB that the machine has not completed itself: it is invalid, has a stray CR, or is near the limit. */
 static enum codec_rc take_pub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
 {
     struct codec_line *ln = &p->line;
+    uint32_t size;
     if (ln->odd)
         codec_line_split(ln, *in, text, false);
     if (ln->argc != 2 && ln->argc != 3)
         return refuse(p, CODEC_CLIENT_PUB_ARGS, text, ev);
-    struct codec_client_pub *pub = &ev->pub;
-    pub->size_text = codec_line_arg(ln, *in, ln->argc - 1);
-    if (!codec_line_number(pub->size_text, &pub->size))
+    if (!codec_line_number(codec_line_arg(ln, *in, ln->argc - 1), &size))
         return refuse(p, CODEC_CLIENT_PUB_SIZE, text, ev);
-    pub->line = text;
-    pub->subject = codec_line_arg(ln, *in, 0);
-    pub->has_reply = ln->argc == 3;
-    pub->reply = pub->has_reply ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
-    pub->hdr_text = SLICE_EMPTY;
-    pub->hdr_size = 0;
-    codec_line_leave(&p->line, in);
-    return with_payload(p, in, ev);
+    codec_client_fill_pub(ln, *in, ev, ln->argc, text, size);
+    return codec_client_leave_pub(p, in, *in, ev, ln->pos, size);
 }
 
 static enum codec_rc take_hpub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
@@ -191,15 +166,13 @@ static enum codec_rc take_hpub(struct codec_client *p, slice *in, slice text, st
         return refuse(p, CODEC_CLIENT_HPUB_TOTAL_SIZE, text, ev);
     if (pub->hdr_size > pub->size)
         return refuse(p, CODEC_CLIENT_HPUB_HDR_GT_TOTAL, text, ev);
-    codec_line_leave(&p->line, in);
-    return with_payload(p, in, ev);
+    return codec_client_leave_pub(p, in, *in, ev, p->line.pos, ev->pub.size);
 }
 
 static enum codec_rc take_hmsg(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
 {
     ev->pub = (struct codec_client_pub){.line = text};
-    codec_line_leave(&p->line, in);
-    return with_payload(p, in, ev);
+    return codec_client_leave_pub(p, in, *in, ev, p->line.pos, ev->pub.size);
 }
 
 static enum codec_rc take_sub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
@@ -290,90 +263,18 @@ static enum codec_rc take_line(struct codec_client *p, slice *in, struct codec_c
     return CODEC_EVENT;
 }
 
-static __attribute__((noinline)) enum codec_rc next_event(struct codec_client *p, slice *in,
-                                                          struct codec_client_event *ev)
+enum codec_rc codec_client_outside_line(struct codec_client *parser, slice *in, struct codec_client_event *ev)
 {
-    if (p->phase != CODEC_IN_LINE)
-        return p->phase == CODEC_IN_PAYLOAD ? next_payload(p, in, ev) : fail_again(p, ev);
-    struct codec_line *ln = &p->line;
-    enum codec_line_rc rc = codec_client_scan(ln, *in);
+    return parser->phase == CODEC_IN_PAYLOAD ? next_payload(parser, in, ev) : fail_again(parser, ev);
+}
+
+enum codec_rc codec_client_line_stopped(struct codec_client *parser, slice *in, struct codec_client_event *ev,
+                                        enum codec_line_rc rc)
+{
+    size_t pos = parser->line.pos;
     if (rc == CODEC_LINE_DONE)
-        return take_line(p, in, ev);
+        return take_line(parser, in, ev);
     if (rc == CODEC_LINE_MORE)
-        return wait_for_line(p, in, ev);
-    return refuse_byte(p, *in, ln->pos, place_in_verb(slice_first(*in, ln->pos)), ev);
-}
-
-/* --------------------------------------------------------------------------- what nearly all lines are */
-
-enum { SIZE_ROOM = 11 }; /* the longest size with its CRLF */
-
-/* The word at *at when one blank ends it and SIZE_ROOM bytes follow; *at then stands behind the blank. */
-static inline bool plain_word(const uint8_t **at, const uint8_t *end, slice *word)
-{
-    const uint8_t *p = *at;
-    uint64_t blank = 0;
-    for (; end - p >= 8 && (blank = codec_line_blanks(bytes_u64le(p))) == 0; p += 8) {
-    }
-    if (blank == 0)
-        return false;
-    p += __builtin_ctzll(blank) / 8;
-    if (*p != ' ' || p == *at || end - p <= SIZE_ROOM)
-        return false;
-    *word = slice_make(*at, (size_t)(p - *at));
-    *at = p + 1;
-    return true;
-}
-
-/* 1 to 9 digits and CRLF; *at then stands on the CR. */
-static inline bool plain_size(const uint8_t **at, uint32_t *size)
-{
-    const uint8_t *p = *at;
-    uint32_t n = 0;
-    for (uint32_t digit; p - *at < 9 && (digit = (uint32_t)*p - '0') <= 9; p++)
-        n = n * 10 + digit;
-    if (p == *at || p[0] != '\r' || p[1] != '\n')
-        return false;
-    *at = p;
-    *size = n;
-    return true;
-}
-
-/* A whole line "PUB subject [reply] size" with single blanks, as programs write it, for less than half of
- * what the machine needs. False: it is anything else, good or bad, and the machine has to judge it. */
-static inline bool take_plain_pub(struct codec_client *p, slice *in, struct codec_client_event *ev)
-{
-    static const uint8_t verb[4] = {'P', 'U', 'B', ' '};
-    if (in->len < sizeof verb || !codec_client_at_verb(p) || memcmp(in->ptr, verb, sizeof verb) != 0)
-        return false;
-    struct codec_client_pub *pub = &ev->pub;
-    const uint8_t *text = in->ptr + sizeof verb, *end = in->ptr + in->len, *at = text;
-    if (!plain_word(&at, end, &pub->subject))
-        return false;
-    const uint8_t *size = at;
-    pub->reply = SLICE_EMPTY;
-    if (!plain_size(&at, &pub->size)) {
-        if (!plain_word(&at, end, &pub->reply))
-            return false;
-        size = at;
-        if (!plain_size(&at, &pub->size))
-            return false;
-    }
-    size_t line = (size_t)(at + 2 - in->ptr);
-    if (line > p->max_control_line)
-        return false;
-    ev->kind = CODEC_CLIENT_PUB;
-    pub->line = slice_make(text, (size_t)(at - text));
-    pub->size_text = slice_make(size, (size_t)(at - size));
-    pub->has_reply = pub->reply.len > 0;
-    pub->hdr_text = SLICE_EMPTY;
-    pub->hdr_size = 0;
-    codec_line_advance(&p->line, in, line);
-    with_payload(p, in, ev);
-    return true;
-}
-
-enum codec_rc codec_client_next(struct codec_client *p, slice *in, struct codec_client_event *ev)
-{
-    return take_plain_pub(p, in, ev) ? CODEC_EVENT : next_event(p, in, ev);
+        return wait_for_line(parser, in, ev);
+    return refuse_byte(parser, *in, pos, place_in_verb(slice_first(*in, pos)), ev);
 }

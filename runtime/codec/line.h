@@ -14,8 +14,7 @@ enum codec_line_rc {
     CODEC_LINE_BAD,  /* pos is the byte that continues nothing */
 };
 
-/* The generated machines: run over the bytes from ln->pos on, up to the LF of one line. */
-enum codec_line_rc codec_client_scan(struct codec_line *ln, slice in);
+/* A generated machine: runs over the bytes from ln->pos on, up to the LF of one line. */
 enum codec_line_rc codec_server_scan(struct codec_line *ln, slice in);
 
 /* No byte of a line has been seen (a machine then begins in its start state). */
@@ -32,10 +31,20 @@ static inline uint64_t codec_line_blanks(uint64_t bytes)
     return (bytes - each * (' ' + 1)) & ~bytes & each << 7;
 }
 
-/* The last of the bytes from p + 1 on that surely belong to the same argument as the one at p. Eight at a
- * time; the machine looks at the rest. */
+/* The last of the bytes from p + 1 on that surely belong to the same argument as the one at p. The machines
+ * use it to stay in one state for eight or sixteen bytes at a time, and look at the rest themselves. */
 static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
 {
+#ifdef __SSE2__
+    typedef uint8_t bytes16 __attribute__((vector_size(16)));
+    typedef char mask16 __attribute__((vector_size(16)));
+    for (bytes16 bytes; pe - p > 16; p += 16) {
+        memcpy(&bytes, p + 1, sizeof(bytes));
+        unsigned blank = (unsigned)__builtin_ia32_pmovmskb128((mask16)(bytes <= ' '));
+        if (blank != 0)
+            return p + (unsigned)__builtin_ctz(blank);
+    }
+#endif
     for (; pe - p > 8; p += 8) {
         uint64_t blank = codec_line_blanks(bytes_u64le(p + 1));
         if (blank != 0)

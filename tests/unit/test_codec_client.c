@@ -332,7 +332,7 @@ static void test_pub_refused(void)
     EXPECT("PUB foo 3\r\nab\r\n\r\n", "PUB line[foo 3] subject[foo] size[3]=3\nERROR 1 at 14 state 41\n");
 }
 
-/* Lines that are taken without the machine when enough stands behind them, and those that nearly are. */
+/* With enough bytes after it, the machine passes over an argument in wide steps. */
 static void test_pub_with_more_behind(void)
 {
 #define MORE      "0123456789abcdef\r\n"
@@ -354,6 +354,9 @@ static void test_pub_with_more_behind(void)
     EXPECT("PUB a\x01\x80 16\r\n" MORE "PUB a 0000000016\r\n" MORE,
            "PUB line[a\\01\\80 16] subject[a\\01\\80] size[16]=16\n" MORE_TEXT
            "ERROR 5 at 34 arg[a 0000000016]\n");
+    EXPECT("PUB 7 4294967312 16\r\n" MORE "PUB a 4294967312\r\n" MORE,
+           "PUB line[7 4294967312 16] subject[7] reply[4294967312] size[16]=16\n" MORE_TEXT
+           "ERROR 5 at 43 arg[a 4294967312]\n");
     EXPECT("PUB a b 1 16\r\n" MORE, "ERROR 4 at 4 arg[a b 1 16]\n");
     EXPECT("PUB a 16x\r\n" MORE, "ERROR 5 at 4 arg[a 16x]\n");
     EXPECT("PUB a 15\r\n" MORE, "PUB line[a 15] subject[a] size[15]=15\nERROR 1 at 25 state 41\n");
