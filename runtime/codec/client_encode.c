@@ -10,7 +10,7 @@ static bool has_any(slice s, const char *bytes)
 {
     for (size_t i = 0; i < s.len; i++) {
         /* all that is ever asked for is a blank or a line end */
-        if (s.ptr[i] <= ' ' && s.ptr[i] != 0 && strchr(bytes, s.ptr[i]) != NULL)
+        if (s.ptr[i] <= ' ' && memchr(bytes, s.ptr[i], strlen(bytes)) != NULL)
             return true;
     }
     return false;
@@ -61,9 +61,20 @@ static bool is_payload(bool complete, slice payload, uint32_t size, uint32_t hdr
 
 /* ------------------------------------------------------------------------------ client to server */
 
+/* A value counts even if the caller has forgotten its flag. */
+static bool has_reply(const struct codec_client_pub *pub)
+{
+    return pub->has_reply || pub->reply.len > 0;
+}
+
+static bool has_max(const struct codec_client_unsub *unsub)
+{
+    return unsub->has_max || unsub->max > 0;
+}
+
 static bool can_pub(const struct codec_client_pub *pub)
 {
-    return is_pub_name(pub->subject, true) && (!pub->has_reply || is_pub_name(pub->reply, false)) &&
+    return is_pub_name(pub->subject, true) && (!has_reply(pub) || is_pub_name(pub->reply, false)) &&
            is_size(pub->size_text, pub->size) && is_size(pub->hdr_text, pub->hdr_size) &&
            is_payload(pub->payload_complete, pub->payload, pub->size, pub->hdr_size);
 }
@@ -74,7 +85,7 @@ static bool can_unsub(const struct codec_client_unsub *unsub)
     uint32_t written;
     if (!is_name(unsub->sid) || (unsub->max_text.len > 0 && !is_name(unsub->max_text)))
         return false;
-    return unsub->has_max ? is_size(unsub->max_text, unsub->max)
+    return has_max(unsub) ? is_size(unsub->max_text, unsub->max)
                           : !codec_line_number(unsub->max_text, &written);
 }
 
@@ -85,7 +96,8 @@ static bool can_encode_client(const struct codec_client_event *ev)
     case CODEC_CLIENT_INFO:
     case CODEC_CLIENT_ERR:
         return is_text(ev->text);
-    case CODEC_CLIENT_PUB:
+    case CODEC_CLIENT_PUB: /* its headers would arrive as part of the body */
+        return ev->pub.hdr_size == 0 && can_pub(&ev->pub);
     case CODEC_CLIENT_HPUB:
         return can_pub(&ev->pub);
     case CODEC_CLIENT_HMSG:
@@ -110,7 +122,7 @@ static void put_pub(struct sink *s, const struct codec_client_event *ev)
     sink_put(s, ev->kind == CODEC_CLIENT_HPUB ? SLICE_LIT("HPUB ") : SLICE_LIT("PUB "));
     sink_put(s, pub->subject);
     sink_byte(s, ' ');
-    if (pub->has_reply) {
+    if (has_reply(pub)) {
         sink_put(s, pub->reply);
         sink_byte(s, ' ');
     }
@@ -151,7 +163,7 @@ static void put_unsub(struct sink *s, const struct codec_client_unsub *unsub)
 {
     sink_lit(s, "UNSUB ");
     sink_put(s, unsub->sid);
-    if (unsub->has_max || unsub->max_text.len > 0) {
+    if (has_max(unsub) || unsub->max_text.len > 0) {
         sink_byte(s, ' ');
         put_size(s, unsub->max_text, unsub->max);
     }
@@ -241,9 +253,9 @@ static bool can_encode_server(const struct codec_server_event *ev)
         return is_error(ev->text);
     case CODEC_SERVER_MSG:
     case CODEC_SERVER_HMSG:
-        return is_pub_name(m->subject, true) && is_pub_name(m->sid, false) &&
-               (m->reply.len == 0 || is_pub_name(m->reply, false)) && is_size(m->size_text, m->size) &&
-               is_size(m->hdr_text, m->hdr_size) &&
+        return (ev->kind == CODEC_SERVER_HMSG || m->hdr_size == 0) && is_pub_name(m->subject, true) &&
+               is_pub_name(m->sid, false) && (m->reply.len == 0 || is_pub_name(m->reply, false)) &&
+               is_size(m->size_text, m->size) && is_size(m->hdr_text, m->hdr_size) &&
                is_payload(m->payload_complete, m->payload, m->size, m->hdr_size);
     case CODEC_SERVER_PAYLOAD:
     case CODEC_SERVER_PING:

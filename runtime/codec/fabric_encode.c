@@ -125,13 +125,20 @@ static void put_queues(struct sink *s, slice queues)
         put_word(s, queue);
 }
 
+/* The list counts even if the caller has forgotten queue_count. */
+static bool has_queues(const struct codec_fabric_msg *m)
+{
+    slice rest = m->queues, first;
+    return m->queue_count > 0 || (rest.len > 0 && codec_fabric_queue_next(&rest, &first));
+}
+
 static void put_msg(struct sink *s, enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
 {
     const struct codec_fabric_msg *m = &e->msg;
     put_word(s, m->origin);
     put_word(s, m->account);
     put_word(s, m->subject);
-    if (m->queue_count > 0) {
+    if (has_queues(m)) {
         sink_put(s, m->has_reply ? SLICE_LIT(" +") : SLICE_LIT(" |"));
         put_word(s, m->reply);
         put_queues(s, m->queues);

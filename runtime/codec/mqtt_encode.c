@@ -30,11 +30,27 @@ static void put_properties(struct sink *s, uint8_t version, slice properties)
     }
 }
 
+/* A field that is not empty counts even if the caller has forgotten its flag. */
+static bool has_will(const struct codec_mqtt_connect *c)
+{
+    return c->has_will || c->will_topic.len > 0;
+}
+
+static bool has_user(const struct codec_mqtt_connect *c)
+{
+    return c->has_user || c->user_name.len > 0;
+}
+
+static bool has_password(const struct codec_mqtt_connect *c)
+{
+    return c->has_password || c->password.len > 0;
+}
+
 /* Flags follow from what is there. */
 static uint8_t connect_flags(const struct codec_mqtt_connect *c)
 {
-    return (uint8_t)((c->clean_start ? 0x02 : 0) | (c->has_will ? 0x04 : 0) | c->will_qos << 3 |
-                     (c->will_retain ? 0x20 : 0) | (c->has_password ? 0x40 : 0) | (c->has_user ? 0x80 : 0));
+    return (uint8_t)((c->clean_start ? 0x02 : 0) | (has_will(c) ? 0x04 : 0) | c->will_qos << 3 |
+                     (c->will_retain ? 0x20 : 0) | (has_password(c) ? 0x40 : 0) | (has_user(c) ? 0x80 : 0));
 }
 
 static void put_connect(struct sink *s, const struct codec_mqtt_connect *c)
@@ -45,14 +61,14 @@ static void put_connect(struct sink *s, const struct codec_mqtt_connect *c)
     put_u16(s, c->keep_alive);
     put_properties(s, c->level, c->properties);
     put_counted(s, c->client_id);
-    if (c->has_will) {
+    if (has_will(c)) {
         put_properties(s, c->level, c->will_properties);
         put_counted(s, c->will_topic);
         put_counted(s, c->will_payload);
     }
-    if (c->has_user)
+    if (has_user(c))
         put_counted(s, c->user_name);
-    if (c->has_password)
+    if (has_password(c))
         put_counted(s, c->password);
 }
 
@@ -128,8 +144,9 @@ static uint8_t first_byte(const struct codec_mqtt_event *e)
 static bool connect_fits(const struct codec_mqtt_connect *c)
 {
     return (c->level == 4 || c->level == 5) && c->will_qos <= 2 &&
-           (c->has_will || (c->will_qos == 0 && !c->will_retain)) &&
-           (c->level == 5 || c->has_user || !c->has_password) && c->client_id.len <= UINT16_MAX &&
+           (has_will(c) || (c->will_qos == 0 && !c->will_retain && c->will_payload.len == 0 &&
+                            c->will_properties.len == 0)) &&
+           (c->level == 5 || has_user(c) || !has_password(c)) && c->client_id.len <= UINT16_MAX &&
            c->will_topic.len <= UINT16_MAX && c->will_payload.len <= UINT16_MAX &&
            c->user_name.len <= UINT16_MAX && c->password.len <= UINT16_MAX;
 }

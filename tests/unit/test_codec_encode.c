@@ -582,6 +582,48 @@ static void test_refused_structs(void)
     CU_ASSERT_EQUAL(codec_server_encode(&server, out, sizeof(out)), 0);
 }
 
+/* An encoder writes a value whose flag the caller has forgotten, or refuses the event. */
+static void test_nothing_is_dropped(void)
+{
+#define WRITES(size, text) CU_ASSERT(slice_eq(slice_make(out, size), SLICE_LIT(text)))
+    struct codec_client_event pub = {.kind = CODEC_CLIENT_PUB,
+                                     .pub = {.subject = BYTES("a"), .reply = BYTES("r")}};
+    WRITES(codec_client_encode(&pub, out, sizeof(out)), "PUB a r 0\r\n");
+    pub.pub.size = pub.pub.hdr_size = 12;
+    CU_ASSERT_EQUAL(codec_client_encode(&pub, out, sizeof(out)), 0);
+    pub.kind = CODEC_CLIENT_HPUB;
+    WRITES(codec_client_encode(&pub, out, sizeof(out)), "HPUB a r 12 12\r\n");
+    pub.pub.reply = SLICE_LIT("two words");
+    CU_ASSERT_EQUAL(codec_client_encode(&pub, out, sizeof(out)), 0);
+
+    const struct codec_client_event unsub = {.kind = CODEC_CLIENT_UNSUB,
+                                             .unsub = {.sid = BYTES("1"), .max = 5}};
+    WRITES(codec_client_encode(&unsub, out, sizeof(out)), "UNSUB 1 5\r\n");
+    const struct codec_server_event msg = {
+        .kind = CODEC_SERVER_MSG,
+        .msg = {.subject = BYTES("a"), .sid = BYTES("1"), .size = 12, .hdr_size = 12}};
+    CU_ASSERT_EQUAL(codec_server_encode(&msg, out, sizeof(out)), 0);
+
+    struct codec_fabric_event lmsg = {.kind = CODEC_FABRIC_MSG,
+                                      .verb = CODEC_VERB_LMSG,
+                                      .msg = {.subject = BYTES("a"), .queues = BYTES("q1 q2")}};
+    WRITES(codec_fabric_encode(CODEC_LEAF, &lmsg, out, sizeof(out)), "LMSG a | q1 q2 0\r\n");
+    lmsg.msg.reply = SLICE_LIT("r");
+    CU_ASSERT_EQUAL(codec_fabric_encode(CODEC_LEAF, &lmsg, out, sizeof(out)), 0);
+
+    struct codec_mqtt_event connect = {.type = CODEC_MQTT_CONNECT,
+                                       .connect = {.level = 4,
+                                                   .will_topic = BYTES("t"),
+                                                   .will_payload = BYTES("w"),
+                                                   .user_name = BYTES("u"),
+                                                   .password = BYTES("p")}};
+    WRITES(codec_mqtt_encode(&connect, out, sizeof(out)),
+           "\x10\x18\0\4MQTT\4\xc4\0\0\0\0\0\1t\0\1w\0\1u\0\1p");
+    connect.connect.will_topic = SLICE_EMPTY;
+    CU_ASSERT_EQUAL(codec_mqtt_encode(&connect, out, sizeof(out)), 0);
+#undef WRITES
+}
+
 /* Parsers are placed by the caller and stay small. */
 static void test_sizes(void)
 {
@@ -592,7 +634,12 @@ static void test_sizes(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_rows),    UNIT_TEST(test_all_kinds),       UNIT_TEST(test_little_room),
-    UNIT_TEST(test_refused), UNIT_TEST(test_refused_structs), UNIT_TEST(test_sizes),
+    UNIT_TEST(test_rows),
+    UNIT_TEST(test_all_kinds),
+    UNIT_TEST(test_little_room),
+    UNIT_TEST(test_refused),
+    UNIT_TEST(test_refused_structs),
+    UNIT_TEST(test_sizes),
+    UNIT_TEST(test_nothing_is_dropped),
 };
 UNIT_MAIN("codec_encode", tests)
