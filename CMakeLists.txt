@@ -1,7 +1,7 @@
 # midge: a NATS server in C.
 # Each folder is a module that is picked up whole: a new .c, grammar or test needs no line here.
 cmake_minimum_required(VERSION 3.25)
-project(midge VERSION 0.1.0 LANGUAGES C)
+project(midge VERSION 0.2.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -13,6 +13,12 @@ set(MIDGE_SANITIZE "" CACHE STRING "empty, 'address' (with undefined), 'thread' 
 option(MIDGE_TESTS "build tests, benches and fuzz harnesses" ON)
 option(MIDGE_WERROR "treat compiler warnings as errors" OFF)
 option(MIDGE_FUZZ "build the libFuzzer harnesses (clang)" OFF)
+string(COMPARE NOTEQUAL "${CMAKE_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}" is_subproject)
+option(MIDGE_CODEC_ONLY "build only the codec library, which needs no other library" ${is_subproject})
+if(MIDGE_CODEC_ONLY)
+    include(cmake/codec_only.cmake)
+    return()
+endif()
 
 include(cmake/grammar.cmake)
 include(cmake/modules.cmake)

@@ -5,12 +5,19 @@
 # tarball) uses what is there.
 find_program(RAGEL ragel)
 find_program(RE2C re2c)
-file(GLOB GRAMMAR_RAGEL CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/grammar/*.rl)
-file(GLOB GRAMMAR_RE2C CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/grammar/*.re)
+file(GLOB GRAMMAR_RAGEL CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/grammar/*.rl)
+file(GLOB GRAMMAR_RE2C CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/grammar/*.re)
 set(GRAMMAR_COMMON ${GRAMMAR_RAGEL})
 list(FILTER GRAMMAR_COMMON INCLUDE REGEX "_common\\.rl$")
 list(FILTER GRAMMAR_RAGEL EXCLUDE REGEX "_common\\.rl$")
-set(GEN_DIR ${CMAKE_SOURCE_DIR}/gen)
+set(GEN_DIR ${PROJECT_SOURCE_DIR}/gen)
+if(MIDGE_CODEC_ONLY)
+    list(FILTER GRAMMAR_RE2C EXCLUDE REGEX "/config\\.re$") # the server's configuration language
+    if(RAGEL AND RE2C) # another project's copy of the source may be read-only
+        set(GEN_DIR ${PROJECT_BINARY_DIR}/gen)
+        file(MAKE_DIRECTORY ${GEN_DIR})
+    endif()
+endif()
 set(GEN_SOURCES)
 
 foreach(src ${GRAMMAR_RAGEL})
@@ -18,8 +25,8 @@ foreach(src ${GRAMMAR_RAGEL})
     set(out ${GEN_DIR}/${name}.c)
     if(RAGEL)
         add_custom_command(OUTPUT ${out} DEPENDS ${src} ${GRAMMAR_COMMON} VERBATIM
-            COMMAND ${CMAKE_SOURCE_DIR}/tools/generate.sh ragel ${src} ${out}
-            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} COMMENT "ragel -G2 grammar/${name}.rl")
+            COMMAND ${PROJECT_SOURCE_DIR}/tools/generate.sh ragel ${src} ${out}
+            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} COMMENT "ragel -G2 grammar/${name}.rl")
     endif()
     list(APPEND GEN_SOURCES ${out})
 endforeach()
@@ -29,8 +36,8 @@ foreach(src ${GRAMMAR_RE2C})
     set(out ${GEN_DIR}/${name}.c)
     if(RE2C)
         add_custom_command(OUTPUT ${out} DEPENDS ${src} VERBATIM
-            COMMAND ${CMAKE_SOURCE_DIR}/tools/generate.sh re2c ${src} ${out}
-            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} COMMENT "re2c grammar/${name}.re")
+            COMMAND ${PROJECT_SOURCE_DIR}/tools/generate.sh re2c ${src} ${out}
+            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} COMMENT "re2c grammar/${name}.re")
     endif()
     list(APPEND GEN_SOURCES ${out})
 endforeach()
@@ -41,4 +48,6 @@ foreach(out ${GEN_SOURCES})
     endif()
 endforeach()
 
-add_custom_target(gen DEPENDS ${GEN_SOURCES})
+if(PROJECT_IS_TOP_LEVEL)
+    add_custom_target(gen DEPENDS ${GEN_SOURCES})
+endif()

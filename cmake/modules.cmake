@@ -44,22 +44,32 @@ function(midge_warnings_for)
     endforeach()
 endfunction()
 
-# The toolkit. midge-codec is what the server links: grammar, codec and base. The first two without the
-# configuration language are the public library too, made of the same objects by runtime/codec/install.cmake; so they
-# show no symbol but those that <midge/*.h> marks with CODEC_API.
-macro(midge_codec_library)
-    file(GLOB base_sources CONFIGURE_DEPENDS runtime/base/*.c)
+# The public library: runtime/codec and the grammars, without the configuration language. Its objects export only the
+# symbols that <midge/*.h> marks with CODEC_API. runtime/codec/install.cmake makes the libraries of them.
+macro(midge_public_codec)
     file(GLOB codec_sources CONFIGURE_DEPENDS runtime/codec/*.c)
     set(public_gen ${GEN_SOURCES})
     list(REMOVE_ITEM public_gen ${GEN_DIR}/config.c)
-    midge_warnings_for(${base_sources} ${codec_sources})
+    midge_warnings_for(${codec_sources})
     add_library(midge-codec-objects OBJECT ${codec_sources} ${public_gen})
     set_target_properties(midge-codec-objects PROPERTIES C_VISIBILITY_PRESET hidden)
     target_include_directories(midge-codec-objects PUBLIC runtime/include runtime)
+    target_compile_options(midge-codec-objects PRIVATE -ffunction-sections -fdata-sections)
+    if(CMAKE_SYSTEM_NAME STREQUAL "Generic") # no operating system
+        target_compile_options(midge-codec-objects PRIVATE -ffreestanding)
+        set_target_properties(midge-codec-objects PROPERTIES POSITION_INDEPENDENT_CODE OFF)
+    endif()
+    include(runtime/codec/install.cmake)
+endmacro()
+
+# midge-codec is what the server links: the objects of the public library, the configuration language and runtime/base.
+macro(midge_codec_library)
+    midge_public_codec()
+    file(GLOB base_sources CONFIGURE_DEPENDS runtime/base/*.c)
+    midge_warnings_for(${base_sources})
     add_library(midge-codec STATIC ${base_sources} ${GEN_DIR}/config.c $<TARGET_OBJECTS:midge-codec-objects>)
     target_include_directories(midge-codec PUBLIC runtime/include runtime)
     target_link_libraries(midge-codec PUBLIC Threads::Threads m)
-    include(runtime/codec/install.cmake)
 endmacro()
 
 # midge_module(NAME DEPENDS targets... LINK libraries...): runtime/NAME as a static library midge-NAME.

@@ -65,7 +65,7 @@ objcopy --add-section .midge.symtab="$work/symtab" --add-section .midge.strtab="
 # ---- the packages' description ----
 
 library=$(find "$root/usr/lib" -name libmidge-codec.so)
-soversion=$(readlink "$library" | sed 's/.*\.so\.//') # 0.1
+soversion=$(readlink "$library" | sed 's/.*\.so\.//')
 libdir=${library%/*}
 mv "$tree/debian/libmidge-codec.install" "$tree/debian/libmidge-codec$soversion.install"
 sed -i "s/@soversion@/$soversion/; s/@maintainer@/$maintainer/" "$tree/debian/control"

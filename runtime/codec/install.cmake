@@ -1,47 +1,49 @@
-# The public library: libmidge-codec, shared and static, out of the objects that the server has linked, too.
+# The public library: libmidge-codec, shared and static, made of the objects that the server links, too.
 #
-# Exported is what <midge/*.h> declares (tests/tools/test_library.sh compares). In the static library the objects are
-# linked into one whose hidden symbols are made local: an internal name can meet none of a program that links it.
-# While the major version is 0 structs may change with each minor version, so that is part of the SONAME.
+# The shared library exports what <midge/*.h> declares. The static one has an object for each source file, so a program
+# links only the protocols that it uses, and all its symbols start with codec_. tests/tools/test_library.sh checks both.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
-set(codec_soversion ${PROJECT_VERSION_MAJOR})
-if(PROJECT_VERSION_MAJOR EQUAL 0)
-    set(codec_soversion ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
-endif()
+# The number in the SONAME. Raise it with every change that breaks programs that were linked before; tools/abi.sh finds
+# such changes. Additions keep it. It does not follow the project's version.
+set(codec_soversion 1)
 
-add_library(midge-codec-shared SHARED $<TARGET_OBJECTS:midge-codec-objects>)
-set_target_properties(midge-codec-shared PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME midge-codec EXPORT_NAME codec
-    VERSION ${PROJECT_VERSION} SOVERSION ${codec_soversion} LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib)
-if(NOT MIDGE_SANITIZE)
-    target_link_options(midge-codec-shared PRIVATE -Wl,-z,defs -Wl,--as-needed) # what it needs it says
-endif()
-
-set(codec_object ${CMAKE_BINARY_DIR}/lib/midge-codec.o)
-add_custom_command(OUTPUT ${codec_object} DEPENDS midge-codec-objects $<TARGET_OBJECTS:midge-codec-objects>
-    COMMAND ${CMAKE_LINKER} -r -o ${codec_object} $<TARGET_OBJECTS:midge-codec-objects>
-    COMMAND ${CMAKE_OBJCOPY} --localize-hidden ${codec_object}
-    COMMAND_EXPAND_LISTS VERBATIM COMMENT "Linking midge-codec.o")
-set_source_files_properties(${codec_object} PROPERTIES EXTERNAL_OBJECT TRUE GENERATED TRUE)
-add_library(midge-codec-static STATIC ${codec_object})
+add_library(midge-codec-static STATIC $<TARGET_OBJECTS:midge-codec-objects>)
 set_target_properties(midge-codec-static PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME midge-codec EXPORT_NAME codec-static
-    ARCHIVE_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib)
+    ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
+add_library(midge::codec-static ALIAS midge-codec-static)
+set(codec_libraries midge-codec-static)
 
-foreach(target midge-codec-shared midge-codec-static)
-    target_include_directories(${target} INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+get_property(can_share GLOBAL PROPERTY TARGET_SUPPORTS_SHARED_LIBS)
+if(can_share)
+    add_library(midge-codec-shared SHARED $<TARGET_OBJECTS:midge-codec-objects>)
+    set_target_properties(midge-codec-shared PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME midge-codec EXPORT_NAME codec
+        VERSION ${codec_soversion}.${PROJECT_VERSION} SOVERSION ${codec_soversion}
+        LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
+    if(NOT MIDGE_SANITIZE AND CMAKE_SYSTEM_NAME STREQUAL "Linux")
+        target_link_options(midge-codec-shared PRIVATE -Wl,-z,defs -Wl,--as-needed) # it names exactly what it needs
+    endif()
+    add_library(midge::codec ALIAS midge-codec-shared)
+    list(APPEND codec_libraries midge-codec-shared)
+endif()
+
+foreach(target ${codec_libraries})
+    target_include_directories(${target} INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/runtime/include>
+        $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 endforeach()
 
-# ---- install: library, headers, pkg-config, CMake package ----
+# ---- install, as the component "codec": library, headers, pkg-config, CMake package ----
 
-install(TARGETS midge-codec-shared midge-codec-static EXPORT midge-codec)
-install(DIRECTORY runtime/include/midge DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(TARGETS ${codec_libraries} EXPORT midge-codec COMPONENT codec)
+install(DIRECTORY runtime/include/midge DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT codec)
 file(RELATIVE_PATH codec_up /p/${CMAKE_INSTALL_LIBDIR}/pkgconfig /p)
-configure_file(${CMAKE_SOURCE_DIR}/cmake/midge-codec.pc.in ${CMAKE_BINARY_DIR}/lib/midge-codec.pc @ONLY)
-install(FILES ${CMAKE_BINARY_DIR}/lib/midge-codec.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+configure_file(cmake/midge-codec.pc.in ${PROJECT_BINARY_DIR}/lib/midge-codec.pc @ONLY)
+install(FILES ${PROJECT_BINARY_DIR}/lib/midge-codec.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT codec)
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/midge-codec)
-write_basic_package_version_file(${CMAKE_BINARY_DIR}/lib/midge-codec-config-version.cmake
-    VERSION ${PROJECT_VERSION} COMPATIBILITY SameMinorVersion)
-install(FILES cmake/midge-codec-config.cmake ${CMAKE_BINARY_DIR}/lib/midge-codec-config-version.cmake
-    DESTINATION ${package_dir})
-install(EXPORT midge-codec FILE midge-codec-targets.cmake NAMESPACE midge:: DESTINATION ${package_dir})
+# Source keeps compiling from release to release, so a project that asks for 0.1 accepts 0.2.
+write_basic_package_version_file(${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake
+    VERSION ${PROJECT_VERSION} COMPATIBILITY AnyNewerVersion)
+install(FILES cmake/midge-codec-config.cmake ${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake
+    DESTINATION ${package_dir} COMPONENT codec)
+install(EXPORT midge-codec FILE midge-codec-targets.cmake NAMESPACE midge:: DESTINATION ${package_dir} COMPONENT codec)

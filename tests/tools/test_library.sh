@@ -34,10 +34,11 @@ gcc -std=c17 -I "$prefix/include" -aux-info "$work/all.x" -fsyntax-only "$work/a
     sed -n 's/^CODEC_API extern const .*[ *]\([a-z0-9_]*\);/\1/p' "${headers[@]}"
 } | sort >"$work/declared"
 nm -D --defined-only "$library" | awk '{ print $3 }' | sort >"$work/exported"
-nm -g --defined-only "$prefix/lib/libmidge-codec.a" | awk 'NF == 3 { print $3 }' | sort >"$work/static"
+readelf -sW "$prefix/lib/libmidge-codec.a" | awk '$5 == "GLOBAL" && $7 != "UND" { print $6, $8 }' | sort >"$work/static"
 check 'the headers declare something' test "$(wc -l <"$work/declared")" -gt 100
 check 'shared library: exported is what is declared' same "$work/declared" "$work/exported"
-check 'static library: visible is what is declared' same "$work/declared" "$work/static"
+check 'static library: visible is what is declared' same "$work/declared" <(sed -n 's/^DEFAULT //p' "$work/static")
+check 'static library: internal symbols have the prefix too' test -z "$(grep -v ' codec_' "$work/static" | tee /dev/stderr)"
 
 needed() { readelf -d "$library" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p' | grep -v '^ld-linux'; }
 check 'it needs the C library alone' test "$(needed)" = libc.so.6
@@ -51,7 +52,7 @@ alone() { # each header by itself, in C and in C++
     local h
     for h in "${headers[@]}"; do
         gcc -std=c17 -Wall -Wextra -Wpedantic -Werror -I "$prefix/include" -fsyntax-only -x c "$h" || return 1
-        g++ -std=c++17 -Wall -Wextra -Werror -I "$prefix/include" -fsyntax-only -x c++ "$h" || return 1
+        g++ -std=c++17 -Wall -Wextra -pedantic-errors -Werror -I "$prefix/include" -fsyntax-only -x c++ "$h" || return 1
     done
 }
 check 'every header stands alone, in C and in C++' alone 2>&1
