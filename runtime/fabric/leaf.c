@@ -98,6 +98,7 @@ static void destroy(struct link *l)
     cert_identity_free(f->cert);
     free(f->jwt);
     free(f->issuer);
+    free(f->tags);
 }
 
 static bool has(slice text, const char *part)

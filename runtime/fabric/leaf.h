@@ -62,6 +62,7 @@ struct leaf {
     char user[ROUTE_NAME], version[32]; /* of a spoke that came in */
     char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
     char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
+    char *tags;         /* likewise, as a JSON array */
     char proxy[PROXY_KEY_TEXT]; /* through which it came; empty: none */
     uint64_t interests;         /* in the table of its account, under that lock */
 };

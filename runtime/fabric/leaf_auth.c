@@ -33,6 +33,25 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
     link_close(&f->link, reason);
 }
 
+/* Returns the tags as a JSON array that the caller frees; NULL if there are none, or on allocation failure.
+ */
+static char *tags_as_json(const struct codec_json_strings *tags)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    if (tags->count == 0)
+        return NULL;
+    codec_json_array(&w);
+    for (size_t i = 0; i < tags->count; i++)
+        codec_json_string(&w, tags->items[i]);
+    codec_json_array_end(&w);
+    codec_out_byte(&out, '\0');
+    if (codec_out_ok(&out))
+        return (char *)out.ptr;
+    free(out.ptr);
+    return NULL;
+}
+
 /* For those who watch who comes. */
 static void know_user(struct leaf *f, const struct leaf_check *c)
 {
@@ -46,6 +65,7 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
     if (c->again || login->user == NULL || login->called_out)
         return;
     f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
+    f->tags = tags_as_json(&login->user->tags);
     if (!login->user->user.limits.bearer) /* a bearer JWT lets in whoever has it */
         f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
 }

@@ -143,6 +143,7 @@ static void show(struct leaf *f, struct leaf_view *v)
                             .subjects = {.grow = delivery_text_grow}};
     v->jwt = f->jwt == NULL ? NULL : strdup(f->jwt);
     v->issuer = f->issuer == NULL ? NULL : strdup(f->issuer);
+    v->tags = f->tags == NULL ? NULL : strdup(f->tags);
     v->started = l->started;
     v->last = atomic_load_explicit(&l->last, memory_order_relaxed);
     v->last = v->last > 0 ? v->last : l->started;
@@ -219,6 +220,7 @@ void fabric_free_leaf_views(struct leaf_view *list, size_t count)
         free(list[i].subjects.ptr);
         free(list[i].jwt);
         free(list[i].issuer);
+        free(list[i].tags);
     }
     free(list);
 }

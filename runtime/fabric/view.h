@@ -31,6 +31,7 @@ struct leaf_view {
     char name[256], ip[64];
     char user[256], version[32]; /* of a leaf node that came in */
     char *jwt, *issuer;          /* of its user; NULL: none to show */
+    char *tags;                  /* of its user, as a JSON array; NULL: none */
     char proxy[64];              /* the key of a trusted one, through which it came */
     int64_t started, last;       /* ns of Unix time: its begin, and the last bytes that came */
     uint64_t pending;            /* bytes to be sent */

@@ -49,8 +49,9 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     slice tag = account == NULL ? l->account : accounts_tag(all, account), proxy = slice_str(l->proxy);
     slice jwt = slice_str(l->jwt == NULL ? "" : l->jwt),
           issuer = slice_str(l->issuer == NULL ? "" : l->issuer);
-    size_t room = tag.len + proxy.len + jwt.len + issuer.len + name.len + ip.len + user.len + version.len +
-                  l->account.len + (subs ? l->subjects.len : 0);
+    slice tags = slice_str(l->tags == NULL ? "" : l->tags);
+    size_t room = tags.len + tag.len + proxy.len + jwt.len + issuer.len + name.len + ip.len + user.len +
+                  version.len + l->account.len + (subs ? l->subjects.len : 0);
     struct client_view *v = calloc(1, sizeof *v + room);
     if (v == NULL)
         return NULL;
@@ -78,6 +79,7 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     v->account_tag = bytes_keep(&text, tag);
     v->proxy = bytes_keep(&text, proxy);
     v->jwt = bytes_keep(&text, jwt);
+    v->tags = bytes_keep(&text, tags);
     v->issuer_key = bytes_keep(&text, issuer);
     if (subs)
         add_subjects(v, l, &text);
