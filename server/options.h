@@ -79,6 +79,8 @@ struct opt_ocsp_peer {
     double timeout_s, skew_s, ttl_s; /* 2, 30, 3600 (of answers that do not say how long they hold) */
 };
 
+#define OPT_HTTP_CREDENTIAL_MAX 256 /* bytes of http_user and of http_password */
+
 struct opt_tls {
     struct opt_tls_cert *certs; /* cert_file and key_file, or certs; checked to load and to match */
     size_t cert_count;
@@ -96,6 +98,7 @@ struct opt_tls {
     slice curves;    /* groups in OpenSSL's notation; empty: its default */
     struct opt_list pinned; /* lower-case hex SHA-256 of SubjectPublicKeyInfo; none: any */
     uint8_t content[32];    /* SHA-256 over the files, so that a reload sees what changed in them */
+    int64_t not_after;      /* expiry of the first certificate in seconds of Unix time; 0: there is none */
     int64_t rate_limit;     /* connection_rate_limit: handshakes a second, 0: no limit */
     struct opt_ocsp_peer ocsp_peer;
 };
@@ -300,12 +303,14 @@ struct options {
     size_t flag_count;
 
     /* monitoring */
-    slice http_host;            /* http, https; the client host */
-    int http_port;              /* 0: off; -1: any free port */
-    int https_port;             /* the same */
-    slice http_base_path;       /* as configured */
-    int64_t max_closed_clients; /* 10000; that monitoring remembers */
-    int prof_port;              /* 0: off; -1: any free port */
+    slice http_host;                /* http, https; the client host */
+    int http_port;                  /* 0: off; -1: any free port */
+    int https_port;                 /* the same */
+    slice http_base_path;           /* as configured */
+    slice http_user, http_password; /* both or neither; the password may be a bcrypt hash */
+    bool http_local_only;           /* /clusterz does not query other servers */
+    int64_t max_closed_clients;     /* 10000; that monitoring remembers */
+    int prof_port;                  /* 0: off; -1: any free port */
 
     /* limits */
     int64_t max_connections;       /* 65536; 0 (0 or less in the file): all are refused, as in Go */

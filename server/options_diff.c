@@ -331,6 +331,14 @@ static void compare_proxies(struct compare *c)
         changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: proxies trusted keys [%.*s] were added", S(added));
 }
 
+static void compare_monitoring(struct compare *c)
+{
+    if (!slice_eq(c->a->http_user, c->b->http_user) || !slice_eq(c->a->http_password, c->b->http_password))
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: monitoring %s",
+                c->b->http_password.len > 0 ? "credentials" : "no longer asks for a password");
+    free_bool(c, OPTIONS_AREA_LABELS, "http_local_only", c->a->http_local_only, c->b->http_local_only);
+}
+
 /* ---- TLS --------------------------------------------------------------------------------------------------
  */
 
@@ -834,5 +842,6 @@ void options_compare(const struct options *before, const struct options *after, 
     compare_jetstream(&c);
     compare_last(&c);
     compare_labels(&c);
+    compare_monitoring(&c);
     compare_rows(&c);
 }

@@ -47,6 +47,26 @@ static bool parse_port(slice s, int64_t *port)
     return true;
 }
 
+/* An empty value, as from an empty environment variable, must not leave the port open. */
+static bool read_http_credential(struct opt_reader *r, const struct cfg_entry *e, slice *out)
+{
+    if (e->value->type != CFG_STRING)
+        opt_error(r, e->value, "%.*s must be a string", OPT_S(e->key));
+    else if (opt_string(r, e->value, out) && (out->len == 0 || out->len > OPT_HTTP_CREDENTIAL_MAX))
+        opt_error(r, e->value, "%.*s must have 1 to %d bytes", OPT_S(e->key), OPT_HTTP_CREDENTIAL_MAX);
+    return true;
+}
+
+static bool set_http_user(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_http_credential(r, e, &((struct options *)into)->http_user);
+}
+
+static bool set_http_password(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_http_credential(r, e, &((struct options *)into)->http_password);
+}
+
 void opt_read_listen(struct opt_reader *r, const struct cfg_value *v, slice *to_host, int *to_port)
 {
     slice host, port;
@@ -388,6 +408,12 @@ static const struct opt_key keys[] = {
             OPT_RESTART("HTTPPort"), "Port for HTTP monitoring. -1 picks a free port."),
     OPT_KEY("http_base_path", OPT_FIELD(OPT_STRING, http_base_path), OPT_NONE, OPT_RESTART("HTTPBasePath"),
             "Path prefix of all monitoring endpoints."),
+    OPT_KEY("http_user", OPT_FIELD_SET(OPT_STRING, http_user, set_http_user), OPT_NONE, OPT_LIVE,
+            "User name for the monitoring and profiling ports. Needs `http_password`."),
+    OPT_KEY("http_password", OPT_FIELD_SET(OPT_SECRET, http_password, set_http_password), OPT_NONE, OPT_LIVE,
+            "Its password, in clear text or as a bcrypt hash. Health probes need none."),
+    OPT_KEY("http_local_only", OPT_FIELD(OPT_BOOL, http_local_only), OPT_NONE, OPT_LIVE,
+            "Keeps the streams and numbers of other servers out of `/clusterz` and the dashboard."),
     OPT_KEY("https_port", OPT_FIELD(OPT_INT, https_port), OPT_UNSET("off"), OPT_RESTART("HTTPSPort"),
             "Port for HTTPS monitoring. Needs `tls`."),
     OPT_KEY("max_closed_clients", OPT_FIELD(OPT_INTEGER, max_closed_clients), OPT_DEFAULT(10000),

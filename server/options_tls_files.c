@@ -7,6 +7,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
+#include <time.h>
 
 enum { FILE_MAX = 1 << 20, NAMES_MAX = 256 };
 
@@ -180,7 +181,9 @@ static const char *match(X509 *leaf, EVP_PKEY *key)
     return EVP_PKEY_eq(public, key) == 1 ? NULL : "tls: private key does not match public key";
 }
 
-static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *pair, EVP_MD_CTX *content)
+/* Stores the expiry in *not_after, unless an earlier pair has. */
+static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *pair, EVP_MD_CTX *content,
+                              int64_t *not_after)
 {
     slice cert_text, key_text;
     const char *error = load(r, pair->cert_file, &cert_text);
@@ -202,6 +205,9 @@ static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *p
         error = read_key(r, key_bio, &key);
     if (error == NULL)
         error = match(leaf, key);
+    struct tm tm;
+    if (error == NULL && *not_after == 0 && ASN1_TIME_to_tm(X509_get0_notAfter(leaf), &tm) == 1)
+        *not_after = (int64_t)timegm(&tm);
     BIO_free(cert_bio);
     BIO_free(key_bio);
     X509_free(leaf);
@@ -234,11 +240,10 @@ static const char *check_authorities(struct opt_reader *r, slice path, EVP_MD_CT
     return found ? NULL : "failed to parse root ca certificate";
 }
 
-static const char *check_all(struct opt_reader *r, const struct opt_tls *tls, bool from_list,
-                             EVP_MD_CTX *content)
+static const char *check_all(struct opt_reader *r, struct opt_tls *tls, bool from_list, EVP_MD_CTX *content)
 {
     for (size_t i = 0; i < tls->cert_count; i++) {
-        const char *error = check_pair(r, &tls->certs[i], content);
+        const char *error = check_pair(r, &tls->certs[i], content, &tls->not_after);
         slice which =
             from_list ? arena_printf(r->report->arena, " %zu/%zu", i + 1, tls->cert_count) : SLICE_EMPTY;
         if (error != NULL)

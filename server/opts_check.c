@@ -143,6 +143,15 @@ static const char *check_ocsp(const struct options *o)
                : NULL;
 }
 
+static const char *check_http_login(const struct options *o)
+{
+    if ((o->http_user.len > 0) != (o->http_password.len > 0))
+        return "http_user and http_password must be set together";
+    if (memchr(slice_ptr(o->http_user), ':', o->http_user.len) != NULL)
+        return "http_user must not contain a colon";
+    return NULL;
+}
+
 const char *options_check(const struct options *o)
 {
     static const char *(*const checks[])(const struct options *) = {
@@ -151,7 +160,7 @@ const char *options_check(const struct options *o)
         check_no_auth_user, check_system_account, opt_check_default_domains,
         check_domain,       opt_check_gateway,    check_cluster,
         opt_check_mqtt,     check_jetstream,      opt_check_websocket,
-        check_ocsp,
+        check_ocsp,         check_http_login,
     };
     const char *text = NULL;
     for (size_t i = 0; i < sizeof checks / sizeof checks[0] && text == NULL; i++)

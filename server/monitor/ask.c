@@ -15,6 +15,7 @@ static const ask_view_fn views[MONITOR_VIEWS] = {
     [MONITOR_STACKSZ] = ask_stacksz,   [MONITOR_PROFILEZ] = ask_profilez,
     [MONITOR_METRICS] = ask_metrics,   [MONITOR_OPENMETRICS] = ask_openmetrics,
     [MONITOR_ROOT] = ask_root,         [MONITOR_DASHBOARD] = ask_dashboard,
+    [MONITOR_CLUSTERZ] = ask_clusterz,
 };
 
 static struct pieces *pieces_of(const struct ask *a)

@@ -5,6 +5,7 @@
 #ifndef SERVER_MONITOR_ASK_H
 #define SERVER_MONITOR_ASK_H
 
+#include "server/monitor/access.h"
 #include "server/monitor/monitor.h"
 #include "server/monitor/pieces.h"
 #include "server/monitor/put.h"
@@ -50,6 +51,10 @@ struct monitor {
     unsigned heavy;                      /* under way */
     int64_t cpu_at, cpu_used;            /* the last look at the processor time: monotonic, and used; ns */
     double cpu;                          /* percent between the last two */
+    struct access access;                /* who may use the HTTP ports */
+    struct surveyor *surveyor;           /* these two exist while the monitoring port does */
+    struct history *history;
+    _Atomic uint64_t store_free, store_size; /* bytes of the store's file system; size 0: not measured */
     _Atomic int port, profiling_port;
     struct pieces *pieces; /* one for each loop */
     struct arena *arena;   /* for what lives as long */
@@ -118,6 +123,7 @@ void ask_metrics(struct ask *a);
 void ask_openmetrics(struct ask *a);
 void ask_root(struct ask *a);
 void ask_dashboard(struct ask *a);
+void ask_clusterz(struct ask *a);
 
 /* [any] An account in numbers: the members of /accstatz and of events, into an open object. */
 void accounts_put_stat(struct codec_json_writer *w, const struct accounts *all, const struct account *acc);

@@ -311,5 +311,6 @@ void gatewayz_put_config(struct ask *a, const struct options *o)
         put_true(w, "reject_unknown", g->reject_unknown);
     }
     put_cluster_deadlines(w, o);
+    put_peer_expiry(w, g->tls);
     codec_json_object_end(w);
 }

@@ -37,7 +37,8 @@ struct http_conn {
         timer;       /* of the request that arrives, of the pause between two, of an answer's writing */
     int64_t poll;    /* ns until the next look at what is being written */
     uint8_t *target; /* of the request; path and query lie in it */
-    uint64_t body;   /* bytes of the request's body so far */
+    uint8_t *authorization; /* of the request */
+    uint64_t body;          /* bytes of the request's body so far */
     uint8_t minor;
     bool has_host, keep_alive;
     bool busy;  /* parked: a request is being answered, or waits for the last answer to be written */
@@ -103,6 +104,8 @@ static const char *status_text(int status)
         return "Moved Permanently";
     case 400:
         return "Bad Request";
+    case 401:
+        return "Unauthorized";
     case 404:
         return "Not Found";
     case 413:
@@ -135,6 +138,8 @@ static void send_head(struct http_conn *c, const struct http_reply *r, const cha
                      : c->keep_alive                 ? "Connection: keep-alive\r\n"
                                                      : "Connection: close\r\n");
     net_conn_send(&c->conn, slice_make(head, (size_t)n));
+    if (r->status == 401)
+        net_conn_send(&c->conn, SLICE_LIT("WWW-Authenticate: Basic realm=\"midge\", charset=\"UTF-8\"\r\n"));
     if (r->location.len > 0) {
         net_conn_send(&c->conn, SLICE_LIT("Location: "));
         net_conn_send(&c->conn, r->location);
@@ -173,7 +178,8 @@ static void refuse(struct http_conn *c, int status, const char *more)
 static void forget_request(struct http_conn *c)
 {
     free(c->target);
-    c->target = NULL;
+    free(c->authorization);
+    c->target = c->authorization = NULL;
     c->has_host = false;
     c->body = 0;
     c->poll = 0;
@@ -263,9 +269,21 @@ static void begin(void *ctx)
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
 
+/* Keeps the first value. Without memory the request has none, and is refused where one is needed. */
+static void keep_authorization(struct http_conn *c, slice value)
+{
+    value = slice_first(value, HTTP_AUTHORIZATION_MAX);
+    if (c->authorization != NULL || value.len == 0 || (c->authorization = malloc(value.len)) == NULL)
+        return;
+    memcpy(c->authorization, value.ptr, value.len);
+    c->request.authorization = slice_make(c->authorization, value.len);
+}
+
 static void on_header(struct http_conn *c, slice name, slice value)
 {
     static const char type[] = "application/openmetrics-text";
+    if (name.len == 13 && strncasecmp((const char *)name.ptr, "authorization", 13) == 0)
+        keep_authorization(c, value);
     if (name.len == 6 && strncasecmp((const char *)name.ptr, "accept", 6) == 0 && value.len > 0)
         c->request.openmetrics = memmem(value.ptr, value.len, type, sizeof type - 1) != NULL;
 }
@@ -394,6 +412,7 @@ static void on_closed(struct net_conn *conn)
 static void on_free(struct net_conn *conn)
 {
     free(conn_of(conn)->target);
+    free(conn_of(conn)->authorization);
     sending_drop(&conn_of(conn)->sending);
     free(conn);
 }

@@ -17,14 +17,16 @@ enum {
     HTTP_CONNS_MAX = 4096,
     HTTP_HEAD_MAX = 65536,
     HTTP_BODY_MAX = 1 << 20,
+    HTTP_AUTHORIZATION_MAX = 1024, /* a longer value is cut, so that it matches nothing */
 };
 
 /* Lives until http_answer. */
 struct http_request {
-    slice path;       /* decoded */
-    slice query;      /* as it came, without '?' */
-    bool head;        /* HEAD: the body is left out */
-    bool openmetrics; /* it accepts that format */
+    slice path;          /* decoded */
+    slice query;         /* as it came, without '?' */
+    slice authorization; /* the value of that header; empty: none */
+    bool head;           /* HEAD: the body is left out */
+    bool openmetrics;    /* it accepts that format */
 };
 
 struct http_reply {

@@ -28,10 +28,22 @@ static void put_ocsp(struct codec_json_writer *w, const struct opt_tls *tls)
     put_true(w, "tls_ocsp_peer_verify", tls != NULL && tls->ocsp_peer.verify);
 }
 
-static void put_expiry(struct codec_json_writer *w, const struct net_tls_context *tls)
+/* A certificate that never expires has the year 9999, which nanoseconds cannot hold. */
+static int64_t expiry_ns(int64_t seconds)
+{
+    return (seconds < INT64_MAX / SECOND ? seconds : INT64_MAX / SECOND) * SECOND;
+}
+
+void put_expiry(struct codec_json_writer *w, const struct net_tls_context *tls)
 {
     if (tls != NULL && net_tls_context_expiry(tls) != 0)
-        put_time(w, "tls_cert_not_after", net_tls_context_expiry(tls) * SECOND);
+        put_time(w, "tls_cert_not_after", expiry_ns(net_tls_context_expiry(tls)));
+}
+
+void put_peer_expiry(struct codec_json_writer *w, const struct opt_tls *tls)
+{
+    if (tls != NULL && tls->not_after > 0)
+        put_time(w, "tls_cert_not_after", expiry_ns(tls->not_after));
 }
 
 void put_websocket(struct codec_json_writer *w, const struct options *o, const struct client_settings *s)
@@ -136,6 +148,7 @@ void put_leafnodes(struct codec_json_writer *w, const struct options *o, int por
     }
     put_ocsp(w, b->tls);
     put_cluster_deadlines(w, o);
+    put_peer_expiry(w, b->tls);
     codec_json_object_end(w);
 }
 

@@ -16,4 +16,9 @@ void put_websocket(struct codec_json_writer *w, const struct options *o, const s
  * nodes, too, as the Go server has it. */
 void put_cluster_deadlines(struct codec_json_writer *w, const struct options *o);
 
+/* [any] The member tls_cert_not_after, if there is a certificate: of a listener for clients, and of one for
+ * routes, gateways or leaf nodes. */
+void put_expiry(struct codec_json_writer *w, const struct net_tls_context *tls);
+void put_peer_expiry(struct codec_json_writer *w, const struct opt_tls *tls);
+
 #endif

@@ -1,7 +1,7 @@
 /* /metrics: runs a scrape, and writes the series that need no JSON view.
  *
  * Names and labels are those of the NATS exporter for Prometheus, so that its dashboards work. The number of
- * series is bounded: single connections have none, and at most METRICS_ACCOUNTS accounts have theirs. */
+ * series is bounded: client connections have none, and at most METRICS_ACCOUNTS accounts have theirs. */
 #include "server/monitor/metrics.h"
 #include "server/monitor/jsz.h"
 #include "server/monitor/subsz.h"
@@ -10,8 +10,11 @@
 #include "base/float_text.h"
 #include "server/monitor/stall.h"
 
+#include <math.h>
+
 #define METRICS_ACCOUNTS 256
 #define PREFIX_MAX       64 /* bytes */
+#define COUNT(array)     (sizeof(array) / sizeof((array)[0]))
 
 /* ---- subsz ---- */
 
@@ -24,6 +27,11 @@ static void put_subsz(const struct metrics *m, const struct sublist_stats *s, ui
     metrics_put_number(m, "subsz_num_matches", "Subjects looked up since the start.", (double)s->matches);
     metrics_put_number(m, "subsz_max_fanout", "Most subscriptions that one message matched.",
                        (double)s->fanout_max);
+    double matches = s->matches > 0 ? (double)s->matches : 1;
+    metrics_put_number(m, "subsz_avg_fanout", "Subscriptions that a message matched on average.",
+                       (double)s->fanout_sum / matches);
+    metrics_put_number(m, "subsz_cache_hit_rate", "Share of the lookups that the cache served.",
+                       (double)s->hits / matches);
 }
 
 /* ---- accstatz ---- */
@@ -60,7 +68,70 @@ static size_t choose_accounts(const struct accounts *t, const struct account *ch
     return count;
 }
 
-static void put_accounts(const struct metrics *m, const struct accounts *t)
+/* Returns a column of put_account_details. Only an account with a JWT has the limits. */
+static double detail_of(const struct ask *ask, const struct accounts *t, const struct account *a,
+                        size_t which)
+{
+    const struct token *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, a->name);
+    const struct account_jetstream *js = accounts_jetstream_of(t, a->name);
+    int64_t now = env_wall_ns(ask->monitor->config.host->env) / INT64_C(1000000000);
+    const double state[] = {
+        (double)account_clients(a),
+        (double)ledger_used(&a->leafnodes),
+        (double)subsz_count(a),
+        atomic_load(&a->system),
+        claims != NULL && claims->expires > 0 && claims->expires <= now,
+        1,
+        ask->monitor->jetstream != NULL && js != NULL && js->enabled,
+    };
+    if (which < COUNT(state))
+        return state[which];
+    if (claims == NULL)
+        return NAN;
+    const struct claim_account_limits *l = &claims->account.limits;
+    const int64_t limits[] = {l->subscriptions, l->data,      l->payload,     l->imports,
+                              l->exports,       l->wildcards, l->connections, l->leafnodes};
+    return (double)limits[which - COUNT(state)];
+}
+
+static void put_account_details(const struct metrics *m, const struct ask *ask, const struct accounts *t,
+                                const struct account *const *chosen, size_t count)
+{
+    static const char *const rows[][2] = {
+        {"accountz_client_connections", "Open client connections of the account."},
+        {"accountz_leafnode_connections", "Open leaf node connections of the account."},
+        {"accountz_subscriptions", "Subscriptions of the account."},
+        {"accountz_is_system", "1: it is the system account."},
+        {"accountz_expired", "1: the account's JWT has expired."},
+        {"accountz_complete", "1: the account is loaded."},
+        {"accountz_jetstream_enabled", "1: the account has JetStream."},
+        {"accountz_limit_subs", "Subscriptions that the JWT allows; -1: no limit."},
+        {"accountz_limit_data", "Bytes that the JWT allows; -1: no limit."},
+        {"accountz_limit_payload", "Bytes of a message that the JWT allows; -1: no limit."},
+        {"accountz_limit_imports", "Imports that the JWT allows; -1: no limit."},
+        {"accountz_limit_exports", "Exports that the JWT allows; -1: no limit."},
+        {"accountz_limit_wildcards", "1: the JWT allows exports with wildcards."},
+        {"accountz_limit_conn", "Client connections that the JWT allows; -1: no limit."},
+        {"accountz_limit_leaf", "Leaf node connections that the JWT allows; -1: no limit."},
+    };
+    for (size_t row = 0; row < COUNT(rows); row++) {
+        bool declared = false;
+        for (size_t i = 0; i < count; i++) {
+            double value = detail_of(ask, t, chosen[i], row);
+            if (isnan(value))
+                continue;
+            if (!declared)
+                metrics_declare(m, rows[row][0], rows[row][1]);
+            declared = true;
+            metrics_begin_sample(m, rows[row][0]);
+            metrics_put_label(m, "account_id", chosen[i]->name);
+            metrics_put_label(m, "account_name", accounts_tag(t, chosen[i]));
+            metrics_end_sample(m, value);
+        }
+    }
+}
+
+static void put_accounts(const struct metrics *m, const struct ask *ask, const struct accounts *t)
 {
     static const char *const rows[][2] = {
         {"accstatz_current_connections", "Open client connections of the account."},
@@ -86,6 +157,7 @@ static void put_accounts(const struct metrics *m, const struct accounts *t)
         }
     }
     metrics_put_number(m, "accstatz_omitted_accounts", "Accounts without series.", (double)(total - count));
+    put_account_details(m, ask, t, chosen, count);
 }
 
 /* ---- the disk ---- */
@@ -122,10 +194,15 @@ static void put_syncs(const struct metrics *m, const struct disk *disk)
 static const struct {
     enum monitor_view view;
     void (*put)(const struct metrics *m, slice json);
+    const char *options;
 } views[] = {
-    {MONITOR_VARZ, metrics_put_varz},   {MONITOR_HEALTHZ, metrics_put_healthz},
-    {MONITOR_CONNZ, metrics_put_connz}, {MONITOR_ROUTEZ, metrics_put_routez},
-    {MONITOR_LEAFZ, metrics_put_leafz}, {MONITOR_GATEWAYZ, metrics_put_gatewayz},
+    {MONITOR_VARZ, metrics_put_varz, ""},
+    {MONITOR_HEALTHZ, metrics_put_healthz, ""},
+    {MONITOR_CONNZ, metrics_put_connz, ""},
+    {MONITOR_ROUTEZ, metrics_put_routez, ""},
+    {MONITOR_HEALTHZ, metrics_put_probe, "{\"js-server-only\":true}"},
+    {MONITOR_LEAFZ, metrics_put_leafz, ""},
+    {MONITOR_GATEWAYZ, metrics_put_gatewayz, ""},
 };
 enum { VIEWS = sizeof views / sizeof views[0] };
 
@@ -156,7 +233,8 @@ static void write_views(void *ctx)
     struct scrape *s = ctx;
     for (size_t i = 0; i < VIEWS; i++)
         views[i].put(&s->server, slice_make(s->answers[i]->bytes, s->answers[i]->len));
-    metrics_put_jetstream(&s->jetstream, s->server_name, s->domain, s->jsz);
+    metrics_put_jetstream(&s->jetstream, s->server_name, s->domain, s->ask->monitor->jetstream != NULL,
+                          s->jsz);
     codec_out_put(&s->ask->text.out, slice_str(s->trailer));
     free_scrape(s);
 }
@@ -197,8 +275,11 @@ static void request_next(struct scrape *s)
     struct ask *a = s->ask;
     if (s->answered < VIEWS)
         monitor_ask(a->monitor, a->home,
-                    &(struct monitor_question){
-                        .view = views[s->answered].view, .form = MONITOR_JSON, .done = on_view, .ctx = s});
+                    &(struct monitor_question){.view = views[s->answered].view,
+                                               .form = MONITOR_JSON,
+                                               .options = slice_str(views[s->answered].options),
+                                               .done = on_view,
+                                               .ctx = s});
     else if (a->monitor->jetstream != NULL)
         stall_check(a, STALL_ALL_LOOPS, with_streams, without_streams);
     else
@@ -229,7 +310,7 @@ static void put_local(const struct metrics *m, struct ask *a)
     metrics_put_number(m, "varz_max_connections", "Client connections allowed.",
                        (double)ask_server_options(a)->max_connections);
     put_subsz(m, &stats, subsz_cached(h));
-    put_accounts(m, accounts_now(&h->accounts));
+    put_accounts(m, a, accounts_now(&h->accounts));
     put_syncs(m, h->env->disk);
 }
 

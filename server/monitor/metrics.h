@@ -38,12 +38,20 @@ void metrics_put_connz(const struct metrics *m, slice json);
 void metrics_put_routez(const struct metrics *m, slice json);
 void metrics_put_leafz(const struct metrics *m, slice json);
 void metrics_put_gatewayz(const struct metrics *m, slice json);
+/* /healthz?js-server-only=true, which equals /healthz?js-enabled-only=true */
+void metrics_put_probe(const struct metrics *m, slice json);
+
+/* ---- metrics_links.c [job]: a set of series for each leaf node and gateway connection ---- */
+
+void metrics_put_leafs(const struct metrics *m, slice leafz);
+void metrics_put_gateways(const struct metrics *m, slice gatewayz);
 
 /* ---- metrics_jetstream.c [job] ---- */
 
 struct jsz;
 /* `z` has all accounts, streams and consumers with their configuration and Raft groups. It is NULL for a
- * server without JetStream. */
-void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, const struct jsz *z);
+ * server without JetStream (not `enabled`), and while JetStream's threads are stalled. */
+void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
+                           const struct jsz *z);
 
 #endif

@@ -4,7 +4,7 @@
  * are read once and written metric by metric. At most METRICS_ROWS accounts, streams, consumers and sources
  * have series, in the order of account and stream names; the server_omitted_* series count the rest. */
 #include "server/monitor/metrics.h"
-#include "server/monitor/metrics_rows.h"
+#include "server/monitor/jsz_rows.h"
 
 #include "base/arena.h"
 
@@ -12,8 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define METRICS_ROWS 1000
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define METRICS_ROWS    1000
+#define DESCRIPTION_MAX 256 /* bytes of the label consumer_desc */
+#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
 
 struct writer {
     const struct metrics *m;
@@ -24,6 +25,7 @@ struct writer {
     struct stream_row *rows; /* their consumers and sources are cut to the limit */
     size_t count;
     size_t omitted_streams, omitted_consumers, omitted_sources;
+    size_t leaderless_streams, leaderless_consumers, damaged_streams; /* omitted ones included */
     const char *declared; /* the name of the metric that is being written */
 };
 
@@ -114,6 +116,15 @@ static void put_server(struct writer *w)
                       (double)w->omitted_consumers);
     put_server_number(w, "server_omitted_sources", "Stream sources without series.",
                       (double)w->omitted_sources);
+    put_server_number(w, "server_leaderless_streams", "Streams on this server that have no leader.",
+                      (double)w->leaderless_streams);
+    put_server_number(w, "server_leaderless_consumers", "Consumers on this server that have no leader.",
+                      (double)w->leaderless_consumers);
+    put_server_number(w, "server_damaged_streams", "Streams whose replica on this server is damaged.",
+                      (double)w->damaged_streams);
+    if (w->clustered)
+        put_server_number(w, "meta_has_leader", "1: this server knows a meta leader.",
+                          w->meta.leader.len > 0);
 }
 
 static void put_accounts(struct writer *w)
@@ -147,8 +158,9 @@ static void put_streams(struct writer *w)
         {"stream_last_seq", "Sequence of the last message.", AT(state.last)},
         {"stream_subject_count", "Subjects that have messages.", AT(state.subjects)},
         {"stream_consumer_count", "Consumers of the stream.", AT(state.consumers)},
-        {"stream_limit_messages", "Messages that the stream may hold; -1: no limit.", AT(limits.messages)},
-        {"stream_limit_bytes", "Bytes that the stream may hold; -1: no limit.", AT(limits.bytes)},
+        {"stream_limit_messages", "Messages that the stream may hold; -1: no limit.",
+         AT(limits.max_messages)},
+        {"stream_limit_bytes", "Bytes that the stream may hold; -1: no limit.", AT(limits.max_bytes)},
     };
 #undef AT
     for (size_t m = 0; m < COUNT(all); m++) {
@@ -266,6 +278,16 @@ static void put_sources(struct writer *w)
 
 /* ---- consumers ---- */
 
+static void begin_consumer_sample(struct writer *w, const struct metric *metric,
+                                  const struct stream_row *stream, const struct consumer_row *c)
+{
+    begin_stream_sample(w, metric, stream);
+    metrics_put_label(w->m, "consumer_name", c->name);
+    put_leader(w, "consumer_leader", "is_consumer_leader", &c->group);
+    if (c->description.len > 0) /* Prometheus treats an empty label as absent */
+        metrics_put_label(w->m, "consumer_desc", c->description);
+}
+
 static void put_consumer_metric(struct writer *w, const struct metric *metric,
                                 const struct stream_row *stream)
 {
@@ -274,9 +296,7 @@ static void put_consumer_metric(struct writer *w, const struct metric *metric,
         double value = number_at(&c[i], metric);
         if (isnan(value))
             continue;
-        begin_stream_sample(w, metric, stream);
-        metrics_put_label(w->m, "consumer_name", c[i].name);
-        put_leader(w, "consumer_leader", "is_consumer_leader", &c[i].group);
+        begin_consumer_sample(w, metric, stream, &c[i]);
         metrics_end_sample(w->m, value);
     }
 }
@@ -304,7 +324,81 @@ static void put_consumers(struct writer *w)
     }
 }
 
+/* The followers of a consumer are summed up, since a series for each would triple the page. */
+static double worst_lag(const struct group_row *g)
+{
+    const struct replica_row *r = g->replicas.items;
+    double lag = 0;
+    for (size_t i = 0; i < g->replicas.count; i++)
+        lag = r[i].lag > lag ? r[i].lag : lag;
+    return lag;
+}
+
+/* Each of these has samples only for the consumers to which it applies, and only on their leader. */
+static void put_consumer_features(struct writer *w)
+{
+    enum { REPLICATED, ORDERED, DEAD_LETTERS };
+    static const struct {
+        struct metric metric;
+        int feature;
+    } all[] = {
+        {{"consumer_replica_max_lag", "Raft entries that the slowest follower is behind.", 0}, REPLICATED},
+        {{"consumer_ordering_active_keys", "Keys that have unacknowledged messages.", 0}, ORDERED},
+        {{"consumer_ordering_blocked_keys", "Keys whose next message waits for an ack.", 0}, ORDERED},
+        {{"consumer_ordering_waiting_messages", "Messages that wait for their key.", 0}, ORDERED},
+        {{"consumer_ordering_look_ahead_full", "1: waiting messages hold up the other keys.", 0}, ORDERED},
+        {{"consumer_dead_letter_pending", "Dead letters that no stream has stored yet.", 0}, DEAD_LETTERS},
+        {{"consumer_dead_letter_stored", "Dead letters stored under this leader.", 0}, DEAD_LETTERS},
+        {{"consumer_dead_letter_failures", "Failed attempts to store one under this leader.", 0},
+         DEAD_LETTERS},
+        {{"consumer_dead_letter_failing", "1: dead letters cannot be stored now.", 0}, DEAD_LETTERS},
+    };
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            for (size_t k = 0; k < w->rows[i].consumers.count; k++) {
+                const struct consumer_row *c = (const struct consumer_row *)w->rows[i].consumers.items + k;
+                const struct ordering_row *o = &c->ordering;
+                const struct dead_letter_row *d = &c->dead_letter;
+                const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter};
+                const double values[COUNT(all)] = {
+                    worst_lag(&c->group), o->active_keys, o->blocked_keys, o->waiting,      o->full,
+                    d->pending,           d->stored,      d->failures,     d->error.len > 0};
+                if (!has[all[m].feature] || !leads(w, &c->group))
+                    continue;
+                begin_consumer_sample(w, &all[m].metric, &w->rows[i], c);
+                metrics_end_sample(w->m, values[m]);
+            }
+        }
+    }
+}
+
 /* ---- choosing the rows ---- */
+
+/* Counts before the limits apply, so that an alert also sees the streams and consumers without series. */
+static void count_trouble(struct writer *w, const struct stream_row *r)
+{
+    const struct consumer_row *c = r->consumers.items;
+    w->leaderless_streams += w->clustered && r->group.leader.len == 0;
+    w->damaged_streams += r->group.repair.damaged;
+    for (size_t i = 0; w->clustered && i < r->consumers.count; i++)
+        w->leaderless_consumers += c[i].group.leader.len == 0;
+}
+
+/* Returns false when memory ran out. */
+static bool read_configs(struct arena *arena, struct stream_row *r)
+{
+    struct consumer_row *c = r->consumers.items;
+    for (size_t i = 0; i < r->consumers.count; i++) {
+        struct consumer_config_row config;
+        if (!jsz_read_consumer_config(arena, c[i].config, &config))
+            return false;
+        size_t len = at_most(config.description.len, DESCRIPTION_MAX);
+        while (len > 0 && len < config.description.len && (config.description.ptr[len] & 0xc0) == 0x80)
+            len--; /* Prometheus refuses a page with half a UTF-8 character */
+        c[i].description = slice_first(config.description, len);
+    }
+    return jsz_read_stream_config(arena, r->config, &r->limits);
+}
 
 static int by_name(const void *x, const void *y)
 {
@@ -333,6 +427,7 @@ static void choose_rows(struct writer *w)
         while (account < z->account_count && slice_cmp(z->accounts[account].name, r->account) < 0)
             account++;
         r->account_name = account < z->account_count ? z->accounts[account].tag : r->account;
+        count_trouble(w, r);
         if (i == METRICS_ROWS)
             consumers = sources = 0;
         w->omitted_consumers += cut(&r->consumers, &consumers);
@@ -346,20 +441,29 @@ static void choose_rows(struct writer *w)
 static bool read_rows(struct writer *w)
 {
     const struct jsz *z = w->z;
-    if (z->stats.meta != NULL && !metrics_read_group(z->arena, z->stats.meta, &w->meta))
+    if (z->stats.meta != NULL && (!codec_out_ok(&z->stats.meta->out) ||
+                                  !jsz_read_group(z->arena, codec_out_slice(&z->stats.meta->out), &w->meta)))
         return false;
     w->rows = arena_array(z->arena, (size_t)z->streams + 1, sizeof *w->rows);
     if (w->rows == NULL)
         return false;
     for (const struct jsz_stream *d = z->documents; d != NULL; d = d->next) {
-        if (!metrics_read_stream(z->arena, d, z->now, &w->rows[w->count++]))
+        struct stream_row *r = &w->rows[w->count++];
+        if (!codec_out_ok(&d->document.out) ||
+            !jsz_read_stream(z->arena, codec_out_slice(&d->document.out), z->now, r))
             return false;
+        r->account = d->account;
     }
     choose_rows(w);
+    for (size_t i = 0; i < w->count; i++) {
+        if (!read_configs(z->arena, &w->rows[i]))
+            return false;
+    }
     return true;
 }
 
-void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, const struct jsz *z)
+void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
+                           const struct jsz *z)
 {
     struct writer w = {.m = m,
                        .z = z,
@@ -370,7 +474,10 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
         codec_out_room(&m->text->out, TEXT_MAX + 1); /* fails the text */
         return;
     }
-    put_server_number(&w, "server_jetstream_disabled", "1: the server has no JetStream.", z == NULL);
+    put_server_number(&w, "server_jetstream_disabled", "1: the server has no JetStream.", !enabled);
+    if (enabled)
+        put_server_number(&w, "server_stalled", "1: JetStream does not respond, and has no other series.",
+                          z == NULL);
     if (z == NULL)
         return;
     put_server(&w);
@@ -381,4 +488,5 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
     put_mirrors(&w);
     put_sources(&w);
     put_consumers(&w);
+    put_consumer_features(&w);
 }

@@ -56,6 +56,8 @@ static const char *const number_help[][2] = {
     {"varz_max_payload", "Bytes that a message may have."},
     {"varz_max_pending", "Bytes that may wait for one connection."},
     {"varz_max_control_line", "Bytes that a protocol line may have."},
+    {"varz_midge_store_free_bytes", "Bytes that are free on the file system of the store."},
+    {"varz_midge_store_size_bytes", "Size of the file system of the store in bytes."},
     {"varz_jetstream_stats_memory", "Bytes of memory that streams use."},
     {"varz_jetstream_stats_storage", "Bytes on disk that streams use."},
     {"varz_jetstream_config_max_memory", "Bytes of memory that streams may use."},
@@ -80,6 +82,9 @@ static const char *const time_help[][2] = {
     {"varz_tls_cert_not_after", "Expiry of the certificate for clients in milliseconds of Unix time."},
     {"varz_websocket_tls_cert_not_after",
      "Expiry of the WebSocket certificate in milliseconds of Unix time."},
+    {"varz_cluster_tls_cert_not_after", "Expiry of the route certificate in milliseconds of Unix time."},
+    {"varz_gateway_tls_cert_not_after", "Expiry of the gateway certificate in milliseconds of Unix time."},
+    {"varz_leaf_tls_cert_not_after", "Expiry of the leaf node certificate in milliseconds of Unix time."},
     {"varz_mqtt_tls_cert_not_after", "Expiry of the MQTT certificate in milliseconds of Unix time."},
 };
 
@@ -154,8 +159,9 @@ void metrics_put_varz(const struct metrics *m, slice json)
 
 /* ---- healthz ---- */
 
-void metrics_put_healthz(const struct metrics *m, slice json)
+static void put_health(const struct metrics *m, const char *view, slice json)
 {
+    char name[METRICS_NAME_MAX];
     struct health {
         slice status;
     } h = {SLICE_LIT("error")};
@@ -165,8 +171,21 @@ void metrics_put_healthz(const struct metrics *m, slice json)
     struct codec_json_error error;
     bool ok = codec_json_read(&table, &h, json, &(struct codec_json_options){.borrow = true}, &error) &&
               slice_eq(h.status, SLICE_LIT("ok"));
-    metrics_put_number(m, "healthz_status", "0: /healthz reports ok. 1: it reports a problem.", !ok);
-    metrics_put_word(m, "healthz_status_value", "1: /healthz reports ok. 0: it does not.", h.status, ok);
+    snprintf(name, sizeof name, "%s_status", view);
+    metrics_put_number(m, name, "0: /healthz reports ok. 1: it reports a problem.", !ok);
+    snprintf(name, sizeof name, "%s_status_value", view);
+    metrics_put_word(m, name, "1: /healthz reports ok. 0: it does not.", h.status, ok);
+}
+
+void metrics_put_healthz(const struct metrics *m, slice json)
+{
+    put_health(m, "healthz", json);
+}
+
+void metrics_put_probe(const struct metrics *m, slice json)
+{
+    put_health(m, "healthz_js_server_only", json);
+    put_health(m, "healthz_js_enabled_only", json);
 }
 
 /* ---- lists of connections ---- */
@@ -219,6 +238,7 @@ void metrics_put_leafz(const struct metrics *m, slice json)
 {
     double count = put_connections(m, "leafz", json);
     metrics_put_number(m, "leafz_conn_nodes_total", "Open leaf node connections.", count);
+    metrics_put_leafs(m, json);
 }
 
 void metrics_put_gatewayz(const struct metrics *m, slice json)
@@ -226,4 +246,5 @@ void metrics_put_gatewayz(const struct metrics *m, slice json)
     double count = put_connections(m, "gatewayz", json);
     metrics_put_number(m, "gatewayz_num_connections", "Open inbound and outbound gateway connections.",
                        count);
+    metrics_put_gateways(m, json);
 }

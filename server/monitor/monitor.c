@@ -2,7 +2,9 @@
 
 #include "net/addr.h"
 #include "net/tls.h"
+#include "server/monitor/history.h"
 #include "server/monitor/http.h"
+#include "server/monitor/survey.h"
 #include "server/settings.h"
 #include "base/arena.h"
 #include "base/path.h"
@@ -12,7 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATH_MAX_LEN 1024 /* of a request; no endpoint has a longer one */
+#define PATH_MAX_LEN    1024 /* of a request; no endpoint has a longer one */
+#define PROBE_QUERY_MAX 512  /* bytes */
 
 /* Sorted by path, as http_req_stats shows them. */
 static const struct endpoint {
@@ -32,6 +35,7 @@ static const struct endpoint {
     {"/varz", MONITOR_VARZ},
     /* not counted: */
     {"/subscriptionsz", MONITOR_SUBSZ}, /* but as /subsz */
+    {"/clusterz", MONITOR_CLUSTERZ},
     {"/dashboard", MONITOR_DASHBOARD},
     {"/debug/vars", MONITOR_EXPVARZ},
     {"/expvarz", MONITOR_EXPVARZ},
@@ -70,6 +74,13 @@ static void on_answer(void *ctx, const struct monitor_answer *answer)
     http_answer(ctx, &reply);
 }
 
+/* /clusterz shows other servers too, so the scripts of other sites may not read it. */
+static void on_cluster_answer(void *ctx, const struct monitor_answer *answer)
+{
+    http_answer(ctx,
+                &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
+}
+
 static struct body *body_of(slice text)
 {
     struct body *b = body_new(text.len);
@@ -81,6 +92,16 @@ static struct body *body_of(slice text)
 static void answer_text(struct http_request *r, int status, const char *type, const char *text)
 {
     http_answer(r, &(struct http_reply){.status = status, .type = type, .body = body_of(slice_str(text))});
+}
+
+/* A probe without the password gets the status, but not the reason, which may name accounts and streams. */
+static void on_probe_answer(void *ctx, const struct monitor_answer *answer)
+{
+    body_drop(answer->text);
+    answer_text(ctx, answer->status, "application/json",
+                answer->status == 200   ? "{\"status\":\"ok\"}"
+                : answer->status == 503 ? "{\"status\":\"unavailable\"}"
+                                        : "{\"status\":\"error\"}");
 }
 
 static const struct endpoint *find_endpoint(slice path)
@@ -134,9 +155,8 @@ static bool redirect(struct monitor *m, struct http_request *r)
     return moved;
 }
 
-static void on_request(struct http_request *r, void *ctx)
+static void serve(struct monitor *m, struct http_request *r)
 {
-    struct monitor *m = ctx;
     slice path = r->path;
     const struct endpoint *e = below_base(m, &path) ? find_endpoint(path) : NULL;
     if (e == NULL) {
@@ -148,7 +168,34 @@ static void on_request(struct http_request *r, void *ctx)
         .view = e->view, .form = MONITOR_QUERY, .options = r->query, .done = on_answer, .ctx = r};
     if (q.view == MONITOR_METRICS && r->openmetrics)
         q.view = MONITOR_OPENMETRICS;
+    if (q.view == MONITOR_CLUSTERZ)
+        q.done = on_cluster_answer;
     monitor_ask(m, http_loop(r), &q);
+}
+
+/* A health check that names an account is no probe: its status tells whether the account exists. */
+static bool is_probe(const struct monitor *m, const struct http_request *r)
+{
+    uint8_t room[PROBE_QUERY_MAX];
+    struct codec_arena arena = codec_arena_on(room, sizeof room);
+    struct query q = {.text = r->query, .arena = &arena};
+    slice path = r->path;
+    return below_base(m, &path) && slice_eq_str(path, "/healthz") && r->query.len < sizeof room &&
+           query_string(&q, "account").len == 0;
+}
+
+static void on_request(struct http_request *r, void *ctx)
+{
+    struct monitor *m = ctx;
+    if (options_of(m)->http_password.len > 0 && r->authorization.len == 0 && is_probe(m, r))
+        monitor_ask(m, http_loop(r),
+                    &(struct monitor_question){.view = MONITOR_HEALTHZ,
+                                               .form = MONITOR_QUERY,
+                                               .options = r->query,
+                                               .done = on_probe_answer,
+                                               .ctx = r});
+    else
+        access_check(m, r, serve);
 }
 
 /* ---- listening ---- */
@@ -206,7 +253,10 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
     atomic_store(&m->port, net_addr_port(&bound));
     host_port(o, net_addr_port(&bound), where, sizeof where);
     log_inf(log_of(m), "Starting %s monitor on %s", o->https_port != 0 ? "https" : "http", where);
-    if (!is_loopback(&addr) && o->https_port == 0)
+    if (!is_loopback(&addr) && o->https_port == 0 && o->http_password.len > 0)
+        log_wrn(log_of(m), "Monitoring on %s has no TLS: its password crosses the network in clear text",
+                where);
+    else if (!is_loopback(&addr) && o->https_port == 0)
         log_wrn(log_of(m),
                 "Monitoring on %s is open to anyone who can reach it: it has no TLS and no authentication",
                 where);
@@ -249,7 +299,9 @@ bool monitor_listen(struct monitor *m)
     struct http_config config = {
         .loops = m->config.host->loops, .log = log_of(m), .tls = take_tls, .answer = on_request, .ctx = m};
     m->http = http_server_new(&config);
-    if (m->http == NULL) {
+    m->surveyor = surveyor_new(m);
+    m->history = m->surveyor == NULL ? NULL : history_new(m);
+    if (m->http == NULL || m->history == NULL) {
         log_ftl(log_of(m), "Can't start monitoring: out of memory");
         return false;
     }
@@ -262,6 +314,8 @@ void monitor_close(struct monitor *m)
         http_server_close(m->http);
     if (m->profiling != NULL)
         http_server_close(m->profiling);
+    history_stop(m->history);
+    surveyor_stop(m->surveyor);
 }
 
 int monitor_port(const struct monitor *m)
@@ -327,6 +381,7 @@ struct monitor *monitor_new(const struct monitor_config *config)
     if (m == NULL)
         return NULL;
     pthread_mutex_init(&m->lock, NULL);
+    access_init(&m->access);
     m->config = *config;
     struct env *env = config->host->env;
     m->start = env_wall_ns(env);
@@ -349,6 +404,9 @@ void monitor_free(struct monitor *m)
         return;
     http_server_free(m->http);
     http_server_free(m->profiling);
+    history_free(m->history);
+    surveyor_free(m->surveyor);
+    access_destroy(&m->access);
     net_tls_context_drop(m->tls);
     pthread_mutex_destroy(&m->lock);
     arena_free(m->arena);

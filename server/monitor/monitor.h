@@ -34,6 +34,12 @@ void monitor_jetstream(struct monitor *m, struct js_node *node);
 struct mailbox;
 /* [any] Requests to the system account come in here; it is there until the loops are joined. */
 void monitor_requests(struct monitor *m, struct mailbox *box);
+/* Publishes a request in the system account. The reply goes to monitor_peer_replied with the same token. */
+typedef void (*monitor_request_fn)(void *ctx, slice subject, slice token, slice data);
+/* [first loop] From now on the monitor can query other servers; NULL: no longer. */
+void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx);
+/* [first loop] `data` lies in `body`, of which the monitor takes a reference; without a body it is copied. */
+void monitor_peer_replied(struct monitor *m, slice token, slice data, struct body *body);
 struct fabric;
 /* Likewise: the server belongs to a cluster. */
 void monitor_fabric(struct monitor *m, const struct fabric *fabric);
@@ -77,6 +83,7 @@ enum monitor_view {
     MONITOR_OPENMETRICS,
     MONITOR_ROOT,
     MONITOR_DASHBOARD,
+    MONITOR_CLUSTERZ,
     MONITOR_VIEWS,
 };
 

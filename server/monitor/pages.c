@@ -22,7 +22,7 @@ void ask_root(struct ask *a)
         {"/accountz", "Accounts"},  {"/accstatz", "Account Stats"}, {"/subsz", "Subscriptions"},
         {"/routez", "Routes"},      {"/leafz", "LeafNodes"},        {"/gatewayz", "Gateways"},
         {"/raftz", "Raft Groups"},  {"/healthz", "Health Probe"},   {"/debug/vars", "Expvar"},
-        {"/metrics", "Prometheus"}, {"/dashboard", "Dashboard"},
+        {"/metrics", "Prometheus"}, {"/clusterz", "Cluster"},       {"/dashboard", "Dashboard"},
     };
     slice base = path_base(a->monitor->base);
     ask_count(a, MONITOR_ROOT);

@@ -43,13 +43,13 @@ static void ask(struct monitor *m, struct http_request *r, enum monitor_view vie
     monitor_ask(m, http_loop(r), &q);
 }
 
-static void on_request(struct http_request *r, void *ctx)
+static void serve(struct monitor *m, struct http_request *r)
 {
     char options[512];
     slice name =
         slice_starts(r->path, SLICE_LIT(PROFILES)) ? slice_from(r->path, sizeof PROFILES - 1) : SLICE_EMPTY;
     if (slice_eq_str(r->path, "/debug/vars")) {
-        ask(ctx, r, MONITOR_EXPVARZ, SLICE_EMPTY);
+        ask(m, r, MONITOR_EXPVARZ, SLICE_EMPTY);
     } else if (slice_eq_str(r->path, PROFILES)) {
         answer_text(r, 200, "text/html; charset=utf-8", index_page);
     } else if (name.len == 0 || name.len > 32 || r->query.len > 400 ||
@@ -59,8 +59,13 @@ static void on_request(struct http_request *r, void *ctx)
         if (slice_eq_str(name, "profile"))
             name = SLICE_LIT("cpu");
         int n = snprintf(options, sizeof options, "name=%.*s&%.*s", LOG_SLICE(name), LOG_SLICE(r->query));
-        ask(ctx, r, MONITOR_PROFILEZ, slice_make(options, (size_t)n));
+        ask(m, r, MONITOR_PROFILEZ, slice_make(options, (size_t)n));
     }
+}
+
+static void on_request(struct http_request *r, void *ctx)
+{
+    access_check(ctx, r, serve);
 }
 
 static bool cannot_listen(struct monitor *m, const char *why)

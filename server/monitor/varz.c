@@ -108,6 +108,11 @@ static void put_identity(struct ask *a, const struct options *o)
     codec_json_put_string(w, "go", s->info.go);
     codec_json_put_string(w, "midge_version", slice_str(version_release()));
     codec_json_put_string(w, "midge_commit", slice_str(version_commit()));
+    uint64_t store_size = atomic_load(&a->monitor->store_size);
+    if (store_size > 0) {
+        codec_json_put_uint(w, "midge_store_free_bytes", atomic_load(&a->monitor->store_free));
+        codec_json_put_uint(w, "midge_store_size_bytes", store_size);
+    }
     codec_json_put_string(w, "host", o->host);
     codec_json_put_int(w, "port", atomic_load(a->monitor->config.port));
     put_true(w, "auth_required", accounts_auth_required(accounts_now(&a->monitor->config.host->accounts)));
@@ -157,6 +162,7 @@ static void put_cluster(struct ask *a, const struct options *o)
         put_string_if(w, "name", c->name);
     }
     put_cluster_deadlines(w, o);
+    put_peer_expiry(w, c->tls);
     codec_json_object_end(w);
 }
 
@@ -330,9 +336,7 @@ static void write_varz(struct ask *a, const struct jsz_stats *js)
     codec_json_put_uint(w, "max_wait_time", 0);
     codec_json_object_end(w);
     put_proxies(w, &o->proxies);
-    const struct net_tls_context *tls = client_settings(a->monitor->config.host)->tls;
-    if (tls != NULL && net_tls_context_expiry(tls) != 0)
-        put_time(w, "tls_cert_not_after", net_tls_context_expiry(tls) * SECOND);
+    put_expiry(w, client_settings(a->monitor->config.host)->tls);
     codec_json_object_end(w);
     ask_end(a, a->home);
 }

@@ -12,7 +12,16 @@
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
 #define PACKED_AT_ONCE     ((size_t)32 << 10) /* a fraction of a millisecond */
 
-enum tag { TAG_SERVER, TAG_PING, TAG_ACCOUNT, TAG_SUBSCRIBERS, TAG_LATENCY, TAG_CONNECTIONS, TAG_LEFT };
+enum tag {
+    TAG_SERVER,
+    TAG_PING,
+    TAG_ACCOUNT,
+    TAG_SUBSCRIBERS,
+    TAG_LATENCY,
+    TAG_CONNECTIONS,
+    TAG_LEFT,
+    TAG_MONITOR
+};
 
 /* ---- requests ---- */
 
@@ -55,6 +64,8 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
         elsewhere_told(s, l);
     else if (l->tag == TAG_LEFT)
         elsewhere_left(s, l);
+    else if (l->tag == TAG_MONITOR)
+        monitor_peer_replied(s->config.monitor, token(l->subject, 3), l->data, l->body);
     else if (l->tag == TAG_SUBSCRIBERS)
         system_count_subscribers(s, l);
     else if (l->tag == TAG_LATENCY)
@@ -221,6 +232,36 @@ void system_answer_plain(struct pending_answer *p)
     send_enveloped(p, write_nothing, NULL);
 }
 
+/* ---- the monitor's requests to other servers ---- */
+
+static void send_monitor_request(void *ctx, slice subject, slice reply_token, slice data)
+{
+    struct system *s = ctx;
+    char reply[SYSTEM_SUBJECT_MAX];
+    snprintf(reply, sizeof reply, "$SYS._INBOX_.%s.%.*s", s->config.info->identity->id,
+             LOG_SLICE(reply_token));
+    struct origin from = {.from = FROM_INTERNAL, .self = s, .no_echo = true};
+    struct message_sizes sizes;
+    struct message m = {.subject = subject, .reply = slice_str(reply), .data = data};
+    message_sizes(&m, &sizes);
+    delivery_publish(s->delivery, &from, s->account, &m);
+}
+
+/* Subscribes at the start, so that other servers know the interest before the first request. Returns false on
+ * allocation failure. */
+static bool serve_monitor(struct system *s)
+{
+    char replies[SYSTEM_SUBJECT_MAX];
+    const struct options *o = client_settings(s->config.host)->owner;
+    if (monitor_port(s->config.monitor) == 0 || !(s->config.others || o->leafnodes.remote_count > 0))
+        return true;
+    snprintf(replies, sizeof replies, "$SYS._INBOX_.%s.*", s->config.info->identity->id);
+    s->replies = letterbox_subscribe(&s->box, s->account, slice_str(replies), SLICE_EMPTY, TAG_MONITOR);
+    if (s->replies != NULL)
+        monitor_peer_requests(s->config.monitor, send_monitor_request, s);
+    return s->replies != NULL;
+}
+
 /* ---- life ---- */
 
 struct system *system_new(const struct system_config *config)
@@ -275,7 +316,7 @@ void system_start(struct system *s)
     letterbox_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
-    if (!subscribe(s))
+    if (!subscribe(s) || !serve_monitor(s))
         log_err(h->log, "out of memory: some system requests get no reply");
     statsz_begin(s);
     connections_begin(s);
@@ -297,6 +338,9 @@ void system_stop(struct system *s)
         if (s->subs[i] != NULL)
             letterbox_unsubscribe(&s->box, s->account, s->subs[i]);
     }
+    monitor_peer_requests(s->config.monitor, NULL, NULL);
+    if (s->replies != NULL)
+        letterbox_unsubscribe(&s->box, s->account, s->replies);
     letterbox_close(&s->box, box_gone);
     account_unref(s->account, &s->loop->reader);
     s->account = NULL;

@@ -22,6 +22,7 @@ struct system {
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
+    struct sub *replies;     /* to the monitor's requests; NULL: it sends none */
     uint64_t newest_account; /* the highest id that system_accounts_changed has seen */
     struct net_timer grace;  /* until accounts over their limits lose connections */
     struct net_timer statsz, connections;

@@ -1,0 +1,247 @@
+#include "server/monitor/access.h"
+
+#include "account/auth.h"
+#include "server/monitor/ask.h"
+#include "server/monitor/http.h"
+
+#include <midge/base64.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define RETRY_NS 20000000 /* while another request is being verified */
+
+_Static_assert(ACCESS_DIGEST == crypto_hash_sha256_BYTES, "the digest is SHA-256");
+_Static_assert((2 * OPT_HTTP_CREDENTIAL_MAX + 3) / 3 * 4 + sizeof "Basic " < HTTP_AUTHORIZATION_MAX,
+               "the longest credentials fit into the header");
+
+struct credentials {
+    slice user, password; /* in `text` */
+    uint8_t text[HTTP_AUTHORIZATION_MAX];
+};
+
+/* A request that needs bcrypt. */
+struct attempt {
+    struct work work; /* first */
+    struct monitor *monitor;
+    struct http_request *request;
+    void (*serve)(struct monitor *m, struct http_request *r);
+    struct credentials given;
+    char hash[OPT_HTTP_CREDENTIAL_MAX + 1];
+    uint8_t digest[ACCESS_DIGEST];
+    bool user_matches, password_matches;
+};
+
+void access_init(struct access *a)
+{
+    *a = (struct access){.waiting = 0};
+    pthread_mutex_init(&a->lock, NULL);
+}
+
+void access_destroy(struct access *a)
+{
+    pthread_mutex_destroy(&a->lock);
+}
+
+/* ---- comparing ---- */
+
+static bool parse(slice header, struct credentials *c)
+{
+    size_t at = sizeof "Basic " - 1, len, error_at;
+    if (header.len <= at || strncasecmp((const char *)header.ptr, "Basic ", at) != 0)
+        return false;
+    while (at < header.len && header.ptr[at] == ' ')
+        at++;
+    if (!codec_base64_decode(slice_from(header, at), CODEC_BASE64_STD, c->text, &len, &error_at))
+        return false;
+    const uint8_t *colon = memchr(c->text, ':', len);
+    if (colon == NULL)
+        return false;
+    c->user = slice_make(c->text, (size_t)(colon - c->text));
+    c->password = slice_make(colon + 1, len - c->user.len - 1);
+    return true;
+}
+
+static void digest_of(const slice *parts, size_t count, uint8_t out[ACCESS_DIGEST])
+{
+    crypto_hash_sha256_state state;
+    crypto_hash_sha256_init(&state);
+    for (size_t i = 0; i < count; i++) {
+        uint64_t len = parts[i].len;
+        crypto_hash_sha256_update(&state, (const uint8_t *)&len, sizeof len);
+        crypto_hash_sha256_update(&state, slice_ptr(parts[i]), len);
+    }
+    crypto_hash_sha256_final(&state, out);
+}
+
+/* Compares digests, so the time does not tell how long a prefix matched. */
+static bool same_login(slice user, slice password, slice other_user, slice other_password)
+{
+    uint8_t a[ACCESS_DIGEST], b[ACCESS_DIGEST];
+    digest_of((const slice[]){user, password}, 2, a);
+    digest_of((const slice[]){other_user, other_password}, 2, b);
+    return sodium_memcmp(a, b, sizeof a) == 0;
+}
+
+/* The digest covers the configuration too, so a reload that changes it ends what was remembered. */
+static void login_digest(const struct options *o, const struct credentials *c, uint8_t out[ACCESS_DIGEST])
+{
+    digest_of((const slice[]){o->http_user, o->http_password, c->user, c->password}, 4, out);
+}
+
+static bool was_accepted(struct access *a, const uint8_t digest[ACCESS_DIGEST])
+{
+    pthread_mutex_lock(&a->lock);
+    bool same = a->has_accepted && sodium_memcmp(a->accepted, digest, ACCESS_DIGEST) == 0;
+    pthread_mutex_unlock(&a->lock);
+    return same;
+}
+
+/* ---- replies ---- */
+
+static void reply(struct http_request *r, int status, const char *sentence)
+{
+    struct text t;
+    text_init(&t);
+    text_printf(&t, "%s\n", sentence);
+    http_answer(r, &(struct http_reply){
+                       .status = status, .type = "text/plain; charset=utf-8", .body = text_body(&t)});
+    text_free(&t);
+}
+
+/* Browsers first ask without credentials, so that is not logged. Nothing of the header is ever logged. */
+static void refuse(struct monitor *m, struct http_request *r)
+{
+    if (r->authorization.len > 0)
+        log_limited(m->config.host->log, LOG_WRN,
+                    "Monitoring refused a request with a wrong user or password");
+    reply(r, 401, "401 Unauthorized");
+}
+
+/* ---- bcrypt ---- */
+
+enum outcome { CHECK_AGAIN, WRONG, BUSY };
+
+/* Frees the attempt and completes its request. A success checks again: the configuration may have changed
+ * meanwhile, and otherwise the remembered digest accepts the request. */
+static void conclude(struct attempt *t, enum outcome outcome)
+{
+    struct monitor *m = t->monitor;
+    struct http_request *r = t->request;
+    void (*serve)(struct monitor *, struct http_request *) = t->serve;
+    sodium_memzero(t, sizeof *t);
+    free(t);
+    pthread_mutex_lock(&m->access.lock);
+    m->access.waiting--;
+    pthread_mutex_unlock(&m->access.lock);
+    if (outcome == CHECK_AGAIN)
+        access_check(m, r, serve);
+    else if (outcome == WRONG)
+        refuse(m, r);
+    else
+        reply(r, 503, "503 too many password checks");
+}
+
+/* [job] It runs for a wrong user too, so the time does not tell whether the user is right. */
+static void verify(void *ctx)
+{
+    struct attempt *t = ctx;
+    t->password_matches = auth_hash_matches(t->hash, t->given.password);
+}
+
+static void end_verifying(struct access *a, const uint8_t *accepted)
+{
+    pthread_mutex_lock(&a->lock);
+    a->verifying = false;
+    if (accepted != NULL) {
+        memcpy(a->accepted, accepted, ACCESS_DIGEST);
+        a->has_accepted = true;
+    }
+    pthread_mutex_unlock(&a->lock);
+}
+
+static void on_verified(void *ctx)
+{
+    struct attempt *t = ctx;
+    struct net_loop *l = http_loop(t->request);
+    bool right = t->user_matches && t->password_matches;
+    net_enter(l);
+    end_verifying(&t->monitor->access, right ? t->digest : NULL);
+    conclude(t, l->stopping ? BUSY : right ? CHECK_AGAIN : WRONG);
+}
+
+static bool begin_verifying(struct access *a)
+{
+    pthread_mutex_lock(&a->lock);
+    bool idle = !a->verifying;
+    a->verifying = true;
+    pthread_mutex_unlock(&a->lock);
+    return idle;
+}
+
+static bool on_turn(struct work *w, struct net_loop *l)
+{
+    struct attempt *t = (struct attempt *)w;
+    struct access *a = &t->monitor->access;
+    if (l->stopping) {
+        conclude(t, BUSY);
+    } else if (was_accepted(a, t->digest)) {
+        conclude(t, CHECK_AGAIN);
+    } else if (!begin_verifying(a)) {
+        pieces_add_at(&t->monitor->pieces[l->slot], w, l->now + RETRY_NS);
+    } else if (env_job(l->el, &(struct env_job){.work = verify, .done = on_verified, .ctx = t}) < 0) {
+        end_verifying(a, NULL);
+        conclude(t, BUSY);
+    }
+    return false;
+}
+
+static void start_attempt(struct monitor *m, struct http_request *r, const struct options *o,
+                          void (*serve)(struct monitor *m, struct http_request *r))
+{
+    struct attempt *t = calloc(1, sizeof *t);
+    pthread_mutex_lock(&m->access.lock);
+    bool admitted = t != NULL && m->access.waiting < ACCESS_WAITING_MAX;
+    m->access.waiting += admitted;
+    pthread_mutex_unlock(&m->access.lock);
+    if (!admitted) {
+        free(t);
+        reply(r, 503, "503 too many password checks");
+        return;
+    }
+    t->work.step = on_turn;
+    t->monitor = m;
+    t->request = r;
+    t->serve = serve;
+    (void)parse(r->authorization, &t->given); /* the caller has parsed it */
+    snprintf(t->hash, sizeof t->hash, "%.*s", LOG_SLICE(o->http_password));
+    login_digest(o, &t->given, t->digest);
+    t->user_matches = same_login(o->http_user, SLICE_EMPTY, t->given.user, SLICE_EMPTY);
+    pieces_add(&m->pieces[http_loop(r)->slot], &t->work);
+}
+
+void access_check(struct monitor *m, struct http_request *r,
+                  void (*serve)(struct monitor *m, struct http_request *r))
+{
+    const struct options *o = client_settings(m->config.host)->owner;
+    struct credentials given;
+    uint8_t digest[ACCESS_DIGEST];
+    if (o->http_password.len == 0) {
+        serve(m, r);
+        return;
+    }
+    if (!parse(r->authorization, &given)) {
+        refuse(m, r);
+        return;
+    }
+    bool hashed = accounts_is_bcrypt(o->http_password);
+    login_digest(o, &given, digest);
+    if (hashed ? was_accepted(&m->access, digest)
+               : same_login(o->http_user, o->http_password, given.user, given.password))
+        serve(m, r);
+    else if (hashed)
+        start_attempt(m, r, o, serve);
+    else
+        refuse(m, r);
+}

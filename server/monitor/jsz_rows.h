@@ -1,0 +1,130 @@
+/* jsz_rows.h: the JSON of /jsz, from midge or the Go server, read into rows for /metrics and /clusterz.
+ *
+ * [job] A row points into its document and into the arena, and is valid as long as both are. Numbers are
+ * doubles, as in Prometheus; NAN means that there is no sample. */
+#ifndef SERVER_MONITOR_JSZ_ROWS_H
+#define SERVER_MONITOR_JSZ_ROWS_H
+
+#include "server/monitor/jsz.h"
+
+struct replica_row {
+    slice name;
+    double lag;
+    bool current, offline;
+};
+
+struct repair_row {
+    double missing, repaired, lost;
+    bool damaged;
+};
+
+/* The meta group, or the group of a stream or consumer. */
+struct group_row {
+    slice name, leader;               /* of the cluster; the leader is empty while none is known */
+    struct codec_json_array replicas; /* of struct replica_row */
+    struct repair_row repair;
+    bool has_repair;
+};
+
+struct position_row {
+    double consumer, stream;
+    slice last_active;
+    double age; /* seconds since last_active */
+};
+
+/* Of a consumer that orders by key; only its leader reports it. */
+struct ordering_row {
+    double active_keys, blocked_keys, waiting;
+    bool full; /* the look-ahead is used up */
+};
+
+/* Of a consumer with a dead-letter subject; only its leader reports it. */
+struct dead_letter_row {
+    double pending, stored, failures;
+    slice error; /* empty while copies are stored */
+};
+
+struct consumer_config_row {
+    slice description;
+    double max_ack_pending;
+};
+
+struct consumer_row {
+    slice description; /* the caller's, from `config` */
+    slice name, created;
+    slice config; /* JSON; empty if it was not requested */
+    struct ordering_row ordering;
+    struct dead_letter_row dead_letter;
+    struct position_row delivered, floor;
+    struct group_row group;
+    double ack_pending, redelivered, waiting, pending;
+    bool paused, has_delivered, has_floor, has_group, has_ordering, has_dead_letter;
+};
+
+struct external_row {
+    slice api, deliver;
+};
+
+/* A mirror or a source. */
+struct origin_row {
+    slice name;
+    struct external_row external;
+    double lag, active;
+    bool has_external;
+};
+
+struct state_row {
+    double messages, bytes, first, last, subjects, consumers;
+};
+
+struct stream_config_row {
+    double max_messages, max_bytes;
+    slice storage, discard;
+};
+
+struct stream_row {
+    struct stream_config_row limits; /* the caller's, from `config` */
+    slice account, account_name, name, raft_group, created;
+    slice config; /* JSON; empty if it was not requested */
+    struct group_row group;
+    struct state_row state;
+    struct origin_row mirror;
+    struct codec_json_array sources;   /* of struct origin_row */
+    struct codec_json_array consumers; /* of struct consumer_row */
+    bool has_group, has_state, has_mirror;
+};
+
+struct account_row {
+    slice id, name;
+    double max_memory, max_storage;  /* 2^64 - 1: no limit */
+    struct codec_json_array streams; /* of struct stream_row */
+};
+
+struct jsz_row {
+    struct codec_json_array accounts; /* of struct account_row */
+};
+
+/* These return false if memory ran out or the JSON does not fit. Absent members are zero. `now` is in ns of
+ * Unix time, by the clock of the server that wrote the JSON. */
+bool jsz_read_json(struct arena *arena, const struct codec_json_table *table, slice json, void *row);
+bool jsz_read_all(struct arena *arena, slice json, int64_t now, struct jsz_row *row);
+/* The caller sets account and account_name. */
+bool jsz_read_stream(struct arena *arena, slice json, int64_t now, struct stream_row *row);
+bool jsz_read_group(struct arena *arena, slice json, struct group_row *row);
+bool jsz_read_stream_config(struct arena *arena, slice json, struct stream_config_row *row);
+bool jsz_read_consumer_config(struct arena *arena, slice json, struct consumer_config_row *row);
+
+/* Rows of the tables that jsz_read_json takes. ROW_TABLE(x, ...) defines x_table for struct x_row. */
+#define ROW_NUMBER(T, member, key) CODEC_JSON_FIELD(struct T, member, key, CODEC_JSON_T_DOUBLE, 0)
+#define ROW_STRING(T, member, key) CODEC_JSON_FIELD(struct T, member, key, CODEC_JSON_T_STRING, 0)
+#define ROW_FLAG(T, member, key)   CODEC_JSON_FIELD(struct T, member, key, CODEC_JSON_T_BOOL, 0)
+#define ROW_RAW(T, member, key)    CODEC_JSON_FIELD(struct T, member, key, CODEC_JSON_T_RAW, 0)
+#define ROW_OBJECT(T, member, key, table) \
+    CODEC_JSON_FIELD_OBJECT(struct T, member, has_##member, key, 0, &(table))
+#define ROW_OBJECTS(T, member, key, table) CODEC_JSON_FIELD_OBJECTS(struct T, member, key, 0, &(table))
+#define ROW_TABLE(name, ...)                                              \
+    static const struct codec_json_field name##_fields[] = {__VA_ARGS__}; \
+    static const struct codec_json_table name##_table =                   \
+        CODEC_JSON_TABLE(#name, struct name##_row, name##_fields)
+
+#endif

@@ -1,0 +1,395 @@
+/* The surveyor: runs one survey at a time, and shares the last one among its readers. */
+#include "server/monitor/survey_i.h"
+
+#include "base/arena.h"
+
+#include <assert.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+/* A survey is renewed after PAUSE_NS, and a further second for each MiB of replies. For STALE_NS more it is
+ * still served while the next one is made, so that a server that hangs does not delay every reader. */
+#define PAUSE_NS SECOND
+#define STALE_NS (2 * SURVEY_TIMEOUT_NS)
+
+enum phase { IDLE, COPYING, QUERYING, MERGING };
+
+struct surveyor {
+    struct work work; /* first: starts the merging job */
+    struct monitor *monitor;
+    struct net_loop *loop;
+    monitor_request_fn request; /* NULL: no other server can be queried */
+    void *request_ctx;
+    struct survey_routes routes;
+    struct survey_waiter *waiters;
+    bool stopped;
+
+    struct survey *last; /* NULL: there is no recent one */
+    int64_t renew_at;
+    struct net_timer expiry;
+
+    /* The survey that is being made. */
+    enum phase phase;
+    uint64_t round; /* tells its replies from late ones */
+    struct survey *next;
+    struct survey_replies *replies; /* one for each server */
+    size_t outstanding;
+    struct net_timer deadline;
+    bool copy_in_flight; /* also after its round has given up on it */
+    bool merged;
+};
+
+/* A request to this server, which may outlive its round. */
+struct local_request {
+    struct surveyor *surveyor;
+    uint64_t round;
+    enum survey_request what;
+};
+
+const char *survey_state_name(enum survey_state state)
+{
+    static const char *const names[SURVEY_STATES] = {
+        [SURVEY_OK] = "ok",
+        [SURVEY_PAUSED] = "paused",
+        [SURVEY_STARTING] = "starting",
+        [SURVEY_UNKNOWN] = "unknown",
+        [SURVEY_FULL] = "full",
+        [SURVEY_STALLED] = "stalled",
+        [SURVEY_LOOK_AHEAD_FULL] = "look_ahead_full",
+        [SURVEY_DEAD_LETTERS_FAILING] = "dead_letters_failing",
+        [SURVEY_DEGRADED] = "degraded",
+        [SURVEY_UNHEALTHY] = "unhealthy",
+        [SURVEY_NO_REPLY] = "no_reply",
+        [SURVEY_DAMAGED] = "damaged",
+        [SURVEY_NO_LEADER] = "no_leader",
+        [SURVEY_OFFLINE] = "offline",
+    };
+    return names[state];
+}
+
+struct survey_item survey_blank_item(void)
+{
+    struct survey_item item = {.state = SURVEY_OK};
+    for (size_t i = 0; i < SURVEY_NUMBER_COUNT; i++)
+        item.numbers[i] = NAN;
+    return item;
+}
+
+double survey_limit(double limit)
+{
+    return limit > 0 && limit < (double)INT64_MAX ? limit : NAN;
+}
+
+void survey_drop(struct survey *s)
+{
+    if (s == NULL || atomic_fetch_sub(&s->refs, 1) != 1)
+        return;
+    survey_table_free(s->table);
+    arena_free(s->arena);
+}
+
+/* ---- the end of a round ---- */
+
+static void complete(struct survey_waiter *w, struct survey *survey)
+{
+    if (survey != NULL)
+        atomic_fetch_add(&survey->refs, 1);
+    w->done(w, survey);
+}
+
+static void forget_last(void *ctx)
+{
+    struct surveyor *s = ctx;
+    net_disarm(s->loop, &s->expiry);
+    survey_drop(s->last);
+    s->last = NULL;
+}
+
+/* Returns how many bytes the replies had. */
+static size_t drop_replies(struct surveyor *s)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; s->replies != NULL && i < s->next->server_count; i++) {
+        for (size_t k = 0; k < SURVEY_REQUESTS; k++) {
+            bytes += s->replies[i].json[k].len;
+            body_drop(s->replies[i].bodies[k]);
+        }
+    }
+    free(s->replies);
+    s->replies = NULL;
+    return bytes;
+}
+
+static void end_round(struct surveyor *s, bool succeeded)
+{
+    int64_t pause = PAUSE_NS + (int64_t)(drop_replies(s) >> 20) * SECOND;
+    struct survey *survey = s->next;
+    struct survey_waiter *w = s->waiters;
+    net_disarm(s->loop, &s->deadline);
+    s->phase = IDLE;
+    s->next = NULL;
+    s->waiters = NULL;
+    forget_last(s);
+    s->renew_at = s->loop->now + pause;
+    if (succeeded && !s->stopped && net_arm(s->loop, &s->expiry, s->renew_at + STALE_NS, forget_last, s)) {
+        atomic_fetch_add(&survey->refs, 1);
+        s->last = survey;
+    }
+    for (struct survey_waiter *after; w != NULL; w = after) {
+        after = w->next;
+        complete(w, succeeded ? survey : NULL);
+    }
+    survey_drop(survey);
+}
+
+/* [job] */
+static void merge(void *ctx)
+{
+    struct surveyor *s = ctx;
+    s->merged = survey_merge(s->next, s->replies);
+}
+
+static void on_merged(void *ctx)
+{
+    struct surveyor *s = ctx;
+    net_enter(s->loop);
+    end_round(s, s->merged);
+}
+
+/* Tries again in a later step while the job queue is full. */
+static bool start_merging(struct work *w, struct net_loop *l)
+{
+    struct surveyor *s = (struct surveyor *)w;
+    if (!l->stopping)
+        return env_job(l->el, &(struct env_job){.work = merge, .done = on_merged, .ctx = s, .yields = true}) <
+               0;
+    end_round(s, false);
+    return false;
+}
+
+static void end_querying(void *ctx)
+{
+    struct surveyor *s = ctx;
+    assert(s->phase == QUERYING);
+    net_disarm(s->loop, &s->deadline);
+    s->phase = MERGING;
+    s->merged = false;
+    pieces_add(&s->monitor->pieces[s->loop->slot], &s->work);
+}
+
+/* ---- requests and replies ---- */
+
+/* Takes over the reference to the body. */
+static void take_reply(struct surveyor *s, uint64_t round, size_t server, enum survey_request what,
+                       struct body *body, slice json)
+{
+    if (body == NULL || s->phase != QUERYING || round != s->round || server >= s->next->server_count ||
+        s->replies[server].bodies[what] != NULL) {
+        body_drop(body);
+        return;
+    }
+    s->replies[server].bodies[what] = body;
+    s->replies[server].json[what] = json;
+    if (--s->outstanding == 0)
+        end_querying(s);
+}
+
+static void on_local_reply(void *ctx, const struct monitor_answer *answer)
+{
+    struct local_request *r = ctx;
+    struct body *b = answer->text;
+    take_reply(r->surveyor, r->round, 0, r->what, b, b == NULL ? SLICE_EMPTY : slice_make(b->bytes, b->len));
+    free(r);
+}
+
+/* A reply's token is the decimal number (round * SURVEY_SERVERS_MAX + server) * SURVEY_REQUESTS + what. */
+void monitor_peer_replied(struct monitor *m, slice token, slice data, struct body *body)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < token.len; i++) {
+        if (i == 18 || token.ptr[i] < '0' || token.ptr[i] > '9')
+            return;
+        n = 10 * n + (uint64_t)(token.ptr[i] - '0');
+    }
+    size_t server = (size_t)(n / SURVEY_REQUESTS % SURVEY_SERVERS_MAX);
+    if (m->surveyor == NULL || server == 0 || data.len == 0)
+        return;
+    if (body != NULL)
+        body_ref(body);
+    else if ((body = body_new(data.len)) != NULL)
+        data.ptr = memcpy(body->bytes, data.ptr, data.len);
+    take_reply(m->surveyor, n / SURVEY_REQUESTS / SURVEY_SERVERS_MAX, server,
+               (enum survey_request)(n % SURVEY_REQUESTS), body, data);
+}
+
+static void send_request(struct surveyor *s, size_t server, enum survey_request what, slice options)
+{
+    static const enum monitor_view views[SURVEY_REQUESTS] = {MONITOR_VARZ, MONITOR_HEALTHZ, MONITOR_JSZ};
+    static const char *const names[SURVEY_REQUESTS] = {"VARZ", "HEALTHZ", "JSZ"};
+    char subject[128], token[24];
+    s->outstanding++;
+    if (server > 0) {
+        snprintf(subject, sizeof subject, "$SYS.REQ.SERVER.%.*s.%s", LOG_SLICE(s->next->servers[server].id),
+                 names[what]);
+        uint64_t n = (s->round * SURVEY_SERVERS_MAX + server) * SURVEY_REQUESTS + what;
+        snprintf(token, sizeof token, "%llu", (unsigned long long)n);
+        s->request(s->request_ctx, slice_str(subject), slice_str(token), options);
+        return;
+    }
+    struct local_request *r = malloc(sizeof *r);
+    if (r == NULL)
+        return; /* it counts as a timeout */
+    *r = (struct local_request){s, s->round, what};
+    monitor_ask(
+        s->monitor, s->loop,
+        &(struct monitor_question){
+            .view = views[what], .form = MONITOR_JSON, .options = options, .done = on_local_reply, .ctx = r});
+}
+
+/* Configurations come from the table where there is one. "limit" counts accounts. */
+static slice jsz_options(const struct survey *survey, enum survey_detail detail)
+{
+    if (detail == SURVEY_ONLY_STREAMS)
+        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"limit\":100000}");
+    if (survey->table != NULL && !survey->local_only)
+        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"consumer\":true,\"limit\":100000}");
+    return SLICE_LIT(
+        "{\"accounts\":true,\"streams\":true,\"consumer\":true,\"config\":true,\"limit\":100000}");
+}
+
+static void start_querying(void *ctx)
+{
+    struct surveyor *s = ctx;
+    struct survey *survey = s->next;
+    net_disarm(s->loop, &s->deadline);
+    surveyor_note_routes(s);
+    survey->time = env_wall_ns(s->loop->env);
+    survey->at = s->loop->now;
+    if (s->loop->stopping || !survey_list_servers(survey, s->monitor, &s->routes, s->request != NULL) ||
+        (s->replies = calloc(survey->server_count, sizeof *s->replies)) == NULL ||
+        !net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, end_querying, s)) {
+        end_round(s, false);
+        return;
+    }
+    s->phase = QUERYING;
+    s->outstanding = 1; /* until all are sent */
+    for (size_t i = 0; i < survey->server_count; i++) {
+        if (!survey->servers[i].queried)
+            continue;
+        send_request(s, i, SURVEY_VARZ, SLICE_EMPTY);
+        send_request(s, i, SURVEY_HEALTHZ, SLICE_EMPTY);
+        if (survey->servers[i].requested != SURVEY_NOTHING)
+            send_request(s, i, SURVEY_JSZ, jsz_options(survey, survey->servers[i].requested));
+    }
+    if (--s->outstanding == 0)
+        end_querying(s);
+}
+
+/* ---- the start of a round ---- */
+
+static void on_table(void *ctx, struct survey_table *t)
+{
+    struct surveyor *s = ctx;
+    s->copy_in_flight = false;
+    if (s->phase != COPYING) {
+        survey_table_free(t);
+        return;
+    }
+    s->next->table = t;
+    start_querying(s);
+}
+
+/* If the API's loop hangs on its disk, the survey goes on without the table. */
+static void start_round(struct surveyor *s)
+{
+    const struct options *o = client_settings(s->monitor->config.host)->owner;
+    const struct js_node *node = s->monitor->jetstream;
+    struct arena *arena = arena_new(0);
+    s->next = arena == NULL ? NULL : arena_alloc(arena, sizeof *s->next);
+    if (s->next == NULL) {
+        arena_free(arena);
+        end_round(s, false);
+        return;
+    }
+    atomic_init(&s->next->refs, 1);
+    s->next->arena = arena;
+    s->next->clustered = node != NULL && js_node_cluster(node) != NULL;
+    s->next->local_only = o->http_local_only;
+    s->round++;
+    s->phase = COPYING;
+    if (s->next->clustered && !s->copy_in_flight &&
+        net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&
+        survey_copy_table(s->monitor, !o->http_local_only, on_table, s))
+        s->copy_in_flight = true;
+    else
+        start_querying(s);
+}
+
+void surveyor_get(struct surveyor *s, struct survey_waiter *w)
+{
+    if (s->stopped || s->loop->stopping) {
+        complete(w, NULL);
+        return;
+    }
+    const struct options *o = client_settings(s->monitor->config.host)->owner;
+    if (s->last != NULL && s->last->local_only != o->http_local_only)
+        forget_last(s);
+    bool due = s->last == NULL || s->loop->now >= s->renew_at;
+    if (s->last != NULL) {
+        complete(w, s->last);
+    } else {
+        w->next = s->waiters;
+        s->waiters = w;
+    }
+    if (due && s->phase == IDLE)
+        start_round(s);
+}
+
+void surveyor_note_routes(struct surveyor *s)
+{
+    if (!s->loop->stopping)
+        survey_note_routes(&s->routes, s->monitor->fabric, s->loop->now);
+}
+
+/* ---- lifecycle ---- */
+
+void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx)
+{
+    if (m->surveyor == NULL)
+        return;
+    m->surveyor->request = fn;
+    m->surveyor->request_ctx = ctx;
+}
+
+struct surveyor *surveyor_new(struct monitor *m)
+{
+    struct surveyor *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        return NULL;
+    s->work.step = start_merging;
+    s->monitor = m;
+    s->loop = &m->config.host->loops->loops[0];
+    return s;
+}
+
+void surveyor_stop(struct surveyor *s)
+{
+    if (s == NULL)
+        return;
+    s->stopped = true;
+    forget_last(s);
+    if (s->phase == COPYING || s->phase == QUERYING) /* a job that merges ends its round itself */
+        end_round(s, false);
+}
+
+void surveyor_free(struct surveyor *s)
+{
+    if (s == NULL)
+        return;
+    assert(s->phase == IDLE);
+    survey_drop(s->last);
+    survey_routes_free(&s->routes);
+    free(s);
+}

@@ -1,0 +1,171 @@
+/* survey.h: the state of the whole cluster, as this server sees it; for /clusterz.
+ *
+ * A survey is put together in four steps:
+ *
+ *     survey_table.c    copies the meta group's assignments, which also name what no live server has
+ *     survey_roster.c   lists the servers: meta group members, routes, and routes that ended lately
+ *     survey.c          requests VARZ, HEALTHZ and JSZ from each of them in the system account, as any Go
+ *                       server answers them, and waits SURVEY_TIMEOUT_NS at most
+ *     survey_merge.c    [job] merges the replies, believing each group's leader
+ *
+ * Nothing needs a quorum. Surveys are made only on demand, one at a time, and all readers share the last one,
+ * so the cost to the cluster does not grow with the number of readers. A survey is immutable and counted; any
+ * thread may read it. The surveyor belongs to the first loop. */
+#ifndef SERVER_MONITOR_SURVEY_H
+#define SERVER_MONITOR_SURVEY_H
+
+#include "server/monitor/ask.h"
+
+#define SURVEY_TIMEOUT_NS INT64_C(4000000000)
+
+enum {
+    SURVEY_SERVERS_MAX = 256,
+    /* Replicas of streams and consumers that are requested from one other server, and from all of them. What
+     * lies beyond is listed without numbers. A replica takes about 700 bytes of a reply. */
+    SURVEY_REPLICAS_EACH = 20000,
+    SURVEY_REPLICAS_ALL = 120000,
+};
+
+/* From the least to the most serious. */
+enum survey_state {
+    SURVEY_OK,
+    SURVEY_PAUSED,
+    SURVEY_STARTING,
+    SURVEY_UNKNOWN, /* not queried, or its leader did not report it */
+    SURVEY_FULL,
+    SURVEY_STALLED,
+    SURVEY_LOOK_AHEAD_FULL,
+    SURVEY_DEAD_LETTERS_FAILING,
+    SURVEY_DEGRADED,
+    SURVEY_UNHEALTHY,
+    SURVEY_NO_REPLY,
+    SURVEY_DAMAGED,
+    SURVEY_NO_LEADER,
+    SURVEY_OFFLINE,
+    SURVEY_STATES,
+};
+
+/* The numbers of servers, accounts, streams and consumers, with their names in JSON. Each kind has some. */
+/* clang-format off */
+#define SURVEY_NUMBERS(X) \
+    X(CONNECTIONS, "connections") \
+    X(MAX_CONNECTIONS, "max_connections") \
+    X(SUBSCRIPTIONS, "subscriptions") \
+    X(LEAFNODES, "leafnodes") \
+    X(SLOW_CONSUMERS, "slow_consumers") \
+    X(IN_MSGS, "in_msgs") \
+    X(OUT_MSGS, "out_msgs") \
+    X(MEM, "mem") \
+    X(CPU, "cpu") \
+    X(DISK_FREE, "disk_free") \
+    X(DISK_SIZE, "disk_size") \
+    X(CERT_SECONDS, "cert_seconds_left") \
+    X(MEMORY, "memory") \
+    X(MAX_MEMORY, "max_memory") \
+    X(STORAGE, "storage") \
+    X(MAX_STORAGE, "max_storage") \
+    X(STREAMS, "streams") \
+    X(CONSUMERS, "consumers") \
+    X(MESSAGES, "messages") \
+    X(MAX_MESSAGES, "max_messages") \
+    X(BYTES, "bytes") \
+    X(MAX_BYTES, "max_bytes") \
+    X(FIRST_SEQ, "first_seq") \
+    X(LAST_SEQ, "last_seq") \
+    X(SUBJECTS, "subjects") \
+    X(LOST, "lost_messages") \
+    X(LAG, "lag") \
+    X(SOURCE_LAG, "source_lag") \
+    X(PENDING, "pending") \
+    X(ACK_PENDING, "ack_pending") \
+    X(MAX_ACK_PENDING, "max_ack_pending") \
+    X(REDELIVERED, "redelivered") \
+    X(WAITING, "waiting") \
+    X(DELIVERED, "delivered") \
+    X(ACK_FLOOR, "ack_floor") \
+    X(BLOCKED_KEYS, "blocked_keys") \
+    X(WAITING_MESSAGES, "waiting_messages") \
+    X(DEAD_PENDING, "dead_letters_pending") \
+    X(DEAD_STORED, "dead_letters_stored") \
+    X(DEAD_FAILURES, "dead_letter_failures")
+/* clang-format on */
+
+#define SURVEY_ENUMERATOR(name, key) SURVEY_##name,
+enum survey_number { SURVEY_NUMBERS(SURVEY_ENUMERATOR) SURVEY_NUMBER_COUNT };
+
+struct survey_replica {
+    slice name;
+    double lag; /* Raft entries; NAN: no leader reported it */
+    bool current, offline;
+};
+
+/* A server, account, stream or consumer. */
+struct survey_item {
+    slice name;
+    slice account, account_name, stream; /* as far as it has them; an account's `account` is its ID */
+    slice leader;
+    slice error;                     /* a sentence about the state; may be empty */
+    slice config;                    /* JSON; may be empty */
+    struct survey_replica *replicas; /* the leader included */
+    size_t replica_count;
+    enum survey_state state;
+    double numbers[SURVEY_NUMBER_COUNT]; /* NAN: unknown, or no limit */
+};
+
+/* How much of its JetStream a server was asked for. */
+enum survey_detail { SURVEY_NOTHING, SURVEY_ONLY_STREAMS, SURVEY_EVERYTHING };
+
+struct survey_server {
+    struct survey_item item;
+    slice id, cluster, version, midge_version, uptime;
+    char peer[9]; /* its Raft ID */
+    bool member;  /* of the meta group */
+    bool queried;
+    enum survey_detail requested, reported;
+};
+
+struct survey_list {
+    struct survey_item *items; /* by account, stream and name */
+    size_t count;
+};
+
+struct survey {
+    atomic_uint refs;
+    struct arena *arena;           /* owns everything but the configurations from the table */
+    struct survey_table *table;    /* may be NULL */
+    int64_t time, at;              /* of the requests: ns of Unix time, and monotonic */
+    bool clustered;                /* JetStream is */
+    bool local_only;               /* by the configuration */
+    struct survey_server *servers; /* this server, then the others by name */
+    size_t server_count, omitted_servers;
+    slice meta_leader;
+    size_t meta_size, meta_quorum, meta_online;
+    struct survey_list accounts, streams, consumers;
+};
+
+const char *survey_state_name(enum survey_state state);
+/* [any] NULL is allowed. */
+void survey_drop(struct survey *s);
+
+/* ---- the surveyor ---- */
+
+struct surveyor;
+
+struct survey_waiter {
+    struct survey_waiter *next;
+    /* Gets a reference; NULL on allocation failure, or when the server stops. */
+    void (*done)(struct survey_waiter *w, struct survey *s);
+};
+
+/* Returns NULL on allocation failure. */
+struct surveyor *surveyor_new(struct monitor *m);
+/* Both accept NULL. Stopping completes the waiters. Free it after the loops are joined. */
+void surveyor_stop(struct surveyor *s);
+void surveyor_free(struct surveyor *s);
+
+/* Calls w->done once: at once with a recent survey, or else when a new one is complete. */
+void surveyor_get(struct surveyor *s, struct survey_waiter *w);
+/* Remembers the servers that have a route now, so that they are missed when it ends. */
+void surveyor_note_routes(struct surveyor *s);
+
+#endif

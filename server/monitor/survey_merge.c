@@ -1,0 +1,481 @@
+/* Merges the table and the servers' reports into one item for each account, stream and consumer.
+ *
+ * Every mention of an item is a sighting. Sorted, the sightings of an item are adjacent, an account comes
+ * before its streams, and a stream before its consumers. Numbers are the leader's: a follower does not know a
+ * consumer's backlog, nor how far the other followers are. */
+#include "server/monitor/jsz_rows.h"
+#include "server/monitor/survey_i.h"
+
+#include "base/arena.h"
+#include "jetstream/config/js_time.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#define STARTING_NS   INT64_C(10000000000) /* a younger group may still be electing its leader */
+#define STALL_SECONDS 30                   /* without an ack, at max_ack_pending */
+#define FULL_SHARE    0.9
+
+/* Exactly one of the four pointers is set. */
+struct sighting {
+    struct js_view_name name;
+    const struct survey_assignment *assignment;
+    const struct account_row *account;
+    const struct stream_row *stream;
+    const struct consumer_row *consumer;
+    const struct survey_server *server; /* that reported it */
+};
+
+/* The sightings of one stream or consumer. */
+struct evidence {
+    const struct sighting *list;
+    size_t count;
+    const struct survey_assignment *assignment; /* may be NULL */
+    const struct sighting *report;              /* the best one; may be NULL */
+    bool by_leader;
+};
+
+struct merger {
+    struct survey *survey;
+    struct arena *scratch;
+    struct sighting *sightings;
+    size_t count;
+    struct survey_item *account, *stream; /* whose streams and consumers are being read */
+};
+
+/* ---- sightings ---- */
+
+/* Only counts while there is no array. */
+static void add(struct merger *m, struct sighting s)
+{
+    if (m->sightings != NULL)
+        m->sightings[m->count] = s;
+    m->count++;
+}
+
+static void add_stream_row(struct merger *m, const struct survey_server *server, const struct stream_row *r)
+{
+    const struct consumer_row *c = r->consumers.items;
+    if (r->name.len == 0)
+        return;
+    add(m, (struct sighting){{r->account, r->name, SLICE_EMPTY}, .stream = r, .server = server});
+    for (size_t i = 0; i < r->consumers.count; i++) {
+        if (c[i].name.len > 0)
+            add(m, (struct sighting){{r->account, r->name, c[i].name}, .consumer = &c[i], .server = server});
+    }
+}
+
+static void add_all(struct merger *m, const struct jsz_row *reports)
+{
+    const struct survey *s = m->survey;
+    m->count = 0;
+    for (const struct survey_assignment *a = s->table == NULL ? NULL : s->table->assignments; a != NULL;
+         a = a->next)
+        add(m, (struct sighting){a->name, .assignment = a});
+    for (size_t i = 0; i < s->server_count; i++) {
+        for (size_t k = 0; k < reports[i].accounts.count; k++) {
+            const struct account_row *a = (const struct account_row *)reports[i].accounts.items + k;
+            add(m, (struct sighting){{.account = a->id}, .account = a, .server = &s->servers[i]});
+            for (size_t n = 0; n < a->streams.count; n++)
+                add_stream_row(m, &s->servers[i], (const struct stream_row *)a->streams.items + n);
+        }
+    }
+}
+
+static int by_name(const void *x, const void *y)
+{
+    const struct js_view_name *a = &((const struct sighting *)x)->name,
+                              *b = &((const struct sighting *)y)->name;
+    int c = slice_cmp(a->account, b->account);
+    c = c != 0 ? c : slice_cmp(a->stream, b->stream);
+    return c != 0 ? c : slice_cmp(a->consumer, b->consumer);
+}
+
+static const struct group_row *group_of(const struct sighting *s)
+{
+    return s->stream != NULL ? &s->stream->group : &s->consumer->group;
+}
+
+static double progress_of(const struct sighting *s)
+{
+    return s->stream != NULL ? s->stream->state.last : s->consumer->delivered.consumer;
+}
+
+/* Prefers a leader's report. Among equals, such as a deposed leader and its successor, the furthest wins. */
+static struct evidence weigh(const struct survey *survey, const struct sighting *list, size_t count)
+{
+    struct evidence e = {.list = list, .count = count};
+    for (const struct sighting *s = list; s < list + count; s++) {
+        if (s->assignment != NULL) {
+            e.assignment = s->assignment;
+            continue;
+        }
+        bool leads = !survey->clustered || slice_eq(group_of(s)->leader, s->server->item.name);
+        if (e.report == NULL || (leads && !e.by_leader) ||
+            (leads == e.by_leader && progress_of(s) > progress_of(e.report))) {
+            e.report = s;
+            e.by_leader = leads;
+        }
+    }
+    return e;
+}
+
+/* ---- Raft groups ---- */
+
+static void worsen(struct survey_item *item, enum survey_state state)
+{
+    item->state = state > item->state ? state : item->state;
+}
+
+static const struct survey_server *server_named(const struct survey *s, slice name)
+{
+    for (size_t i = 0; i < s->server_count; i++) {
+        if (slice_eq(s->servers[i].item.name, name))
+            return &s->servers[i];
+    }
+    return NULL;
+}
+
+static struct survey_replica replica_on(const struct survey_server *v)
+{
+    return (struct survey_replica){
+        .name = v->item.name, .lag = NAN, .offline = v->item.state == SURVEY_OFFLINE};
+}
+
+static struct survey_replica assigned_replica(struct survey *s, raft_id peer)
+{
+    char id[9];
+    for (size_t i = 0; i < s->server_count; i++) {
+        if (raft_id_of(s->servers[i].peer) == peer)
+            return replica_on(&s->servers[i]);
+    }
+    raft_id_text(peer, id);
+    return (struct survey_replica){
+        .name = arena_printf(s->arena, "peer %s", id), .lag = NAN, .offline = true};
+}
+
+static int by_replica_name(const void *a, const void *b)
+{
+    return slice_cmp(((const struct survey_replica *)a)->name, ((const struct survey_replica *)b)->name);
+}
+
+/* The members are those of the assignment, or else the reporting server and the peers that it names. */
+static void list_replicas(struct survey *s, const struct evidence *e, struct survey_item *item)
+{
+    const struct group_row *g = e->assignment == NULL ? group_of(e->report) : NULL;
+    size_t most = g != NULL ? 1 + g->replicas.count : e->assignment->peer_count;
+    most = most < SURVEY_SERVERS_MAX ? most : SURVEY_SERVERS_MAX;
+    item->replicas = arena_array(s->arena, most + 1, sizeof *item->replicas);
+    if (item->replicas == NULL)
+        return;
+    for (size_t i = 0; g == NULL && i < most; i++)
+        item->replicas[item->replica_count++] = assigned_replica(s, e->assignment->peers[i]);
+    if (g != NULL)
+        item->replicas[item->replica_count++] = replica_on(e->report->server);
+    for (size_t i = 0; g != NULL && i + 1 < most; i++) {
+        const struct replica_row *r = (const struct replica_row *)g->replicas.items + i;
+        const struct survey_server *v = server_named(s, r->name);
+        if (v != e->report->server)
+            item->replicas[item->replica_count++] =
+                v != NULL ? replica_on(v)
+                          : (struct survey_replica){.name = arena_copy(s->arena, slice_first(r->name, 255)),
+                                                    .lag = NAN,
+                                                    .offline = r->offline};
+    }
+    qsort(item->replicas, item->replica_count, sizeof *item->replicas, by_replica_name);
+}
+
+static void take_leaders_view(const struct sighting *report, struct survey_item *item)
+{
+    const struct group_row *g = group_of(report);
+    const struct replica_row *rows = g->replicas.items;
+    item->leader = report->server->item.name;
+    item->numbers[SURVEY_LAG] = item->replica_count > 1 ? 0 : NAN;
+    for (struct survey_replica *r = item->replicas; r < item->replicas + item->replica_count; r++) {
+        r->current = slice_eq(r->name, item->leader);
+        r->lag = r->current ? 0 : NAN;
+        for (size_t i = 0; i < g->replicas.count; i++) {
+            if (!slice_eq(rows[i].name, r->name))
+                continue;
+            r->current = rows[i].current && !r->offline;
+            r->lag = rows[i].lag;
+        }
+        if (r->lag > item->numbers[SURVEY_LAG])
+            item->numbers[SURVEY_LAG] = r->lag;
+        if (!r->current)
+            worsen(item, SURVEY_DEGRADED);
+    }
+}
+
+/* No leader has reported the item. If a live follower names a leader that could not report, the state is
+ * unknown; if the followers know none, there is none. */
+static void take_followers_view(const struct survey *s, const struct evidence *e, struct survey_item *item)
+{
+    enum survey_detail needed = e->list->name.consumer.len > 0 ? SURVEY_EVERYTHING : SURVEY_ONLY_STREAMS;
+    for (const struct sighting *at = e->list; at < e->list + e->count; at++) {
+        const struct survey_server *v = at->assignment != NULL ? NULL : server_named(s, group_of(at)->leader);
+        if (v != NULL && v->item.state != SURVEY_OFFLINE && v->reported < needed)
+            item->leader = v->item.name;
+    }
+    worsen(item, e->report == NULL || item->leader.len > 0 ? SURVEY_UNKNOWN : SURVEY_NO_LEADER);
+}
+
+static bool is_young(const struct survey *s, const struct evidence *e)
+{
+    struct js_time t;
+    if (e->assignment != NULL)
+        return e->assignment->created > s->time - STARTING_NS;
+    slice created = e->report->stream != NULL ? e->report->stream->created : e->report->consumer->created;
+    return created.len > 0 && js_time_read(created, &t) && js_time_ns(t) > s->time - STARTING_NS;
+}
+
+static void judge_group(struct survey *s, const struct evidence *e, struct survey_item *item)
+{
+    size_t online = 0;
+    list_replicas(s, e, item);
+    if (item->replicas == NULL)
+        return;
+    for (size_t i = 0; i < item->replica_count; i++)
+        online += !item->replicas[i].offline;
+    if (online <= item->replica_count / 2) { /* a leader notices only after a timeout */
+        item->state = online == 0 ? SURVEY_OFFLINE : SURVEY_NO_LEADER;
+        return;
+    }
+    if (e->by_leader)
+        take_leaders_view(e->report, item);
+    else
+        take_followers_view(s, e, item);
+    if (online < item->replica_count)
+        worsen(item, SURVEY_DEGRADED);
+    else if (item->state != SURVEY_OK && is_young(s, e))
+        item->state = SURVEY_STARTING;
+}
+
+/* ---- items ---- */
+
+static bool is_full(const struct survey_item *item, enum survey_number used, enum survey_number limit)
+{
+    return item->numbers[used] >= FULL_SHARE * item->numbers[limit];
+}
+
+static void raise_to(double *most, double value)
+{
+    if (isnan(*most) || value > *most)
+        *most = value;
+}
+
+static void start_account(struct merger *m, const struct sighting *first)
+{
+    struct survey *s = m->survey;
+    struct survey_item *a = m->account = &s->accounts.items[s->accounts.count++];
+    *a = survey_blank_item();
+    a->account = a->account_name = a->name = arena_copy(s->arena, first->name.account);
+    a->numbers[SURVEY_STREAMS] = a->numbers[SURVEY_CONSUMERS] = a->numbers[SURVEY_MESSAGES] = 0;
+    a->numbers[SURVEY_MEMORY] = a->numbers[SURVEY_STORAGE] = 0;
+    m->stream = NULL;
+    if (first->account == NULL)
+        return;
+    if (first->account->name.len > 0)
+        a->account_name = a->name = arena_copy(s->arena, first->account->name);
+    a->numbers[SURVEY_MAX_MEMORY] = survey_limit(first->account->max_memory);
+    a->numbers[SURVEY_MAX_STORAGE] = survey_limit(first->account->max_storage);
+}
+
+static struct survey_item *new_item(struct merger *m, struct survey_list *list, const struct evidence *e,
+                                    slice name)
+{
+    struct survey *s = m->survey;
+    struct survey_item *item = &list->items[list->count++];
+    *item = survey_blank_item();
+    item->name = arena_copy(s->arena, name);
+    item->account = m->account->account;
+    item->account_name = m->account->account_name;
+    if (e->assignment != NULL)
+        item->config = e->assignment->config;
+    else
+        item->config = arena_copy(s->arena, e->report->stream != NULL ? e->report->stream->config
+                                                                      : e->report->consumer->config);
+    judge_group(s, e, item);
+    return item;
+}
+
+static void take_stream_report(struct survey_item *item, const struct stream_row *r, bool by_leader)
+{
+    const struct origin_row *sources = r->sources.items;
+    double *n = item->numbers;
+    n[SURVEY_MESSAGES] = r->state.messages;
+    n[SURVEY_BYTES] = r->state.bytes;
+    n[SURVEY_FIRST_SEQ] = r->state.first;
+    n[SURVEY_LAST_SEQ] = r->state.last;
+    n[SURVEY_SUBJECTS] = r->state.subjects;
+    if (by_leader && r->has_mirror)
+        n[SURVEY_SOURCE_LAG] = r->mirror.lag;
+    for (size_t i = 0; by_leader && i < r->sources.count; i++)
+        raise_to(&n[SURVEY_SOURCE_LAG], sources[i].lag);
+}
+
+static void add_stream(struct merger *m, const struct evidence *e)
+{
+    struct survey_item *item = m->stream = new_item(m, &m->survey->streams, e, e->list->name.stream);
+    struct stream_config_row config;
+    if (!jsz_read_stream_config(m->scratch, item->config, &config))
+        config = (struct stream_config_row){.max_bytes = 0}; /* a newer server may have written it */
+    item->stream = item->name;
+    item->numbers[SURVEY_CONSUMERS] = 0;
+    item->numbers[SURVEY_MAX_MESSAGES] = survey_limit(config.max_messages);
+    item->numbers[SURVEY_MAX_BYTES] = survey_limit(config.max_bytes);
+    m->account->numbers[SURVEY_STREAMS]++;
+    if (e->report == NULL)
+        return;
+    take_stream_report(item, e->report->stream, e->by_leader);
+    m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
+    /* Every replica counts against the account's limit. */
+    m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
+        item->numbers[SURVEY_BYTES] * (double)item->replica_count;
+    if (slice_eq_str(config.discard, "new") && /* other streams make room themselves */
+        (is_full(item, SURVEY_MESSAGES, SURVEY_MAX_MESSAGES) ||
+         is_full(item, SURVEY_BYTES, SURVEY_MAX_BYTES)))
+        worsen(item, SURVEY_FULL);
+    for (const struct sighting *s = e->list; s < e->list + e->count; s++) {
+        if (s->stream == NULL || !s->stream->group.has_repair)
+            continue;
+        raise_to(&item->numbers[SURVEY_LOST], s->stream->group.repair.lost);
+        if (!s->stream->group.repair.damaged)
+            continue;
+        worsen(item, SURVEY_DAMAGED);
+        item->error =
+            arena_printf(m->survey->arena, "the replica on %.*s is damaged", LOG_SLICE(s->server->item.name));
+    }
+}
+
+/* A new leader does not know when the last ack came, so other signs must do until it sees one. */
+static bool has_stopped_acking(const struct consumer_row *c)
+{
+    if (!isnan(c->floor.age))
+        return c->floor.age >= STALL_SECONDS;
+    return c->delivered.age >= STALL_SECONDS || c->redelivered > 0;
+}
+
+static void take_consumer_report(struct survey *s, struct survey_item *item, const struct consumer_row *c)
+{
+    double *n = item->numbers;
+    n[SURVEY_PENDING] = c->pending;
+    n[SURVEY_WAITING] = c->waiting;
+    if (c->paused)
+        worsen(item, SURVEY_PAUSED);
+    else if (c->pending > 0 && c->ack_pending >= n[SURVEY_MAX_ACK_PENDING] && has_stopped_acking(c))
+        worsen(item, SURVEY_STALLED);
+    if (c->has_ordering) {
+        n[SURVEY_BLOCKED_KEYS] = c->ordering.blocked_keys;
+        n[SURVEY_WAITING_MESSAGES] = c->ordering.waiting;
+        worsen(item, c->ordering.full ? SURVEY_LOOK_AHEAD_FULL : SURVEY_OK);
+    }
+    if (c->has_dead_letter) {
+        n[SURVEY_DEAD_PENDING] = c->dead_letter.pending;
+        n[SURVEY_DEAD_STORED] = c->dead_letter.stored;
+        n[SURVEY_DEAD_FAILURES] = c->dead_letter.failures;
+        item->error = arena_copy(s->arena, slice_first(c->dead_letter.error, 1024));
+        worsen(item, item->error.len > 0 ? SURVEY_DEAD_LETTERS_FAILING : SURVEY_OK);
+    }
+}
+
+static void add_consumer(struct merger *m, const struct evidence *e)
+{
+    struct survey_item *stream = m->stream;
+    struct consumer_config_row config;
+    if (stream == NULL || !slice_eq(stream->name, e->list->name.stream))
+        return; /* the table changed while it was copied */
+    struct survey_item *item = new_item(m, &m->survey->consumers, e, e->list->name.consumer);
+    item->stream = stream->name;
+    stream->numbers[SURVEY_CONSUMERS]++;
+    m->account->numbers[SURVEY_CONSUMERS]++;
+    if (jsz_read_consumer_config(m->scratch, item->config, &config))
+        item->numbers[SURVEY_MAX_ACK_PENDING] = survey_limit(config.max_ack_pending);
+    if (e->report == NULL)
+        return;
+    const struct consumer_row *c = e->report->consumer;
+    item->numbers[SURVEY_ACK_PENDING] = c->ack_pending;
+    item->numbers[SURVEY_REDELIVERED] = c->redelivered;
+    item->numbers[SURVEY_DELIVERED] = c->delivered.stream;
+    item->numbers[SURVEY_ACK_FLOOR] = c->floor.stream;
+    if (!e->by_leader)
+        return;
+    take_consumer_report(m->survey, item, c);
+    raise_to(&stream->numbers[SURVEY_PENDING], c->pending);
+}
+
+/* Returns the number of sightings of the item that begins at `at`. */
+static size_t run_length(const struct merger *m, size_t at)
+{
+    size_t n = 1;
+    while (at + n < m->count && by_name(&m->sightings[at], &m->sightings[at + n]) == 0)
+        n++;
+    return n;
+}
+
+static bool starts_account(const struct merger *m, size_t at)
+{
+    return at == 0 || !slice_eq(m->sightings[at].name.account, m->sightings[at - 1].name.account);
+}
+
+static bool allocate_lists(const struct merger *m)
+{
+    struct survey *s = m->survey;
+    size_t accounts = 1, streams = 1, consumers = 1;
+    for (size_t at = 0; at < m->count; at += run_length(m, at)) {
+        const struct js_view_name *name = &m->sightings[at].name;
+        accounts += starts_account(m, at);
+        streams += name->stream.len > 0 && name->consumer.len == 0;
+        consumers += name->consumer.len > 0;
+    }
+    s->accounts.items = arena_array(s->arena, accounts, sizeof(struct survey_item));
+    s->streams.items = arena_array(s->arena, streams, sizeof(struct survey_item));
+    s->consumers.items = arena_array(s->arena, consumers, sizeof(struct survey_item));
+    return !arena_failed(s->arena);
+}
+
+static void make_items(struct merger *m)
+{
+    for (size_t at = 0, n; at < m->count; at += n) {
+        const struct sighting *first = &m->sightings[at];
+        n = run_length(m, at);
+        if (starts_account(m, at))
+            start_account(m, first);
+        if (first->name.stream.len == 0)
+            continue;
+        struct evidence e = weigh(m->survey, first, n);
+        (first->name.consumer.len == 0 ? add_stream : add_consumer)(m, &e);
+    }
+    for (size_t i = 0; i < m->survey->accounts.count; i++) {
+        struct survey_item *a = &m->survey->accounts.items[i];
+        if (is_full(a, SURVEY_MEMORY, SURVEY_MAX_MEMORY) || is_full(a, SURVEY_STORAGE, SURVEY_MAX_STORAGE))
+            a->state = SURVEY_FULL;
+    }
+}
+
+static bool merge(struct merger *m, const struct survey_replies *replies)
+{
+    struct survey *s = m->survey;
+    struct jsz_row *reports = arena_array(m->scratch, s->server_count, sizeof *reports);
+    if (reports == NULL)
+        return false;
+    survey_read_servers(s, replies, m->scratch, reports);
+    add_all(m, reports);
+    m->sightings = arena_array(m->scratch, m->count + 1, sizeof *m->sightings);
+    if (m->sightings == NULL)
+        return false;
+    add_all(m, reports);
+    qsort(m->sightings, m->count, sizeof *m->sightings, by_name);
+    if (!allocate_lists(m))
+        return false;
+    make_items(m);
+    return !arena_failed(s->arena) && !arena_failed(m->scratch);
+}
+
+bool survey_merge(struct survey *s, const struct survey_replies *replies)
+{
+    struct merger m = {.survey = s, .scratch = arena_new(0)};
+    bool ok = m.scratch != NULL && merge(&m, replies);
+    arena_free(m.scratch);
+    return ok;
+}
