@@ -6,6 +6,7 @@ install(DIRECTORY docs/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 FILES_MATCH
 install(FILES README.md LICENSE CHANGELOG.md SECURITY.md differences.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN man EXCLUDE)
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY deploy/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/midge)
 
 # The service: its unit names the program where it lies, which the prefix of the installation decides. The configuration
 # is an example here; the Debian package (tools/deb.sh) puts it into /etc/midge.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """monitor_cost.py [--connections N] [--streams N] PROGRAM: what it costs a server to be looked at.
 
-With that many idle connections and streams: the processor time of each request of the live page, and how long a client
+With that many idle connections and streams: the processor time of each of the main endpoints, and how long a client
 waits for its PONG while somebody reads /connz without a pause, and while he reads /healthz, which costs nothing.
 Who reads gets what processor time is left, and the client whose PONG counts is served first: as on machines of their
 own. Needs root. Measure on a quiet machine. Where a process may not open so many files: roomy.sh.
@@ -124,7 +124,7 @@ def measure(pid: int, port: int, monitor: int, options: argparse.Namespace) -> N
         cost = (cpu_ms(pid) - begin) / options.rounds
         total += cost
         print(f"{cost:8.2f} ms CPU {size:10} bytes  {path}")
-    print(f"{total:8.2f} ms CPU for a whole refresh of the page")
+    print(f"{total:8.2f} ms CPU for all of these")
     paths = ("/healthz", "/connz", f"/connz?limit={options.connections}")
     times: dict[str, list[float]] = {path: [] for path in paths}
     for _ in range(options.rounds):

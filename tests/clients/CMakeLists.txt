@@ -35,6 +35,13 @@ foreach(test callout accounts ocsp watching streams guards rolling)
         FIXTURES_REQUIRED certs)
 endforeach()
 
+# The cluster view, the password, the alert rules, and the dashboard in Chromium.
+foreach(test monitoring dashboard)
+    add_test(NAME client_js_${test} COMMAND node tests/clients/${test}.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(client_js_${test} PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 600 SKIP_RETURN_CODE 77
+        FIXTURES_REQUIRED certs)
+endforeach()
+
 # Eclipse Paho has no file for pkg-config.
 find_library(PAHO paho-mqtt3cs)
 if(PAHO)

@@ -3,17 +3,14 @@
 //
 // Needs a Chromium without a window: the package chromium-headless-shell, or CHROMIUM names another.
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join, normalize, resolve } from 'node:path';
-import { load, next, runAll, skip, startThings, within } from './peer.mjs';
+import { chromium } from './chromium.mjs';
+import { load, next, runAll, startThings, within } from './peer.mjs';
 
-const names = [process.env.CHROMIUM, 'chromium-headless-shell', 'chromium'].filter(Boolean);
-const chromium = names.find((name) => !spawnSync(name, ['--version']).error);
-if (chromium === undefined)
-    skip(`no Chromium here (tried ${names.join(', ')}; package chromium-headless-shell)`);
 load('mqtt');
 
 // ---- the page ----

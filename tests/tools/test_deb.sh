@@ -18,7 +18,8 @@ server=$(ls "$work"/midge_*.deb) library=$(ls "$work"/libmidge-codec[0-9]*.deb) 
 has() { dpkg-deb -c "$1" | awk '{ print $6 }' | grep -qx "\./$2"; }
 for file in usr/bin/midge usr/bin/midge-store etc/midge/midge.conf lib/systemd/system/midge.service usr/lib/sysusers.d/midge.conf \
     usr/share/man/man1/midge.1.gz usr/share/bash-completion/completions/midge usr/share/zsh/vendor-completions/_midge \
-    usr/share/fish/vendor_completions.d/midge.fish usr/share/doc/midge/operations.md; do
+    usr/share/fish/vendor_completions.d/midge.fish usr/share/doc/midge/operations.md \
+    usr/share/midge/monitoring/alerts.yml usr/share/midge/monitoring/grafana.json; do
     check "midge has $file" has "$server" "$file"
 done
 check 'the library is in its package' has "$library" 'usr/lib/.*libmidge-codec\.so\.[0-9.]*'
