@@ -1,7 +1,7 @@
 #include "net/env_uv.h"
 
 #include "base/blocking.h"
-#include "net/disk_pool.h"
+#include "net/job_pool.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -27,10 +27,17 @@
 #define YIELDS_NICE  10 /* a tenth of what a loop gets */
 #define MAX_DISCARDS 64 /* reads before a close, of 16 KiB each */
 
+enum { COMPUTE_THREADS = 4, DISK_THREADS = 8 };
+
+struct job_queue {
+    struct job_pool *pool;
+    atomic_int count; /* of the jobs that are queued or running */
+};
+
 struct real_env {
     struct env base;
-    atomic_int jobs, waits, yields, disk_jobs;
-    struct disk_pool *disk_pool;
+    atomic_int waits, yields;
+    struct job_queue compute, disk;
 };
 
 struct real_loop {
@@ -48,9 +55,8 @@ struct real_loop {
     uv_timer_t timer;
     uv_prepare_t turn_end;
     atomic_bool stopping;
-    struct real_job *jobs; /* that are out */
-    bool stopped;          /* `stop` has run */
-    bool in_timer;         /* the timer's handler runs */
+    bool stopped;  /* `stop` has run */
+    bool in_timer; /* the timer's handler runs */
 };
 
 struct real_listener {
@@ -60,13 +66,6 @@ struct real_listener {
     uv_poll_t poll;
     void (*acceptable)(void *ctx);
     void *ctx;
-};
-
-struct real_job {
-    uv_work_t req;
-    struct env_job job;
-    struct real_loop *loop;
-    struct real_job *next, *prev;
 };
 
 struct real_pipe {
@@ -149,9 +148,6 @@ static void stop_now(struct real_loop *l)
     l->stopped = true;
     if (l->handler.stop != NULL)
         l->handler.stop(l->ctx);
-    /* Nobody waits for jobs that have not begun: hundreds of password hashes would hold up the end. */
-    for (struct real_job *j = l->jobs; j != NULL; j = j->next)
-        uv_cancel((uv_req_t *)&j->req);
     uv_poll_stop(&l->wake);
     uv_close((uv_handle_t *)&l->wake, NULL);
     uv_close((uv_handle_t *)&l->timer, NULL);
@@ -394,6 +390,16 @@ static int pipe_of_fd(int fd, struct env_pipe **out)
     return 0;
 }
 
+int env_uv_adopt(int fd, struct env_pipe **out)
+{
+    int on = 1;
+    if (ioctl(fd, FIONBIO, &on) == 0)
+        return pipe_of_fd(fd, out);
+    int err = errno;
+    close(fd);
+    return -err;
+}
+
 static int real_accept(struct env_listener *s, struct env_pipe **out)
 {
     struct env_addr peer;
@@ -594,37 +600,6 @@ static int real_pipe_addrs(struct env_pipe *ep, struct env_addr *local, struct e
 
 /* ---- jobs and names ---- */
 
-static void job_work(uv_work_t *req)
-{
-    struct real_job *j = req->data;
-    j->job.work(j->job.ctx);
-}
-
-static void list_job(struct real_loop *l, struct real_job *j)
-{
-    j->next = l->jobs;
-    if (j->next != NULL)
-        j->next->prev = j;
-    l->jobs = j;
-}
-
-static void unlist_job(struct real_loop *l, struct real_job *j)
-{
-    *(j->prev != NULL ? &j->prev->next : &l->jobs) = j->next;
-    if (j->next != NULL)
-        j->next->prev = j->prev;
-}
-
-static void job_done(uv_work_t *req, int status)
-{
-    (void)status; /* cancelled or not: its owner learns that it is over */
-    struct real_job *j = req->data;
-    unlist_job(j->loop, j);
-    atomic_fetch_sub(&j->loop->env->jobs, 1);
-    j->job.done(j->job.ctx);
-    free(j);
-}
-
 /* A job that waits for another machine has a thread of its own: the pool has but four. So has one that
  * yields: a thread that has stepped back may not step forward again. */
 struct real_aside {
@@ -679,60 +654,63 @@ static int job_aside(struct real_loop *r, const struct env_job *job, atomic_int 
     return rc;
 }
 
-/* A job in the queue for file I/O. */
-struct real_disk_job {
-    struct disk_task task; /* first */
+/* A job in one of the two queues. */
+struct pooled_job {
+    struct pool_task task; /* first */
     uv_async_t back;
     struct env_job job;
     struct real_loop *loop;
+    struct job_queue *queue;
     pthread_mutex_t
         sending; /* held while the pool's thread signals `back`, which must not be freed meanwhile */
 };
 
-static void disk_job_run(struct disk_task *task)
+static void pooled_job_run(struct pool_task *task)
 {
-    struct real_disk_job *j = (struct real_disk_job *)task;
-    if (!atomic_load(&j->loop->stopping)) /* else it is cancelled, as the jobs of libuv's pool are */
+    struct pooled_job *j = (struct pooled_job *)task;
+    /* A stopping loop cancels the jobs that have not begun: hundreds of hashes would hold up the end. */
+    if (!atomic_load(&j->loop->stopping))
         j->job.work(j->job.ctx);
     pthread_mutex_lock(&j->sending);
     uv_async_send(&j->back);
     pthread_mutex_unlock(&j->sending);
 }
 
-static void disk_job_close(struct real_disk_job *j)
+static void pooled_job_close(struct pooled_job *j)
 {
     pthread_mutex_destroy(&j->sending);
-    atomic_fetch_sub(&j->loop->env->disk_jobs, 1);
+    atomic_fetch_sub(&j->queue->count, 1);
     uv_close((uv_handle_t *)&j->back, free_data);
 }
 
-static void disk_job_done(uv_async_t *back)
+static void pooled_job_done(uv_async_t *back)
 {
-    struct real_disk_job *j = back->data;
+    struct pooled_job *j = back->data;
     pthread_mutex_lock(&j->sending);
     pthread_mutex_unlock(&j->sending);
-    disk_job_close(j);
+    pooled_job_close(j);
     j->job.done(j->job.ctx);
 }
 
-static int job_on_disk(struct real_loop *r, const struct env_job *job)
+static int job_in_pool(struct real_loop *r, struct job_queue *queue, const struct env_job *job)
 {
-    bool room = atomic_fetch_add(&r->env->disk_jobs, 1) < JOBS_MAX;
-    struct real_disk_job *j = room ? calloc(1, sizeof *j) : NULL;
-    int rc = !room ? -EAGAIN : j == NULL ? -ENOMEM : uv_async_init(&r->uv, &j->back, disk_job_done);
+    bool room = atomic_fetch_add(&queue->count, 1) < JOBS_MAX;
+    struct pooled_job *j = room ? calloc(1, sizeof *j) : NULL;
+    int rc = !room ? -EAGAIN : j == NULL ? -ENOMEM : uv_async_init(&r->uv, &j->back, pooled_job_done);
     if (j == NULL || rc < 0) {
-        atomic_fetch_sub(&r->env->disk_jobs, 1);
+        atomic_fetch_sub(&queue->count, 1);
         free(j);
         return rc;
     }
-    j->task.run = disk_job_run;
+    j->task.run = pooled_job_run;
     j->back.data = j;
     j->job = *job;
     j->loop = r;
+    j->queue = queue;
     pthread_mutex_init(&j->sending, NULL);
-    rc = disk_pool_submit(r->env->disk_pool, &j->task);
+    rc = job_pool_submit(queue->pool, &j->task);
     if (rc < 0)
-        disk_job_close(j);
+        pooled_job_close(j);
     return rc;
 }
 
@@ -740,31 +718,12 @@ static int real_job(struct env_loop *l, const struct env_job *job)
 {
     struct real_loop *r = loop_of(l);
     if (job->disk)
-        return job_on_disk(r, job);
+        return job_in_pool(r, &r->env->disk, job);
     if (job->waits)
         return job_aside(r, job, &r->env->waits, WAITS_MAX);
     if (job->yields)
         return job_aside(r, job, &r->env->yields, YIELDS_MAX);
-    if (atomic_fetch_add(&r->env->jobs, 1) >= JOBS_MAX) {
-        atomic_fetch_sub(&r->env->jobs, 1);
-        return -EAGAIN;
-    }
-    struct real_job *j = calloc(1, sizeof *j);
-    if (j == NULL) {
-        atomic_fetch_sub(&r->env->jobs, 1);
-        return -ENOMEM;
-    }
-    j->req.data = j;
-    j->job = *job;
-    j->loop = r;
-    int rc = uv_queue_work(&r->uv, &j->req, job_work, job_done);
-    if (rc < 0) {
-        atomic_fetch_sub(&r->env->jobs, 1);
-        free(j);
-        return rc;
-    }
-    list_job(r, j);
-    return 0;
+    return job_in_pool(r, &r->env->compute, job);
 }
 
 /* fe80::1%eth0: the resolver of the C library knows zones of link-local addresses alone. */
@@ -870,9 +829,10 @@ struct env *env_uv_new(void)
     struct real_env *e = calloc(1, sizeof *e);
     if (e == NULL)
         return NULL;
-    e->disk_pool = disk_pool_new();
-    if (e->disk_pool == NULL) {
-        free(e);
+    e->compute.pool = job_pool_new(COMPUTE_THREADS);
+    e->disk.pool = job_pool_new(DISK_THREADS);
+    if (e->compute.pool == NULL || e->disk.pool == NULL) {
+        env_uv_free(&e->base);
         return NULL;
     }
     e->base.ops = &real_ops;
@@ -882,7 +842,9 @@ struct env *env_uv_new(void)
 
 void env_uv_free(struct env *e)
 {
-    if (e != NULL)
-        disk_pool_free(((struct real_env *)e)->disk_pool);
+    if (e == NULL)
+        return;
+    job_pool_free(((struct real_env *)e)->compute.pool);
+    job_pool_free(((struct real_env *)e)->disk.pool);
     free(e);
 }

@@ -1,6 +1,6 @@
 /* env_uv.h: the real world: libuv loops on threads, TCP sockets, the system clocks and the POSIX disk.
  *
- * libuv's headers stay inside env_uv.c. One object a process; free it when all loops are joined. */
+ * libuv's headers stay inside env_uv.c. One object for each server; free it when all its loops are joined. */
 #ifndef NET_ENV_UV_H
 #define NET_ENV_UV_H
 
@@ -9,5 +9,9 @@
 /* NULL when out of memory. */
 struct env *env_uv_new(void);
 void env_uv_free(struct env *e);
+
+/* [any] Makes a pipe of a connected stream socket, which it owns from now on, also on failure. Returns 0 or
+ * -errno. */
+int env_uv_adopt(int fd, struct env_pipe **out);
 
 #endif

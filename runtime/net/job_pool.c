@@ -1,38 +1,39 @@
-#include "net/disk_pool.h"
+#include "net/job_pool.h"
 
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdlib.h>
 
-struct disk_pool {
+struct job_pool {
     pthread_mutex_t lock;
     pthread_cond_t wake;
-    struct disk_task *first, **end;
-    unsigned queued, idle, thread_count;
+    struct pool_task *first, **end;
+    unsigned queued, idle, thread_count, threads_max;
     bool stopping;
-    pthread_t threads[DISK_POOL_THREADS];
+    pthread_t threads[];
 };
 
-struct disk_pool *disk_pool_new(void)
+struct job_pool *job_pool_new(unsigned threads_max)
 {
-    struct disk_pool *p = calloc(1, sizeof *p);
+    struct job_pool *p = calloc(1, sizeof *p + threads_max * sizeof p->threads[0]);
     if (p == NULL)
         return NULL;
     pthread_mutex_init(&p->lock, NULL);
     pthread_cond_init(&p->wake, NULL);
     p->end = &p->first;
+    p->threads_max = threads_max;
     return p;
 }
 
 /* Waits for a task. Returns NULL when the pool stops and none is left. */
-static struct disk_task *take(struct disk_pool *p)
+static struct pool_task *take(struct job_pool *p)
 {
     pthread_mutex_lock(&p->lock);
     p->idle++;
     while (p->first == NULL && !p->stopping)
         pthread_cond_wait(&p->wake, &p->lock);
     p->idle--;
-    struct disk_task *t = p->first;
+    struct pool_task *t = p->first;
     if (t != NULL) {
         p->first = t->next;
         p->end = p->first == NULL ? &p->first : p->end;
@@ -44,16 +45,16 @@ static struct disk_task *take(struct disk_pool *p)
 
 static void *serve(void *ctx)
 {
-    for (struct disk_task *t; (t = take(ctx)) != NULL;)
+    for (struct pool_task *t; (t = take(ctx)) != NULL;)
         t->run(t);
     return NULL;
 }
 
-int disk_pool_submit(struct disk_pool *p, struct disk_task *t)
+int job_pool_submit(struct job_pool *p, struct pool_task *t)
 {
     int error = 0;
     pthread_mutex_lock(&p->lock);
-    if (p->queued >= p->idle && p->thread_count < DISK_POOL_THREADS) {
+    if (p->queued >= p->idle && p->thread_count < p->threads_max) {
         error = pthread_create(&p->threads[p->thread_count], NULL, serve, p);
         p->thread_count += error == 0;
     }
@@ -69,7 +70,7 @@ int disk_pool_submit(struct disk_pool *p, struct disk_task *t)
     return -error;
 }
 
-void disk_pool_free(struct disk_pool *p)
+void job_pool_free(struct job_pool *p)
 {
     if (p == NULL)
         return;
