@@ -84,7 +84,7 @@ struct codec_json_strings server_client_urls(const struct options *o, uint16_t p
     struct codec_json_strings urls = {.items = arena_array(a, 1, sizeof *urls.items), .count = 1};
     slice host = o->host;
     int64_t at = port;
-    if (urls.items == NULL)
+    if (urls.items == NULL || port == 0) /* An embedded server may have no port for clients. */
         return (struct codec_json_strings){0};
     if (o->client_advertise.len > 0)
         options_advertise(o, port, &host, &at);

@@ -374,6 +374,7 @@ static bool make_monitor(struct server *s, char *err)
     struct monitor_config config = {.host = &s->host,
                                     .identity = &s->identity,
                                     .port = &s->port,
+                                    .ready = &s->ready,
                                     .loops = slot_count(s),
                                     .argc = s->config.argc,
                                     .argv = s->config.argv};

@@ -18,7 +18,8 @@ struct server_config {
     unsigned loops;          /* 1 to NET_LOOPS_MAX */
     const char *program;     /* base name, for the ports file */
     long pid;
-    int argc; /* the command line for monitoring, with nothing secret in it; may be 0 */
+    bool no_client_port; /* Clients come by server_accept_in_process alone. */
+    int argc;            /* the command line for monitoring, with nothing secret in it; may be 0 */
     char *const *argv;
     /* [first loop] Clients are served from now on; may be NULL. */
     void (*ready)(void *ctx);
@@ -28,6 +29,9 @@ struct server_config {
     /* [first loop] Somebody asks for a reload over the system account: load the configuration, then call done
      * with what is wrong, or NULL. NULL: it can not. */
     void (*reload)(void *ctx, void (*done)(void *arg, const char *error), void *arg);
+    /* [the thread that reloads] Applies changed log options, or returns false with a sentence in err
+     * (LOG_ERROR_MAX bytes). NULL: log_open does. */
+    bool (*open_log)(void *ctx, const struct options *options, char *err);
     void *ctx;
 };
 
@@ -52,6 +56,10 @@ bool server_reload(struct server *s, struct options *options, char *err);
  * for the thread that reloads, in a server with real threads. On allocation failure it does not wait. */
 void server_await_reload(struct server *s);
 const struct options *server_options(const struct server *s);
+
+/* [any thread, until server_free] Serves a client in the same process on this pipe, which the server owns
+ * from now on. Returns 0 or -ENOMEM. */
+int server_accept_in_process(struct server *s, struct env_pipe *pipe);
 
 /* [any] The port that clients connect to; 0 until it listens. */
 int server_port(const struct server *s);

@@ -170,11 +170,18 @@ static void renew_leafs(struct server *s)
     net_post(&s->host.loops->loops[0], &task->control.task);
 }
 
+static bool open_log(struct server *s, char *err)
+{
+    if (s->config.open_log != NULL)
+        return s->config.open_log(s->config.ctx, s->options, err);
+    return log_open(server_log(s), s->options, s->config.program, err);
+}
+
 /* What a reload changes beside settings and accounts. */
 static void apply_areas(struct server *s, unsigned areas)
 {
     char err[FILES_ERROR_MAX];
-    if ((areas & OPTIONS_AREA_LOG) && !log_open(server_log(s), s->options, s->config.program, err))
+    if ((areas & OPTIONS_AREA_LOG) && !open_log(s, err))
         log_err(server_log(s), "%s", err);
     if ((areas & OPTIONS_AREA_PID_FILE) && s->options->pid_file.len > 0 &&
         !pid_file_write((const char *)s->options->pid_file.ptr, (int)s->config.pid, err))

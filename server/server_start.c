@@ -232,8 +232,8 @@ static void run_start(struct net_task *task, struct net_loop *l)
     tenants_start(s->tenants, l);
     claims_start(s->claims);
     preloads_begin(&s->host, s->options);
-    uint16_t port = listen_for_layers(s) ? listen_for_clients(s) : 0;
-    if (port == 0) {
+    uint16_t port = 0;
+    if (!listen_for_layers(s) || (!s->config.no_client_port && (port = listen_for_clients(s)) == 0)) {
         cannot_start(s);
         return;
     }

@@ -280,7 +280,7 @@ void client_each(struct net_loop *l, bool (*fn)(struct client *c, void *ctx), vo
 static void describe_peer(struct client *c)
 {
     struct env_addr peer;
-    if (env_pipe_addrs(c->conn.pipe, NULL, &peer) < 0)
+    if (c->in_process || env_pipe_addrs(c->conn.pipe, NULL, &peer) < 0)
         return;
     net_addr_text(&peer, c->ip);
     c->port = net_addr_port(&peer);
@@ -300,6 +300,8 @@ static bool make_label(struct client *c, slice forwarded)
              : forwarded.len > 0 ? "/"
                                  : "",
              v6 ? "[" : "", c->ip, v6 ? "]" : "", c->port, names[c->kind], (unsigned long long)c->cid);
+    if (c->in_process)
+        snprintf(text, sizeof text, "pipe - cid:%llu", (unsigned long long)c->cid);
     c->label = strdup(text);
     return c->label != NULL;
 }
@@ -359,7 +361,7 @@ bool client_begin(struct client *c, struct client_host *h, enum client_kind kind
     return true;
 }
 
-void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *pipe)
+static void accept_pipe(struct client_host *h, struct net_loop *l, struct env_pipe *pipe, bool in_process)
 {
     struct client *c = client_new(h);
     if (c == NULL) {
@@ -372,8 +374,19 @@ void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *p
         free(c);
         return;
     }
+    c->in_process = in_process;
     if (client_begin(c, h, CLIENT_PLAIN, SLICE_EMPTY))
         client_begin_transport(c);
+}
+
+void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *pipe)
+{
+    accept_pipe(h, l, pipe, false);
+}
+
+void client_accept_in_process(struct client_host *h, struct net_loop *l, struct env_pipe *pipe)
+{
+    accept_pipe(h, l, pipe, true);
 }
 
 void client_started(struct client *c)

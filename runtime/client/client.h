@@ -59,6 +59,9 @@ const char *close_reason_text(enum close_reason why);
 /* [the loop that is to own it] Take over an accepted pipe. It answers to nobody: what can go wrong is logged.
  */
 void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *pipe);
+/* The same for a client in the server's own process. It has no address, and skips TLS and the PROXY header.
+ */
+void client_accept_in_process(struct client_host *h, struct net_loop *l, struct env_pipe *pipe);
 
 struct websocket_door;
 struct websocket_request;

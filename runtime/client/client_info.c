@@ -43,7 +43,7 @@ static void fill(struct client *c, struct codec_info *info, enum client_info_kin
         info->connect_urls = info->ws_connect_urls;
     }
     info->ws_connect_urls = (struct codec_json_strings){.count = 0}; /* for routes alone */
-    switch (own != NULL ? CLIENT_TLS_OFF : s->tls_mode) {
+    switch (own != NULL || c->in_process ? CLIENT_TLS_OFF : s->tls_mode) {
     case CLIENT_TLS_OFF:
         break;
     case CLIENT_TLS_REQUIRED:

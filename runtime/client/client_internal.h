@@ -105,6 +105,7 @@ struct client {
     bool no_callout;    /* it is in the account of the auth callout service: it may not ask that one */
     bool counted;       /* counted against max_connections */
     bool slow;          /* a write deadline passed and what was late is not written yet */
+    bool in_process;    /* It came from the program that embeds the server. */
     bool info_sent;
     bool tls_first; /* the handshake came before INFO */
     uint8_t protocol;

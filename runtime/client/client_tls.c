@@ -129,7 +129,7 @@ void client_secured(struct net_conn *conn, const char *error)
 /* INFO is out in clear text; what the tls block asks for comes now. */
 static void after_clear_info(struct client *c)
 {
-    switch (settings_of(c)->tls_mode) {
+    switch (c->in_process ? CLIENT_TLS_OFF : settings_of(c)->tls_mode) {
     case CLIENT_TLS_OFF:
         client_started(c);
         break;
@@ -237,7 +237,7 @@ static bool reserve_place(struct client *c)
 static bool is_tls_first(const struct client *c)
 {
     const struct client_settings *s = settings_of(c);
-    return s->tls_mode != CLIENT_TLS_OFF && s->tls_first;
+    return s->tls_mode != CLIENT_TLS_OFF && s->tls_first && !c->in_process;
 }
 
 static void after_proxy(struct client *c)
@@ -252,7 +252,7 @@ static void after_proxy(struct client *c)
 
 void client_begin_transport(struct client *c)
 {
-    bool proxied = settings_of(c)->proxy_protocol;
+    bool proxied = settings_of(c)->proxy_protocol && !c->in_process;
     c->stage = proxied ? STAGE_PROXY : STAGE_OPEN;
     client_make_nonce(c);
     if (!is_tls_first(c))

@@ -54,7 +54,8 @@ struct trouble {
 
 bool healthz_ok(const struct monitor *m)
 {
-    return atomic_load(m->config.port) != 0 && !atomic_load(&m->config.host->lame_duck);
+    bool serves = atomic_load(m->config.port) != 0 || atomic_load(m->config.ready);
+    return serves && !atomic_load(&m->config.host->lame_duck);
 }
 
 static struct trouble judge(const struct ask *a, const struct healthz_options *o)

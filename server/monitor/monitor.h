@@ -20,9 +20,10 @@ struct monitor;
 struct monitor_config {
     struct client_host *host;
     const struct server_identity *identity;
-    const atomic_int *port; /* that clients connect to */
-    unsigned loops;         /* with the workers */
-    int argc;               /* the command line, with nothing secret in it; may be 0 */
+    const atomic_int *port;   /* that clients connect to */
+    const atomic_bool *ready; /* Clients are served, perhaps without a port. */
+    unsigned loops;           /* with the workers */
+    int argc;                 /* the command line, with nothing secret in it; may be 0 */
     char *const *argv;
 };
 

@@ -94,6 +94,14 @@ static void on_done(void *ctx, int exit_code)
     ((struct sim_server *)ctx)->done = true;
 }
 
+/* The simulation keeps the lines, whatever the options say. */
+static bool on_log_options(void *ctx, const struct options *options, char *err)
+{
+    (void)err;
+    log_set_levels(((struct sim_server *)ctx)->log, options->debug, options->trace);
+    return true;
+}
+
 static void start(struct sim_server *s, const char *config)
 {
     char err[512];
@@ -109,6 +117,7 @@ static void start(struct sim_server *s, const char *config)
                                .program = "midge",
                                .pid = 1,
                                .done = on_done,
+                               .open_log = on_log_options,
                                .ctx = s};
     s->server = server_new(&sc, err);
     if (s->server == NULL)
@@ -304,9 +313,7 @@ void sim_server_log(struct sim_server *s, FILE *f)
 bool sim_server_reload(struct sim_server *s, const char *config)
 {
     char err[SETTINGS_ERROR_MAX];
-    bool reloaded = server_reload(sim_server_core(s), load(config), err);
-    log_to_fn(s->log, take_log, s); /* New log options have opened stderr. */
-    return reloaded;
+    return server_reload(sim_server_core(s), load(config), err);
 }
 
 void sim_server_run(struct sim_server *s, int64_t ns)
