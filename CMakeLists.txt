@@ -75,3 +75,8 @@ endif()
 
 add_custom_target(programs DEPENDS midge ${decode_programs} midge-store-tool midge-creds)
 add_custom_target(product DEPENDS programs midge-codec-shared midge-codec-static)
+
+option(MIDGE_EMBED "build libmidge, the server as a shared library" ON)
+if(MIDGE_EMBED)
+    add_subdirectory(server/embed)
+endif()

@@ -16,7 +16,7 @@ Each command installs the packages that it needs (with apt-get, as root or by su
   lint                    check layout, layering, types and suspicious code of C, shell and Python
   build [TYPE] [TARGET...]
                           build everything, or these targets, in build/TYPE; the target "programs" is the server and
-                          its tools, and "product" adds the codec library
+                          its tools, and "product" adds the libraries
   deps [PART...]          install the missing packages of these parts of cmake/packages.txt (default: all)
   gen                     generate gen/*.c from grammar/
   bench [jetstream | cluster | mqtt | fabric | identity] [NAME]
@@ -28,9 +28,9 @@ Each command installs the packages that it needs (with apt-get, as root or by su
   parity                  play all scenarios on midge and on the Go server, and rewrite docs/evidence.md
   parity differences      rewrite differences.md from docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]
-                          install the server, its tools, the codec library, headers and documents (/usr/local)
+                          install the server, its tools, the libraries, headers and documents (/usr/local)
   dist                    make a source tarball that builds without Ragel and re2c
-  dist deb                make Debian packages: the server as a service, its tools, the codec library
+  dist deb                make Debian packages: the server as a service, its tools, the libraries
   dist static [ARCH...]   make one static file with the server and its tools for each of amd64, arm64 and armv7
   dist image [ARCH...]    make an OCI image for these processors
   cross [ARCH...]         run the unit tests and JetStream scenarios on the static binaries for ARM, under qemu

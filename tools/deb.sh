@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# deb.sh [BUILD=DIR]: Debian packages in dist/: midge (the server as a service, its tools), libmidge-codecX and
-# libmidge-codec-dev (the toolkit). They fit the release of Debian that they are made on. BUILD=DIR packs what lies built in
+# deb.sh [BUILD=DIR]: Debian packages in dist/: midge (the server as a service, its tools), libmidgeX and libmidge-dev
+# (the server as a library), libmidge-codecX and libmidge-codec-dev (the toolkit).
+# They fit the release of Debian that they are made on. BUILD=DIR packs what lies built in
 # that folder instead of a build of its own, with the compiler's hardening.
 #
 # tools/deb is the packages' description in Debian's terms; debhelper does the rest and is installed when it is missing.
@@ -47,6 +48,8 @@ move() { mkdir -p "$(dirname "$root/$2")" && mv "$root/$1" "$root/$2"; }
 move usr/share/doc/midge/midge.conf etc/midge/midge.conf
 move usr/lib/systemd/system/midge.service lib/systemd/system/midge.service
 move usr/share/zsh/site-functions/_midge usr/share/zsh/vendor-completions/_midge
+move usr/share/doc/midge/examples/embed usr/share/doc/libmidge-dev/examples
+move usr/share/doc/midge/embedding.md usr/share/doc/libmidge-dev/embedding.md
 move usr/share/doc/midge/examples usr/share/doc/libmidge-codec-dev/examples
 move usr/share/doc/midge/codec-library.md usr/share/doc/libmidge-codec-dev/codec-library.md
 rm "$doc/midge/LICENSE"
@@ -68,7 +71,9 @@ library=$(find "$root/usr/lib" -name libmidge-codec.so)
 soversion=$(readlink "$library" | sed 's/.*\.so\.//')
 libdir=${library%/*}
 mv "$tree/debian/libmidge-codec.install" "$tree/debian/libmidge-codec$soversion.install"
-sed -i "s/@soversion@/$soversion/; s/@maintainer@/$maintainer/" "$tree/debian/control"
+server_soversion=$(readlink "$libdir/libmidge.so" | sed 's/.*\.so\.//')
+mv "$tree/debian/libmidge.install" "$tree/debian/libmidge$server_soversion.install"
+sed -i "s/@soversion@/$soversion/; s/@server_soversion@/$server_soversion/; s/@maintainer@/$maintainer/" "$tree/debian/control"
 sed -i "s,@libdir@,${libdir#"$root/"}," "$tree"/debian/*.install
 cat >"$tree/debian/changelog" <<TEXT
 midge ($version) unstable; urgency=medium

@@ -75,7 +75,8 @@ def main() -> int:
     PASSED.mkdir(parents=True, exist_ok=True)
     flags = flags_by_file(folder)
     commands = clang_commands(folder)
-    other = ["-std=c17", "-Iruntime/include"]  # the examples are built against the installed library
+    # The examples are built against the installed libraries.
+    other = ["-std=c17", "-Iruntime/include", "-Iserver/embed/include"]
     bad = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         # The largest first: no long one is left for the end.

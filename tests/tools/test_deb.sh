@@ -24,6 +24,14 @@ for file in usr/bin/midge usr/bin/midge-store etc/midge/midge.conf lib/systemd/s
 done
 check 'the library is in its package' has "$library" 'usr/lib/.*libmidge-codec\.so\.[0-9.]*'
 check 'and the headers in theirs' has "$headers" usr/include/midge/client.h
+for package in "$work"/libmidge[0-9]*.deb "$work"/libmidge-dev_*.deb; do dpkg-deb -x "$package" "$work/embed"; done
+embeds() { # The examples of libmidge-dev build against the two packages, and run.
+    local examples=$work/embed/usr/share/doc/libmidge-dev/examples
+    PKG_CONFIG_PATH=$(find "$work/embed" -name pkgconfig) make -s -C "$examples" &&
+        "$examples/notes" "$work/notes" packed >"$work/out" && "$examples/fixture" >>"$work/out" &&
+        grep -qx '1: packed' "$work/out" && grep -qx 'server 2 answers' "$work/out"
+}
+check 'C and C++ programs embed the packaged server' embeds
 names_program() { dpkg-deb --fsys-tarfile "$server" | tar -xO ./lib/systemd/system/midge.service | grep -q '^ExecStart=/usr/bin/midge -c /etc/midge/midge.conf$'; }
 check 'the unit starts what the package has' names_program
 no_libsystemd() { ! dpkg-deb -f "$server" Depends | grep -q libsystemd; }

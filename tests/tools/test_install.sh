@@ -34,6 +34,10 @@ if [ "${1:-}" = all ]; then
     check 'it is built and installed' quietly ninja -C "$work/build"
     check 'the server runs' start_server "$work/prefix/bin/midge" "$work/server.log" -js -sd "$work/store"
     check 'so do the other tools' quietly "$work/prefix/bin/midge" store --help
+    cp -r examples/embed "$work/embed"
+    check 'programs build against libmidge' quietly env PKG_CONFIG_PATH="$work/prefix/lib/pkgconfig" make -C "$work/embed"
+    check 'and the one in C runs' quietly "$work/embed/notes" "$work/notes" text
+    check 'and the one in C++' quietly "$work/embed/fixture"
     check 'the missing tool is named' grep -q 'midge-decode is not installed' <("$work/prefix/bin/midge" decode 2>&1)
 fi
 finish

@@ -1,0 +1,75 @@
+#include "server/embed/embed_log.h"
+
+#include "server/log_open.h"
+
+#include <stdio.h>
+
+static _Thread_local bool in_callback;
+
+static void relay(void *ctx, enum log_level level, int64_t wall_ns, slice text)
+{
+    static const enum midge_log_level levels[] = {
+        [LOG_FTL] = MIDGE_LOG_FATAL, [LOG_ERR] = MIDGE_LOG_ERROR, [LOG_WRN] = MIDGE_LOG_WARNING,
+        [LOG_INF] = MIDGE_LOG_INFO,  [LOG_DBG] = MIDGE_LOG_DEBUG, [LOG_TRC] = MIDGE_LOG_TRACE};
+    struct embed_log *l = ctx;
+    (void)wall_ns;
+    pthread_mutex_lock(&l->lock);
+    if (level == LOG_FTL && l->fatal.text[0] == '\0')
+        snprintf(l->fatal.text, sizeof l->fatal.text, "%.*s", LOG_SLICE(text));
+    if (l->configured != NULL)
+        log_text(l->configured, level, text);
+    pthread_mutex_unlock(&l->lock);
+    if (l->callback == NULL)
+        return;
+    in_callback = true;
+    l->callback(l->user, levels[level], (const char *)slice_ptr(text), text.len);
+    in_callback = false;
+}
+
+bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user)
+{
+    *l = (struct embed_log){.lines = log_new(env), .callback = callback, .user = user, .env = env};
+    if (l->lines == NULL || !log_to_fn(l->lines, relay, l)) {
+        log_free(l->lines);
+        return false;
+    }
+    pthread_mutex_init(&l->lock, NULL);
+    return true;
+}
+
+static struct log *open_destination(struct env *env, const struct options *o, char *err)
+{
+    struct log *log = log_new(env);
+    snprintf(err, LOG_ERROR_MAX, "cannot open the log: out of memory or threads");
+    if (log != NULL && log_open(log, o, "midge", err) && log_start_writer(log))
+        return log;
+    log_free(log);
+    return NULL;
+}
+
+bool embed_log_configure(struct embed_log *l, const struct options *o, char *err)
+{
+    struct log *next = NULL;
+    log_set_levels(l->lines, o->debug, o->trace);
+    if ((o->log_file.len > 0 || o->remote_syslog.len > 0 || o->syslog) &&
+        (next = open_destination(l->env, o, err)) == NULL)
+        return false;
+    pthread_mutex_lock(&l->lock);
+    struct log *previous = l->configured;
+    l->configured = next;
+    pthread_mutex_unlock(&l->lock);
+    log_free(previous);
+    return true;
+}
+
+void embed_log_close(struct embed_log *l)
+{
+    log_free(l->lines);
+    log_free(l->configured);
+    pthread_mutex_destroy(&l->lock);
+}
+
+bool embed_log_in_callback(void)
+{
+    return in_callback;
+}

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# test_installed.sh BUILD: libmidge as other programs use it. Installs it alone, outside the checkout, checks its symbols,
+# and builds and runs the C and C++ examples against it, with pkg-config and with CMake.
+cd "$(dirname "$0")/../.." || exit
+. tests/tools/check.sh
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+prefix=$work/prefix
+
+quietly() { "$@" >"$work/log" 2>&1 || ! cat "$work/log"; }
+check 'it installs alone' quietly cmake --install "$1" --component libmidge --prefix "$prefix"
+library=$(find "$prefix" -name libmidge.so)
+libdir=${library%/*}
+
+sed -n 's/^[a-z].*[ *]\(midge_[a-z_]*\)(.*/\1/p' "$prefix/include/midge.h" | grep -v '_fn$' | sort >"$work/declared"
+nm -D --defined-only "$library" | awk '$2 != "A" { sub(/@.*/, "", $3); print $3 }' | sort >"$work/exported"
+check 'the header declares functions' grep -qx midge_server_start "$work/declared"
+check 'the library exports exactly those' same "$work/declared" "$work/exported"
+check 'its SONAME is versioned' grep -q 'SONAME.*\[libmidge\.so\.[0-9]*\]' <<<"$(readelf -d "$library")"
+
+# What a guest in a process must never call.
+forbidden='exit|_exit|_Exit|quick_exit|atexit|(__sysv_|bsd_)?signal|sigaction|raise|kill|alarm|setitimer|fork|exec[lv]p?e?'
+forbidden+='|setrlimit(64)?|prlimit(64)?|umask|f?chdir|chroot|setenv|putenv|unsetenv|setlocale|srand(om)?'
+forbidden+='|mallopt|malloc_trim|mlockall|CRYPTO_set_mem_functions|uv_replace_allocator|uv_signal_start|uv_queue_work'
+nm -D --undefined-only "$library" | awk '{ sub(/@.*/, "", $2); print $2 }' >"$work/imported"
+calls_none() { ! grep -xE "$forbidden" "$work/imported"; }
+check 'it uses the allocator of the host' grep -qx malloc "$work/imported"
+check 'it calls nothing that ends or changes the process' calls_none
+
+strictly=(-Wall -Wextra -pedantic-errors -Werror)
+check 'the header is C99' gcc -std=c99 "${strictly[@]}" -fsyntax-only -x c "$prefix/include/midge.h"
+check 'the header is C++11' g++ -std=c++11 "${strictly[@]}" -fsyntax-only -x c++ "$prefix/include/midge.h"
+
+cp -r examples/embed "$work/source"
+check 'the examples build with pkg-config' quietly env PKG_CONFIG_PATH="$libdir/pkgconfig" \
+    make -C "$work/source" CFLAGS="${strictly[*]} -Wconversion" CXXFLAGS="${strictly[*]}"
+with_cmake() { cmake -S "$work/source" -B "$work/cmake" -G Ninja -DCMAKE_PREFIX_PATH="$prefix" && ninja -C "$work/cmake"; }
+check 'the examples build with CMake' quietly with_cmake
+
+prints() { [ "$("${@:2}" 2>&1)" = "$1" ] || ! "${@:2}"; }
+check 'the C example stores a message' prints $'stored: {"stream":"NOTES","seq":1}\n1: first' \
+    "$work/source/notes" "$work/store" first
+check 'and has it after a restart' prints $'stored: {"stream":"NOTES","seq":2}\n1: first\n2: second note' \
+    "$work/cmake/notes" "$work/store" 'second note'
+for program in source/fixture cmake/fixture; do
+    check "the C++ example runs ($program)" prints $'server 1 answers\nserver 2 answers' "$work/$program"
+done
+
+# The manual's program is the one block of C in it.
+# shellcheck disable=SC2016 # the backquotes are Markdown's
+sed -n '/^```c$/,/^```$/{/^```/!p}' docs/embedding.md >"$work/manual.c"
+check 'the program of the manual builds' gcc "${strictly[@]}" -I "$prefix/include" -o "$work/manual" "$work/manual.c" \
+    -L "$libdir" -Wl,-rpath,"$libdir" -lmidge
+in_work() { (cd "$work" && "$@"); }
+check 'and runs' grep -qE '^nats://127\.0\.0\.1:[1-9][0-9]*$' <<<"$(in_work ./manual </dev/null)"
+finish
