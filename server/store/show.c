@@ -88,7 +88,7 @@ static struct codec_value consumer_value(struct consumer_parts *p, const struct 
         p->members[n++] =
             (struct codec_member){SLICE_LIT("delivered"), position(p->delivered, &c->state.delivered)};
         p->members[n++] = (struct codec_member){SLICE_LIT("ack_floor"), position(p->floor, &c->state.floor)};
-        p->members[n++] = tool_number("num_ack_pending", c->state.pending.count);
+        p->members[n++] = tool_number("num_ack_pending", consumer_state_unacked(&c->state));
         p->members[n++] = tool_number("num_redelivered", c->state.redelivered.count);
     } else {
         p->members[n++] = tool_text("error", slice_str(c->why));
@@ -158,7 +158,7 @@ static void info_text(struct tool *t, const struct opened *o, const struct store
         else
             fprintf(t->out, "  consumer   %s: delivered %llu, acknowledged to %llu, %zu pending\n", c->name,
                     (unsigned long long)c->state.delivered.stream, (unsigned long long)c->state.floor.stream,
-                    c->state.pending.count);
+                    (size_t)consumer_state_unacked(&c->state));
     }
 }
 

@@ -121,7 +121,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
 {
     g->changed = false;
     if (g->leads)
-        consumer_group_release(g);
+        consumer_group_release(g, now);
     consumer_group_leave(g);
     g->leads = g->will_lead;
     g->term = g->will_term;
@@ -195,7 +195,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
         take_lead(g, now);
     if (g->leads) {
         consumer_group_propose(g);
-        consumer_group_release(g);
+        consumer_group_release(g, now);
     }
     save_when_due(g, now);
     if (g->changed || g->out_count > 0 || (g->log.first != NULL && !g->stopped))

@@ -44,7 +44,8 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
         (e->kind == CONSUMER_ENTRY_DELIVERED && g->options.policy.ack == CONSUMER_ACK_NONE))
         settle(g, e->stream);
     enum store_rc rc = consumer_apply(g->options.state, e, now);
-    if (g->options.keeps_interest && (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET))
+    if (g->options.keeps_interest &&
+        (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET || e->ts == CONSUMER_DROPPED))
         g->sink.settled(g->sink.ctx, 0); /* it may have passed over some */
     if (rc == STORE_NO_MEMORY || store_rc_is_io(rc))
         consumer_group_stop(g, store_rc_text(rc));

@@ -143,7 +143,7 @@ static struct consumer_message message_of(const struct held *h)
 }
 
 /* false: its reader is behind. Whoever left meanwhile does not get it: it comes again in its time. */
-static bool tell(struct consumer_group *g, const struct held *h)
+static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
     switch (h->kind) {
@@ -155,15 +155,19 @@ static bool tell(struct consumer_group *g, const struct held *h)
     case HELD_CALL:
         h->fn(h->ctx, false);
         return true;
+    case HELD_DEAD_LETTER:
+        if (g->real->dead_letter(g->real_ctx, &m) != CONSUMER_TAKEN && g->engine != NULL)
+            consumer_dead_letter_reply(g->engine, m.seq, NULL, now);
+        return true;
     }
     return true;
 }
 
-void consumer_group_release(struct consumer_group *g)
+void consumer_group_release(struct consumer_group *g, int64_t now)
 {
     g->behind = false;
     while (g->held != NULL && g->held->mark <= g->committed && !g->behind) {
-        g->behind = !tell(g, g->held);
+        g->behind = !tell(g, g->held, now);
         if (!g->behind)
             drop_held(g);
     }
@@ -229,6 +233,16 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
         (void)hold(g, HELD_ANSWER, g->decided, &m); /* whoever gets none asks again */
 }
 
+/* The copy waits for the mark of its message. Otherwise the next leader could deliver a message again that is
+ * a dead letter already. */
+static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_message *m)
+{
+    struct consumer_group *g = ctx;
+    if (g->decided <= g->committed)
+        return g->real->dead_letter(g->real_ctx, m);
+    return hold(g, HELD_DEAD_LETTER, g->decided, m) != NULL ? CONSUMER_TAKEN : CONSUMER_NOT_NOW;
+}
+
 static bool on_interest(void *ctx, slice subject)
 {
     struct consumer_group *g = ctx;
@@ -289,6 +303,7 @@ static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .random = on_random,
                                              .postpone = on_postpone,
                                              .log = on_log,
+                                             .dead_letter = on_dead_letter,
                                              .decided = on_decided,
                                              .waits = on_waits};
 

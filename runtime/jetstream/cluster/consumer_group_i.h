@@ -10,7 +10,7 @@
 #include "jetstream/cluster/consumer_group.h"
 #include "jetstream/cluster/entry.h"
 
-enum held_kind { HELD_MESSAGE, HELD_ANSWER, HELD_CALL };
+enum held_kind { HELD_MESSAGE, HELD_ANSWER, HELD_CALL, HELD_DEAD_LETTER };
 
 struct held {
     struct held *next;
@@ -63,7 +63,7 @@ void consumer_group_apply(struct consumer_group *, int64_t now);
 /* ---- consumer_group_hold.c */
 void consumer_group_propose(struct consumer_group *);
 /* What is committed by now may be told. */
-void consumer_group_release(struct consumer_group *);
+void consumer_group_release(struct consumer_group *, int64_t now);
 void consumer_group_forget(struct consumer_group *); /* all that is held; the lead is lost */
 /* Those who wait at a leader that is gone ask the new one. */
 void consumer_group_tell_requests(struct consumer_group *);

@@ -1,7 +1,7 @@
 /* Is this what a consumer can be? The rules stand in the order in which the Go server applies them, so that
  * of several mistakes the same one is told (docs/spec/jetstream-api.md 8.2 and 8.3). */
 #include "jetstream/config/check.h"
-#include "jetstream/config/consumer_config.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include <errno.h>
 #include <midge/duration.h>
@@ -404,13 +404,19 @@ static bool check_priority(struct consumer_check *k)
     return true;
 }
 
+static bool check_settings(struct consumer_check *k)
+{
+    struct consumer_settings settings;
+    return consumer_settings_read(&k->c, &settings, k->failure);
+}
+
 bool consumer_config_check(struct consumer_config *config, const struct consumer_rules *rules,
                            struct js_failure *f)
 {
     static bool (*const steps[])(struct consumer_check *) = {
-        settle_all,     check_name,      check_replicas, check_acks,    check_description,
-        check_delivery, check_limits,    check_direct,   check_filters, check_start,
-        check_sampling, check_agreement, check_priority,
+        settle_all,     check_name,      check_replicas, check_acks,     check_description,
+        check_delivery, check_limits,    check_direct,   check_filters,  check_start,
+        check_sampling, check_agreement, check_priority, check_settings,
     };
     struct consumer_check k = {.c = *config, .rules = rules, .failure = f};
     struct consumer_config checked;

@@ -48,8 +48,7 @@ void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t 
 
 void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
 {
-    int64_t most = c->config.max_ack_pending;
-    bool was_full = most > 0 && state_of(c)->pending.count >= (uint64_t)most;
+    bool was_full = is_at_ack_limit(c);
     if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT)
         settle(c, dseq, seq, true, now);
     else
@@ -76,14 +75,14 @@ static bool is_sampled(const struct consumer *c)
 
 static void sample(struct consumer *c, const struct codec_ack_reply *to, int64_t now)
 {
-    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, to->stream_seq);
+    const struct seqmap_entry *e = awaits_ack(c, to->stream_seq);
     if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT && e != NULL && is_sampled(c))
         advise_acked(c, to->consumer_seq, to->stream_seq, to->delivered, now - e->b, now);
 }
 
 static void progress(struct consumer *c, uint64_t seq, int64_t now)
 {
-    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+    const struct seqmap_entry *e = awaits_ack(c, seq);
     if (e == NULL)
         return;
     const struct consumer_entry waits = {CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, now};
@@ -94,6 +93,8 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
 static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 {
     int64_t then = now + span(wait) - ack_wait_of(c, seq);
+    if (then < CONSUMER_TIME_MIN)
+        then = CONSUMER_TIME_MIN;
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
                                      1, then};
     seq_queue_remove(&c->again, seq);
@@ -103,9 +104,8 @@ static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 
 static void refuse_message(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)
 {
-    const struct consumer_state *s = state_of(c);
     int64_t wait = 0;
-    if (to->consumer_seq > next_delivery(c) || seqmap_get(&s->pending, to->stream_seq) == NULL)
+    if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
     if (!codec_ack_delay(rest, &wait))
@@ -123,12 +123,24 @@ bool consumer_takes_acks(const struct consumer *c)
     return c->config.ack_policy == CONSUMER_ACK_EXPLICIT || c->config.ack_policy == CONSUMER_ACK_ALL;
 }
 
-/* What was never delivered can not be settled, and such an ack gets no answer. */
+/* Returns the mark of a pending message, or 0. */
+static int64_t mark_of(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *e = c->dead != NULL || c->settings.dead_letter.len > 0 || is_ordered(c)
+                                       ? seqmap_get(&state_of(c)->pending, seq)
+                                       : NULL;
+    return e != NULL && consumer_is_mark(e->b) ? e->b : 0;
+}
+
+/* What was never delivered can not be settled, and such an ack gets no answer. After a crash that is also a
+ * message that waits for its key again. A terminated message is settled by its dead letter alone. */
 static bool take_ack(struct consumer *c, const struct codec_ack_reply *to, int64_t now)
 {
-    if (to->stream_seq >= c->next && !c->config.flow_control)
+    int64_t mark = mark_of(c, to->stream_seq);
+    if ((to->stream_seq >= c->next && !c->config.flow_control) || mark == CONSUMER_WAITING)
         return false;
-    acknowledge(c, to->consumer_seq, to->stream_seq, now);
+    if (mark != CONSUMER_TERMINATED)
+        acknowledge(c, to->consumer_seq, to->stream_seq, now);
     return true;
 }
 
@@ -143,6 +155,16 @@ static void take_plain(struct consumer *c, const struct codec_ack_reply *to, sli
     sample(c, to, now);
     if (take_ack(c, to, now))
         answer_ack(c, reply);
+}
+
+static bool take_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
+{
+    if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
+        return true; /* its dead letter is under way */
+    if (c->settings.dead_letter.len == 0 || awaits_ack(c, to->stream_seq) == NULL)
+        return take_ack(c, to, now);
+    dead_letter(c, to->stream_seq, CONSUMER_TERMINATED, reason, now);
+    return true;
 }
 
 void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t now)
@@ -161,7 +183,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         pull(c, &(struct consumer_request){.reply = r->reply, .data = ack.rest, .late = true}, now);
         return;
     case CODEC_ACK_TERM:
-        if (take_ack(c, &to, now))
+        if (take_term(c, &to, ack.rest, now))
             answer_ack(c, r->reply);
         advise_terminated(c, to.consumer_seq, to.stream_seq, to.delivered, ack.rest, now);
         return;

@@ -114,6 +114,20 @@ void advise_exhausted(struct consumer *c, uint64_t seq, uint64_t count, int64_t 
     end(c, &a);
 }
 
+void advise_dead_letter_failed(struct consumer *c, uint64_t seq, slice error, uint64_t pending, int64_t now)
+{
+    struct advisory a;
+    if (!begin(c, &a, ADVISORY "DEAD_LETTER_FAILED.", "io.midge.jetstream.advisory.v1.dead_letter_failed",
+               false, now))
+        return;
+    codec_json_put_uint(&a.w, "stream_seq", seq);
+    codec_json_put_string(&a.w, "subject", slice_first(c->settings.dead_letter, 256));
+    codec_json_put_string(&a.w, "error", error);
+    codec_json_put_uint(&a.w, "pending", pending);
+    put_domain(c, &a);
+    end(c, &a);
+}
+
 void advise_acked(struct consumer *c, uint64_t dseq, uint64_t seq, uint64_t count, int64_t took, int64_t now)
 {
     struct advisory a;

@@ -50,8 +50,10 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
 {
     bool failed;
     struct seqmap_entry *pending = seqmap_sorted(&state_of(c)->pending, &failed);
-    for (size_t i = 0, n = pending == NULL ? 0 : state_of(c)->pending.count; i < n; i++)
-        retry(c, pending[i].key, now);
+    for (size_t i = 0, n = pending == NULL ? 0 : state_of(c)->pending.count; i < n; i++) {
+        if (!consumer_is_mark(pending[i].b))
+            retry(c, pending[i].key, now);
+    }
     free(pending);
     if (failed)
         say(c, 2, "out of memory: pending messages are redelivered only after their ack wait");
@@ -67,7 +69,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     const struct consumer_policy policy = {c->config.ack_policy,
                                            c->config.max_deliver > 0 ? (uint64_t)c->config.max_deliver : 0};
     consumer_store_set_policy(c->store, &policy);
-    if (c->config.max_deliver != old.max_deliver)
+    apply_settings(c);
+    if (c->config.max_deliver != old.max_deliver || c->revives != may_revive(c))
         apply_max_deliver(c, now);
     if (!slice_eq(c->config.deliver_subject, old.deliver_subject))
         move_to_new_subject(c, now);
@@ -130,6 +133,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);
+    apply_settings(c);
     c->last_delivery = c->last_ack = STORE_TIME_NONE;
     c->flow =
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
@@ -166,6 +170,8 @@ void consumer_clock_stepped(struct consumer *c, int64_t step)
     for (size_t i = 0; i < c->due.count; i++)
         shift(&c->due.items[i].at, step);
     consumer_store_shift_times(c->store, step);
+    if (c->dead != NULL)
+        dead_letters_clock_stepped(c, step);
     shift(&c->waiting.swept, step);
     shift(&c->last_use, step);
     shift(&c->replay_at, step);

@@ -53,7 +53,7 @@ static bool overflows(const struct consumer *c, const struct request *r, uint64_
     if (r->min_pending <= 0 && r->min_ack_pending <= 0)
         return true;
     return (r->min_pending > 0 && (uint64_t)r->min_pending <= pending) ||
-           (r->min_ack_pending > 0 && (uint64_t)r->min_ack_pending <= state_of(c)->pending.count);
+           (r->min_ack_pending > 0 && (uint64_t)r->min_ack_pending <= consumer_state_unacked(state_of(c)));
 }
 
 static enum turn turn_of(const struct consumer *c, const struct request *r, bool first)

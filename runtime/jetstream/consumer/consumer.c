@@ -84,7 +84,7 @@ void catch_up(struct consumer *c, int64_t now)
 {
     if (c->stream->report_removals != NULL)
         c->stream->report_removals(c->stream->owner, now);
-    if (c->revives != keeps_interest(c))
+    if (c->revives != may_revive(c))
         apply_max_deliver(c, now);
 }
 
@@ -102,7 +102,29 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
         say(c, 3, "could not keep its state: %s", store_rc_text(rc));
     if (rc == STORE_OK && c->sink->decided != NULL)
         c->sink->decided(c->ctx, e);
+    if ((c->order != NULL || c->dead != NULL) && seqmap_get(&state_of(c)->pending, e->stream) == NULL) {
+        if (c->order != NULL)
+            order_forget(c, e->stream);
+        if (c->dead != NULL)
+            dead_letters_forget(c, e->stream);
+    }
     return rc == STORE_OK;
+}
+
+void apply_settings(struct consumer *c)
+{
+    c->settings = consumer_settings_of(&c->config);
+    order_free(c);
+    dead_letters_restart(c);
+}
+
+/* Another server may have stored the configuration without checking these keys. */
+static void warn_of_settings(const struct consumer *c)
+{
+    struct consumer_settings settings;
+    struct js_failure why;
+    if (!consumer_settings_read(&c->config, &settings, &why))
+        say(c, 2, "ignores a setting: %s", why.text);
 }
 
 static void flush(struct consumer *c, int64_t now)
@@ -186,6 +208,8 @@ static enum sent deliver(struct consumer *c, int64_t now, unsigned budget)
         sent = send_next(c, now);
     if (sent <= SENT_ELSE)
         make_ready(c);
+    else if (is_ordered(c))
+        order_look_ahead(c, now, budget + 1);
     return sent;
 }
 
@@ -211,6 +235,8 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
     c->told = RUNNING;
     catch_up(c, now);
     run_timers(c, now);
+    if (is_due(c, TIMER_DEAD_LETTERS, now))
+        dead_letters_run(c, now, budget);
     if (is_due(c, TIMER_READY, now)) {
         enum sent sent = deliver(c, now, budget);
         if (c->waiting.no_wait > 0 && (sent == SENT_NONE || sent == SENT_FULL))
@@ -280,6 +306,8 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
         consumer_free(c);
         return NULL;
     }
+    apply_settings(c);
+    warn_of_settings(c);
     c->pending_checked = c->is_new;
     if (!c->is_new)
         go_on(c, now);
@@ -301,6 +329,8 @@ void consumer_free(struct consumer *c)
     filters_free(c);
     lasts_free(c);
     waiting_free(c);
+    order_free(c);
+    dead_letters_free(c);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

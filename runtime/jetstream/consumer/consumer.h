@@ -101,6 +101,9 @@ struct consumer_sink {
     bool (*postpone)(void *ctx, const struct consumer_request *);
     /* A line for the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* as store_hooks.log */
+    /* Publishes a dead letter: `to`, `hdr` and `data`. The owner chooses the reply subject, and passes
+     * replies to consumer_dead_letter_reply with `seq`. Only consumers with midge.dead_letter call it. */
+    enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
     /* With several replicas, else NULL: the state has changed like this, and the others are to follow; a pull
      * request waits for messages, or does not any more. */
     void (*decided)(void *ctx, const struct consumer_entry *);
@@ -191,6 +194,10 @@ bool consumer_takes_acks(const struct consumer *);
 /* On $JS.FC.<stream>.<consumer>.*, with flow_control. */
 void consumer_flow(struct consumer *, const struct consumer_request *, int64_t now);
 
+/* A reply to the dead letter of this sequence. NULL: sink->dead_letter took it, and found nobody later. */
+void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
+                                int64_t now);
+
 /* Push: somebody (with deliver_group: a queue subscriber of it) subscribes to exactly the deliver subject, or
  * nobody any more. A new consumer has nobody. */
 void consumer_bound(struct consumer *, bool bound, int64_t now);
@@ -250,7 +257,7 @@ struct consumer_entry {
     /* Deliveries of this message, with this one. In SKIPPED and RESET, unless 0:
      * consumer_state.lasts_through. */
     uint64_t count;
-    int64_t ts;
+    int64_t ts; /* or one of the marks of consumer_state.h */
 };
 
 /* Change the state as the entry says; the same on every replica. */

@@ -11,6 +11,8 @@
  *     ack.c         acknowledgements; redeliver.c: when there is none
  *     push.c        interest, heartbeats, flow control, pace
  *     removal.c     messages that went away
+ *     order.c       ordering by key, with key_index.h
+ *     dead_letter.c dead letters, with dead_copy.h
  *     change.c      update, pause, reset
  *     advise.c      advisories and metrics; info.c: the info document; text.c: subjects and headers
  *
@@ -20,6 +22,7 @@
 #ifndef JETSTREAM_CONSUMER_I_H
 #define JETSTREAM_CONSUMER_I_H
 
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/due_heap.h"
@@ -47,6 +50,7 @@ enum timer {
     TIMER_INACTIVE,
     TIMER_FLOOR, /* look whether the stream's limits have passed the floor */
     TIMER_FLUSH, /* write the state */
+    TIMER_DEAD_LETTERS,
     TIMERS
 };
 
@@ -103,6 +107,7 @@ struct consumer {
     void *ctx;
     struct consumer_store *store;
     struct consumer_config config;
+    struct consumer_settings settings; /* of `config` */
     int64_t created;
     bool is_new; /* nobody has been told of it yet: */
     struct consumer_position begun;
@@ -129,6 +134,9 @@ struct consumer {
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
     bool pending_checked; /* against the store, since the consumer started */
+
+    struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
+    struct dead_letters *dead; /* NULL: it has had none */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -182,7 +190,32 @@ static inline uint64_t next_delivery(const struct consumer *c)
     return state_of(c)->delivered.consumer + 1;
 }
 
+/* Returns the record of a message that was delivered and can still be acknowledged or rejected, or NULL. */
+static inline const struct seqmap_entry *awaits_ack(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+    return e != NULL && !consumer_is_mark(e->b) ? e : NULL;
+}
+static inline bool is_at_ack_limit(const struct consumer *c)
+{
+    int64_t most = c->config.max_ack_pending;
+    return most > 0 && consumer_state_unacked(state_of(c)) >= (uint64_t)most;
+}
+/* Messages may still wait after an update has removed midge.order_by. */
+static inline bool is_ordered(const struct consumer *c)
+{
+    return c->settings.order_by != ORDER_BY_NOTHING ||
+           (state_of(c)->waiting > 0 && c->config.ack_policy == CONSUMER_ACK_EXPLICIT);
+}
+/* A revived message would come after later ones of its key. */
+static inline bool may_revive(const struct consumer *c)
+{
+    return keeps_interest(c) && c->settings.order_by == ORDER_BY_NOTHING;
+}
+
 /* ---- consumer.c */
+/* Reads the settings from the configuration, and derives again what depends on them or on the whole state. */
+void apply_settings(struct consumer *);
 /* Takes in queued removals and a changed retention. An input calls this first if it counts or delivers. */
 void catch_up(struct consumer *, int64_t now);
 void flush_soon(struct consumer *, int64_t now);
@@ -240,17 +273,50 @@ struct candidate {
     struct store_msg msg;
     uint64_t count; /* deliveries, with this one */
     bool counted;   /* it is part of num_pending */
+    bool waited;    /* for its key: the consumer has passed it already */
+    uint64_t key;   /* of an ordered consumer's message that has not waited */
 };
 enum found {
     FOUND,
     FOUND_NONE, /* the end of what may be shown */
-    FOUND_FULL, /* max_ack_pending */
+    FOUND_FULL, /* max_ack_pending, or midge.look_ahead */
     FOUND_GONE, /* one was settled on the way: ask again */
     FOUND_WAIT, /* the store is fetching it, or has failed */
 };
 enum found find_next(struct consumer *, struct candidate *, int64_t now);
+/* The first message that the consumer has not passed yet. */
+enum found find_unseen(struct consumer *, struct candidate *, int64_t now);
+/* Reads a pending message. After STORE_NOT_FOUND the consumer has forgotten it. STORE_EOF: this replica of
+ * the stream does not have it yet. */
+enum store_rc load_pending(struct consumer *, uint64_t seq, struct store_msg *, int64_t now);
+/* wait_for_store after load_pending. */
+void wait_for_pending(struct consumer *, enum store_rc, int64_t now);
 /* Moves past a message that was delivered for the first time. */
 void pass(struct consumer *, uint64_t seq, int64_t now);
+
+/* ---- order.c */
+/* find_next for a first delivery. */
+enum found order_find(struct consumer *, struct candidate *, int64_t now);
+/* Builds the index, and parks messages up to the first one that could go out, while nobody takes any. */
+void order_look_ahead(struct consumer *, int64_t now, unsigned budget);
+bool order_building(const struct consumer *);
+/* These two need c->order: the candidate had its first delivery; a message is not pending any more. */
+void order_delivered(struct consumer *, const struct candidate *);
+void order_forget(struct consumer *, uint64_t seq);
+void order_free(struct consumer *);
+void order_write(struct codec_json_writer *, const struct consumer *);
+
+/* ---- dead_letter.c */
+/* Marks a message that awaits its ack with CONSUMER_EXHAUSTED or CONSUMER_TERMINATED, and queues its copy. */
+void dead_letter(struct consumer *, uint64_t seq, int64_t mark, slice detail, int64_t now);
+void dead_letters_run(struct consumer *, int64_t now, unsigned budget);
+/* Looks for marked messages in the state, and repeats failed copies at once. */
+void dead_letters_restart(struct consumer *);
+/* These two need c->dead. */
+void dead_letters_forget(struct consumer *, uint64_t seq);
+void dead_letters_clock_stepped(struct consumer *, int64_t step);
+void dead_letters_free(struct consumer *);
+void dead_letters_write(struct codec_json_writer *, struct consumer *);
 
 /* ---- send.c */
 /* What became of one try. */
@@ -345,6 +411,7 @@ void advise_nak(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, 
 void advise_terminated(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, slice reason,
                        int64_t now);
 void advise_exhausted(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
+void advise_dead_letter_failed(struct consumer *, uint64_t seq, slice error, uint64_t pending, int64_t now);
 void advise_acked(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, int64_t took, int64_t now);
 void advise_pause(struct consumer *, int64_t now);
 void advise_pin(struct consumer *, slice group, const char *reason, int64_t now); /* reason NULL: pinned */

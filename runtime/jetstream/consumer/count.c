@@ -24,7 +24,7 @@ static uint64_t count_from(const struct consumer *c)
 
 uint64_t num_pending(const struct consumer *c)
 {
-    return c->ahead + c->lasts.left + seq_queue_count(&c->revived);
+    return c->ahead + c->lasts.left + seq_queue_count(&c->revived) + state_of(c)->waiting;
 }
 
 void count_anew(struct consumer *c)
@@ -63,7 +63,7 @@ bool more_to_come(const struct consumer *c)
 
 bool consumer_counting(const struct consumer *c)
 {
-    return c->counting;
+    return c->counting || order_building(c);
 }
 
 /* Counts the few matches from a sequence on by reading them. Returns false when that is not possible now. */

@@ -41,7 +41,7 @@ static void put_progress(struct codec_json_writer *w, const struct consumer *c)
     const struct consumer_state *s = state_of(c);
     put_position(w, "delivered", s->delivered, c->last_delivery);
     put_position(w, "ack_floor", s->floor, c->last_ack);
-    codec_json_put_uint(w, "num_ack_pending", s->pending.count);
+    codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", c->waiting.count);
     codec_json_put_uint(w, "num_pending", num_pending(c));
@@ -82,6 +82,10 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
     js_time_put(w, "ts", now);
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
+    if (c->settings.order_by != ORDER_BY_NOTHING)
+        order_write(w, c);
+    if (c->settings.dead_letter.len > 0)
+        dead_letters_write(w, c);
 }
 
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
@@ -114,10 +118,10 @@ void consumer_rest_write(struct codec_json_writer *w, slice stream, slice name, 
     }
     put_position(w, "delivered", s->delivered, STORE_TIME_NONE);
     put_position(w, "ack_floor", s->floor, STORE_TIME_NONE);
-    codec_json_put_uint(w, "num_ack_pending", s->pending.count);
+    codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", 0);
-    codec_json_put_uint(w, "num_pending", 0);
+    codec_json_put_uint(w, "num_pending", s->waiting);
     put_cluster(w, cluster);
     js_time_put(w, "ts", now);
 }

@@ -9,6 +9,10 @@ void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)
     advise_exhausted(c, seq, count - 1, now);
     if (e == NULL)
         return;
+    if (c->settings.dead_letter.len > 0) {
+        dead_letter(c, seq, CONSUMER_EXHAUSTED, SLICE_EMPTY, now);
+        return;
+    }
     const struct consumer_entry done = {CONSUMER_ENTRY_DELIVERED, e->a, seq, count, e->b};
     (void)decide(c, &done, now);
     dequeue(c, seq);
@@ -30,6 +34,8 @@ void consumer_fetched(struct consumer *c)
         return;
     c->fetching = false;
     make_ready(c);
+    if (c->dead != NULL)
+        set_timer(c, TIMER_DEAD_LETTERS, CONSUMER_NOW);
 }
 
 static enum found not_read(struct consumer *c, enum store_rc rc, int64_t now)
@@ -49,6 +55,27 @@ static enum found find_again(struct consumer *c, uint64_t seq, struct candidate 
         return FOUND_NONE;
     consumer_removed(c, seq, now);
     return FOUND_GONE;
+}
+
+enum store_rc load_pending(struct consumer *c, uint64_t seq, struct store_msg *m, int64_t now)
+{
+    struct store_state st;
+    enum store_rc rc = store_load(c->stream->store, seq, m);
+    if (rc != STORE_NOT_FOUND && rc != STORE_EOF)
+        return rc;
+    store_state(c->stream->store, &st);
+    if (seq > st.last)
+        return STORE_EOF;
+    consumer_removed(c, seq, now);
+    return STORE_NOT_FOUND;
+}
+
+void wait_for_pending(struct consumer *c, enum store_rc rc, int64_t now)
+{
+    if (rc == STORE_EOF) /* consumer_stored comes earlier, if the message matches the filters */
+        set_timer(c, TIMER_READY, now + 100 * MS);
+    else
+        wait_for_store(c, rc, now);
 }
 
 /* The list is used up. The older messages that it passed over are not needed any more. */
@@ -105,15 +132,21 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     return FOUND_NONE;
 }
 
+enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)
+{
+    return in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
+}
+
 enum found find_next(struct consumer *c, struct candidate *m, int64_t now)
 {
     uint64_t seq = seq_queue_peek(&c->again);
     m->counted = seq == 0;
+    m->waited = false;
     if (seq > 0) {
         m->count = redeliveries_of(c, seq) + 2;
         return find_again(c, seq, m, now);
     }
-    if (c->config.max_ack_pending > 0 && state_of(c)->pending.count >= (uint64_t)c->config.max_ack_pending)
+    if (is_at_ack_limit(c))
         return FOUND_FULL;
     seq = seq_queue_peek(&c->revived);
     if (seq > 0) {
@@ -121,7 +154,7 @@ enum found find_next(struct consumer *c, struct candidate *m, int64_t now)
         return find_again(c, seq, m, now);
     }
     m->count = 1;
-    return in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
+    return is_ordered(c) ? order_find(c, m, now) : find_unseen(c, m, now);
 }
 
 void pass(struct consumer *c, uint64_t seq, int64_t now)

@@ -34,7 +34,7 @@ void expect_all(struct consumer *c, int64_t at)
         return;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
          e = seqmap_after(pending, e->key)) {
-        if (!seq_queue_has(&c->again, e->key) &&
+        if (!consumer_is_mark(e->b) && !seq_queue_has(&c->again, e->key) &&
             !due_heap_append(&c->due, (struct due){e->b + ack_wait_of(c, e->key), e->key}))
             say(c, 3, "out of memory: some messages are delivered again only after a restart");
     }
@@ -72,7 +72,7 @@ static int rising(const void *a, const void *b)
 static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
 {
     struct due d = *due_heap_first(&c->due);
-    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, d.seq);
+    const struct seqmap_entry *e = awaits_ack(c, d.seq);
     due_heap_pop(&c->due);
     if (e == NULL || seq_queue_has(&c->again, d.seq))
         return false;
@@ -112,7 +112,7 @@ void apply_max_deliver(struct consumer *c, int64_t now)
     seq_queue_free(&c->revived);
     /* A work queue or an interest stream keeps an exhausted message for this consumer, which is the only way
      * to get rid of it. With limits retention the consumer is done with the message, as on the Go server. */
-    c->revives = keeps_interest(c);
+    c->revives = may_revive(c);
     for (e = seqmap_after(&s->redelivered, 0); e != NULL && c->revives;
          e = seqmap_after(&s->redelivered, e->key)) {
         if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL &&

@@ -36,7 +36,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
-    bool pending = e != NULL;
+    bool pending = e != NULL, delivered = pending && e->b != CONSUMER_WAITING;
     if (!pending && again == 0)
         return;
     if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
@@ -46,7 +46,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
     } else {
         settle(c, dseq, seq, false, now);
     }
-    if (pending && reason.len > 0) {
+    if (delivered && reason.len > 0) {
         c->last_ack = now; /* it counts as one */
         advise_terminated(c, dseq, seq, again > 0 ? again : 1, reason, now);
     }
@@ -171,6 +171,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     seqmap_remove_above(&c->again.places, last);
     seqmap_remove_above(&c->revived.places, last);
+    apply_settings(c);
     set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
     count_anew(c);
     make_ready(c);

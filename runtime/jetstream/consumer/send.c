@@ -26,10 +26,12 @@ static void record(struct consumer *c, const struct candidate *m, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count, now};
     bool kept = decide(c, &e, now);
-    if (m->count == 1)
-        pass(c, m->msg.seq, now);
-    else
+    if (m->count == 1 && kept && c->order != NULL)
+        order_delivered(c, m);
+    if (m->count > 1)
         dequeue(c, m->msg.seq);
+    else if (!m->waited)
+        pass(c, m->msg.seq, now);
     c->last_delivery = now;
     used(c, now);
     if (!kept || c->config.ack_policy == CONSUMER_ACK_NONE)

@@ -1,6 +1,7 @@
 #include "jetstream/node/consumer_replica.h"
 
 #include "jetstream/cluster/consumer_group.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered.h"
 #include "jetstream/node/consumer_seat.h"
@@ -268,7 +269,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
         .state = r->seat.state,
         .policy = {c->ack_policy, c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0},
         .keeps_interest = stream_config(r->stream->engine)->retention != RETENTION_LIMITS,
-        .at_once = c->ack_policy == CONSUMER_ACK_NONE || c->flow_control};
+        .at_once = c->ack_policy == CONSUMER_ACK_NONE || (c->flow_control && !consumer_needs_midge(c))};
 }
 
 static bool join(struct consumer_replica *r, const struct replica_config *c, struct js_failure *why)

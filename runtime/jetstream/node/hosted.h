@@ -203,7 +203,7 @@ struct hosted_consumer {
     struct consumer *engine;
     struct consumer_seat seat; /* empty with a replica, which has its own */
     struct hosted_group group; /* as its stream's */
-    struct sub *subs[6];       /* by the tag of their letters */
+    struct sub *subs[7];       /* by the tag of their letters */
     struct net_task run;
     bool run_queued;
     struct net_timer timer;

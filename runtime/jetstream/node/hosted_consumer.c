@@ -8,6 +8,7 @@
 #include "jetstream/node/node_i.h"
 #include "store/format/bytes.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@
 #define WAITING_BYTES ((size_t)256 << 20)
 
 /* Both forms of ack and flow control subjects are heard, whichever is sent. */
-enum tag { TAG_PULL, TAG_RESET, TAG_ACK, TAG_ACK_V2, TAG_FLOW, TAG_FLOW_V2 };
+enum tag { TAG_PULL, TAG_RESET, TAG_ACK, TAG_ACK_V2, TAG_FLOW, TAG_FLOW_V2, TAG_DEAD_LETTER };
 
 static int64_t now_of(const struct hosted_consumer *c)
 {
@@ -74,6 +75,48 @@ static void advise(void *ctx, slice subject, slice json)
     struct hosted_consumer *c = ctx;
     const struct js_outgoing out = {.to = subject, .data = json};
     js_shard_send(c->stream->shard, c->stream->account, &out);
+}
+
+/* The replies to dead letters come to _INBOX.<random>.<sequence>. Only consumers that send one subscribe. */
+static bool open_inbox(struct hosted_consumer *c)
+{
+    char subject[48];
+    uint64_t id[2];
+    if (c->subs[TAG_DEAD_LETTER] != NULL)
+        return true;
+    env_random(c->stream->shard->loop->env, id, sizeof id);
+    snprintf(subject, sizeof subject, "_INBOX.%016" PRIx64 "%016" PRIx64 ".*", id[0], id[1]);
+    c->subs[TAG_DEAD_LETTER] =
+        letterbox_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, TAG_DEAD_LETTER);
+    return c->subs[TAG_DEAD_LETTER] != NULL;
+}
+
+static uint64_t sequence_in(slice inbox)
+{
+    uint64_t seq = 0;
+    for (size_t i = 0; i < inbox.len; i++)
+        seq = inbox.ptr[i] >= '0' && inbox.ptr[i] <= '9' ? seq * 10 + (uint64_t)(inbox.ptr[i] - '0') : 0;
+    return seq;
+}
+
+/* The account's mappings apply, as they would if the consumer's creator published the copy. */
+static enum consumer_verdict dead_letter(void *ctx, const struct consumer_message *m)
+{
+    struct hosted_consumer *c = ctx;
+    struct hosted_stream *h = c->stream;
+    char reply[80];
+    if (!open_inbox(c))
+        return CONSUMER_NOT_NOW;
+    slice inbox = sub_subject(c->subs[TAG_DEAD_LETTER]);
+    snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
+    const struct js_outgoing out = {
+        .to = delivery_map_subject(h->shard->delivery, account_share(h->account), m->to),
+        .reply = slice_str(reply),
+        .hdr = m->hdr,
+        .data = m->data,
+        .after = h->account};
+    return out.to.len > 0 && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES ? CONSUMER_TAKEN
+                                                                                       : CONSUMER_NOBODY;
 }
 
 static void settled(void *ctx, uint64_t seq)
@@ -196,7 +239,8 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .inactive = inactive,
                                           .random = random_bytes,
                                           .postpone = postpone,
-                                          .log = log_line};
+                                          .log = log_line,
+                                          .dead_letter = dead_letter};
 
 /* ---- what comes in ---- */
 
@@ -278,6 +322,8 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
         reset(c, &r, now);
     else if (l->tag == TAG_ACK || l->tag == TAG_ACK_V2)
         consumer_ack(c->engine, &r, now);
+    else if (l->tag == TAG_DEAD_LETTER)
+        consumer_dead_letter_reply(c->engine, sequence_in(l->subject), &r, now);
     else
         consumer_flow(c->engine, &r, now);
     return true;

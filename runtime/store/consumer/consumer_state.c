@@ -19,6 +19,28 @@ bool consumer_state_copy(struct consumer_state *to, const struct consumer_state 
     return false;
 }
 
+void consumer_state_recount(struct consumer_state *s)
+{
+    s->waiting = 0;
+    for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL;
+         e = seqmap_after(&s->pending, e->key))
+        s->waiting += e->b == CONSUMER_WAITING;
+}
+
+static void set_time(struct consumer_state *s, struct seqmap_entry *e, int64_t ts)
+{
+    s->waiting -= e->b == CONSUMER_WAITING;
+    s->waiting += ts == CONSUMER_WAITING;
+    e->b = ts;
+}
+
+static void remove_pending(struct consumer_state *s, uint64_t sseq)
+{
+    const struct seqmap_entry *e = s->waiting > 0 ? seqmap_get(&s->pending, sseq) : NULL;
+    s->waiting -= e != NULL && e->b == CONSUMER_WAITING;
+    seqmap_remove(&s->pending, sseq);
+}
+
 static void raise_to(uint64_t *value, uint64_t to)
 {
     if (*value < to)
@@ -34,7 +56,7 @@ static enum store_rc count_redelivery(struct consumer_state *s, const struct con
         return STORE_NO_MEMORY;
     raise_to(&r->a, d->count - 1);
     if (p->max_deliver > 0 && d->count > p->max_deliver)
-        seqmap_remove(&s->pending, d->sseq);
+        remove_pending(s, d->sseq);
     return STORE_OK;
 }
 
@@ -58,7 +80,7 @@ static enum store_rc revive(struct consumer_state *s, const struct consumer_deli
     if (e == NULL)
         return STORE_NO_MEMORY;
     e->a = dseq;
-    e->b = d->ts;
+    set_time(s, e, d->ts);
     if (s->floor.stream >= d->sseq)
         s->floor.stream = d->sseq - 1;
     return STORE_OK;
@@ -80,13 +102,17 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
             move_both(s, d);
         return STORE_OK;
     }
+    if (d->ts == CONSUMER_DROPPED) {
+        consumer_state_forget(s, d->sseq);
+        return STORE_OK;
+    }
     struct seqmap_entry *e = seqmap_get(&s->pending, d->sseq);
     if (e == NULL && d->dseq <= s->floor.consumer)
         return STORE_OK;
     if (d->sseq <= s->delivered.stream) {
         /* A redelivery keeps the consumer sequence of the first delivery. */
         if (e != NULL)
-            e->b = d->ts;
+            set_time(s, e, d->ts);
         else if (is_revival(s, d) && revive(s, d) != STORE_OK)
             return STORE_NO_MEMORY;
     } else {
@@ -94,9 +120,11 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
         if (e == NULL)
             return STORE_NO_MEMORY;
         e->a = d->dseq;
-        e->b = d->ts;
+        set_time(s, e, d->ts);
     }
-    raise_to(&s->delivered.consumer, d->dseq);
+    /* A waiting message only borrows the next consumer sequence, which keeps the floor below its delivery. */
+    if (d->ts != CONSUMER_WAITING)
+        raise_to(&s->delivered.consumer, d->dseq);
     raise_to(&s->delivered.stream, d->sseq);
     return d->count > 1 ? count_redelivery(s, p, d) : STORE_OK;
 }
@@ -118,7 +146,7 @@ void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
     const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
     bool holds_floor = lowest != NULL && lowest->key == sseq;
     seqmap_remove(&s->redelivered, sseq);
-    seqmap_remove(&s->pending, sseq);
+    remove_pending(s, sseq);
     if (holds_floor)
         consumer_state_raise_floor(s);
 }
@@ -146,6 +174,8 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
     s->floor.stream = sseq;
     seqmap_remove_upto(&s->pending, sseq);
     seqmap_remove_upto(&s->redelivered, sseq);
+    if (s->waiting > 0)
+        consumer_state_recount(s);
     return STORE_OK;
 }
 
@@ -175,6 +205,7 @@ void consumer_state_reset(struct consumer_state *s, uint64_t start)
     seqmap_free(&s->redelivered);
     s->floor = s->delivered = (struct consumer_position){0, start};
     s->delivered_at = s->acked_at = 0;
+    s->waiting = 0;
 }
 
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
@@ -202,10 +233,12 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         seqmap_free(&s->pending);
         seqmap_remove_above(&s->redelivered, last);
         s->floor = s->delivered = at;
+        s->waiting = 0;
         return true;
     }
     seqmap_remove_above(&s->pending, last);
     seqmap_remove_above(&s->redelivered, last);
+    consumer_state_recount(s);
     uint64_t delivered = s->floor.stream;
     for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL;
          e = seqmap_after(&s->pending, e->key))

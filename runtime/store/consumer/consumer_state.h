@@ -18,11 +18,26 @@ struct consumer_position {
     uint64_t stream;   /* stream sequence */
 };
 
+/* Marks that a pending message carries in place of its delivery time. They are whole seconds of the year
+ * 1874, so every format of the state holds them, and a server that does not know them finds the message
+ * overdue. */
+#define CONSUMER_WAITING    INT64_C(-3000000000000000000) /* not delivered yet: it waits for its key */
+#define CONSUMER_EXHAUSTED  INT64_C(-3000000001000000000) /* these two wait for their dead letters */
+#define CONSUMER_TERMINATED INT64_C(-3000000002000000000)
+#define CONSUMER_DROPPED    INT64_C(-3000000003000000000) /* in a delivery only: it leaves unsettled */
+#define CONSUMER_TIME_MIN   INT64_C(-2000000000000000000) /* no delivery time lies below this */
+
+static inline bool consumer_is_mark(int64_t ts)
+{
+    return ts == CONSUMER_WAITING || ts == CONSUMER_EXHAUSTED || ts == CONSUMER_TERMINATED;
+}
+
 struct consumer_state {
     struct consumer_position delivered;
     struct consumer_position floor;
     struct seqmap
-        pending; /* stream sequence -> a: consumer sequence of the first delivery, b: its time in ns */
+        pending;      /* stream sequence -> a: consumer sequence of the first delivery, b: its time in ns */
+    uint64_t waiting; /* pending messages with the mark CONSUMER_WAITING */
     /* Stream sequence -> a: deliveries - 1 while the message is pending. A message that is here and not
      * pending is exhausted: it reached max_deliver, and `a` is the number of its deliveries. */
     struct seqmap redelivered;
@@ -47,6 +62,13 @@ struct consumer_delivery {
 };
 
 void consumer_state_free(struct consumer_state *); /* leaves the state of a new consumer */
+/* Sets `waiting` after `pending` was filled or cut from outside. */
+void consumer_state_recount(struct consumer_state *);
+/* num_ack_pending: the pending messages that were delivered. */
+static inline uint64_t consumer_state_unacked(const struct consumer_state *s)
+{
+    return s->pending.count - s->waiting;
+}
 bool consumer_state_copy(struct consumer_state *to, const struct consumer_state *from);
 
 enum store_rc consumer_state_delivered(struct consumer_state *, const struct consumer_policy *,

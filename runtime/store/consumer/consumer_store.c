@@ -394,7 +394,7 @@ void consumer_store_shift_times(struct consumer_store *c, int64_t step)
 {
     const struct seqmap *pending = &c->state.pending;
     for (struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL; e = seqmap_after(pending, e->key))
-        e->b = wrap_add(e->b, step);
+        e->b = consumer_is_mark(e->b) ? e->b : wrap_add(e->b, step);
     c->dirty |= pending->count > 0;
 }
 
@@ -410,6 +410,7 @@ enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_st
     consumer_state_free(&c->state);
     c->state = *s;
     *s = (struct consumer_state){0};
+    consumer_state_recount(&c->state);
     c->loaded = c->dirty = true;
     return force ? write_state(c, now) : STORE_OK;
 }

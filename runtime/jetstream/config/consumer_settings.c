@@ -1,0 +1,179 @@
+#include "jetstream/config/consumer_settings.h"
+
+#include <midge/quote.h>
+#include <midge/subject.h>
+
+#define PREFIX SLICE_LIT("midge.")
+
+/* Each reader returns NULL, or what the value must be. After a failure it has changed nothing. */
+
+static bool read_number(slice text, uint32_t most, uint32_t *out)
+{
+    uint32_t value = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < '0' || text.ptr[i] > '9' || value > most)
+            return false;
+        value = value * 10 + (uint32_t)(text.ptr[i] - '0');
+    }
+    if (value < 1 || value > most)
+        return false;
+    *out = value;
+    return true;
+}
+
+static const char *read_tokens(slice list, struct consumer_settings *s)
+{
+    uint64_t tokens = 0;
+    for (size_t from = 0, end = 0; end <= list.len; end++) {
+        uint32_t n;
+        if (end < list.len && list.ptr[end] != ',')
+            continue;
+        if (!read_number(slice_from(slice_first(list, end), from), CONSUMER_KEY_TOKENS, &n) ||
+            (tokens >> (n - 1) & 1) != 0)
+            return "must list different token numbers from 1 to 64, as in \"token:2,3\"";
+        tokens |= UINT64_C(1) << (n - 1);
+        from = end + 1;
+    }
+    s->order_by = ORDER_BY_TOKENS;
+    s->tokens = tokens;
+    return NULL;
+}
+
+static const char *read_header(slice name, struct consumer_settings *s)
+{
+    bool good = name.len > 0 && name.len <= CONSUMER_SETTING_TEXT_MAX;
+    for (size_t i = 0; good && i < name.len; i++)
+        good = name.ptr[i] > ' ' && name.ptr[i] < 0x7f && name.ptr[i] != ':';
+    if (!good)
+        return "must name a header in visible ASCII without a colon, as in \"header:Customer\"";
+    s->order_by = ORDER_BY_HEADER;
+    s->header = name;
+    return NULL;
+}
+
+static const char *read_order_by(slice value, struct consumer_settings *s)
+{
+    const slice token = SLICE_LIT("token:"), header = SLICE_LIT("header:");
+    if (slice_starts(value, token))
+        return read_tokens(slice_from(value, token.len), s);
+    if (slice_starts(value, header))
+        return read_header(slice_from(value, header.len), s);
+    if (!slice_eq_str(value, "subject"))
+        return "must be \"subject\", \"token:N,...\" or \"header:NAME\"";
+    s->order_by = ORDER_BY_SUBJECT;
+    return NULL;
+}
+
+static const char *read_count(slice value, uint32_t *out)
+{
+    return read_number(value, CONSUMER_SETTING_MAX, out) ? NULL : "must be a number from 1 to 1000000";
+}
+
+static const char *read_per_key(slice value, struct consumer_settings *s)
+{
+    return read_count(value, &s->per_key);
+}
+
+static const char *read_look_ahead(slice value, struct consumer_settings *s)
+{
+    return read_count(value, &s->look_ahead);
+}
+
+static const char *read_dead_letter(slice subject, struct consumer_settings *s)
+{
+    /* The servers act on messages under these prefixes, and would act on a copy as on their own request. */
+    static const char *const reserved[] = {"$JS.", "$JSC.", "$SYS.", "$NRG.", "$MQTT.",
+                                           "$GR.", "_GR_.", "_R_.",  "$LDS."};
+    bool good = subject.len <= CONSUMER_SETTING_TEXT_MAX && codec_subject_is_valid(subject) &&
+                !codec_subject_has_wildcard(subject);
+    for (size_t i = 0; good && i < subject.len; i++)
+        good = subject.ptr[i] > ' ' && subject.ptr[i] != 0x7f;
+    if (!good)
+        return "must be a subject without wildcards, of at most 1024 bytes";
+    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+        if (slice_starts(subject, slice_str(reserved[i])))
+            return "must not be a subject that the server reserves";
+    }
+    s->dead_letter = subject;
+    return NULL;
+}
+
+static const struct setting {
+    const char *key;
+    const char *(*read)(slice value, struct consumer_settings *);
+    bool needs_order;
+} settings[] = {
+    {"midge.order_by", read_order_by, false},
+    {"midge.max_pending_per_key", read_per_key, true},
+    {"midge.look_ahead", read_look_ahead, true},
+    {"midge.dead_letter", read_dead_letter, false},
+};
+
+static const struct setting *find_setting(slice key)
+{
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        if (slice_eq_str(key, settings[i].key))
+            return &settings[i];
+    }
+    return NULL;
+}
+
+static bool refuse(struct js_failure *f, const struct codec_json_pair *p, const char *why)
+{
+    char text[JS_FAILURE_TEXT * 3 / 4];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    codec_quote(&out, slice_first(p->key, 64));
+    codec_out_put(&out, SLICE_LIT(": "));
+    codec_quote(&out, slice_first(p->value, 128));
+    return js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY, "consumer metadata %.*s %s",
+                        codec_out_ok(&out) ? (int)out.len : 0, text, why);
+}
+
+bool consumer_settings_read(const struct consumer_config *c, struct consumer_settings *out,
+                            struct js_failure *f)
+{
+    const struct codec_json_pair *needs_order = NULL;
+    bool ok = true;
+    *out = (struct consumer_settings){.per_key = 1, .look_ahead = CONSUMER_LOOK_AHEAD};
+    for (size_t i = 0; i < c->metadata.count; i++) {
+        const struct codec_json_pair *p = &c->metadata.items[i];
+        if (!slice_starts(p->key, PREFIX))
+            continue;
+        const struct setting *s = find_setting(p->key);
+        /* With any other policy one ack would settle messages that were never delivered or copied. */
+        const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
+                                      "midge.look_ahead and midge.dead_letter"
+                          : c->ack_policy != CONSUMER_ACK_EXPLICIT ? "requires the ack policy explicit"
+                                                                   : s->read(p->value, out);
+        if (why != NULL && ok)
+            ok = refuse(f, p, why);
+        if (s != NULL && s->needs_order)
+            needs_order = p;
+    }
+    if (ok && needs_order != NULL && out->order_by == ORDER_BY_NOTHING)
+        ok = refuse(f, needs_order, "requires midge.order_by");
+    return ok;
+}
+
+struct consumer_settings consumer_settings_of(const struct consumer_config *c)
+{
+    struct consumer_settings s;
+    struct js_failure ignored;
+    (void)consumer_settings_read(c, &s, &ignored);
+    return s;
+}
+
+bool consumer_settings_named(const struct consumer_config *c)
+{
+    for (size_t i = 0; i < c->metadata.count; i++) {
+        if (slice_starts(c->metadata.items[i].key, PREFIX))
+            return true;
+    }
+    return false;
+}
+
+bool consumer_needs_midge(const struct consumer_config *c)
+{
+    const struct consumer_settings s = consumer_settings_of(c);
+    return s.order_by != ORDER_BY_NOTHING || s.dead_letter.len > 0;
+}

@@ -1,0 +1,137 @@
+#include "jetstream/consumer/key_index.h"
+
+struct key {
+    struct table_link link; /* first; its hash is the key */
+    uint64_t first, last;   /* of its waiting messages; 0: there are none */
+    size_t place;           /* in the heap, while it is ready */
+    uint32_t out;
+};
+
+static bool key_before(struct key *const *a, struct key *const *b)
+{
+    return (*a)->first < (*b)->first;
+}
+
+static void key_placed(struct key **k, size_t place)
+{
+    (*k)->place = place;
+}
+
+HEAP_FUNCTIONS(ready_keys, key_before, key_placed)
+
+void key_index_free(struct key_index *x)
+{
+    table_free_items(&x->keys);
+    ready_keys_free(&x->ready);
+    seqmap_free(&x->messages);
+    seqmap_free(&x->waiting);
+}
+
+static struct key *find(const struct key_index *x, uint64_t key)
+{
+    return (struct key *)table_first(&x->keys, key);
+}
+
+bool key_index_is_free(const struct key_index *x, uint64_t key)
+{
+    const struct key *k = find(x, key);
+    return k == NULL || (k->first == 0 && k->out < x->limit);
+}
+
+uint64_t key_index_first_ready(const struct key_index *x)
+{
+    struct key *const *top = ready_keys_first(&x->ready);
+    return top == NULL ? 0 : (*top)->first;
+}
+
+/* A key changes only between begin_change and end_change, which keep the heap and `blocked` true. */
+static void begin_change(struct key_index *x, const struct key *k)
+{
+    if (k->first != 0 && k->out < x->limit)
+        ready_keys_remove(&x->ready, k->place);
+    else if (k->first != 0)
+        x->blocked--;
+}
+
+static bool end_change(struct key_index *x, struct key *k)
+{
+    if (k->first != 0 && k->out < x->limit)
+        return ready_keys_push(&x->ready, k);
+    if (k->first != 0) {
+        x->blocked++;
+    } else if (k->out == 0) {
+        table_remove(&x->keys, &k->link);
+        free(k);
+        ready_keys_shrink(&x->ready);
+    }
+    return true;
+}
+
+static bool link_waiting(struct key_index *x, struct key *k, uint64_t seq)
+{
+    assert(seq > k->last);
+    struct seqmap_entry *e = seqmap_put(&x->waiting, seq);
+    if (e == NULL)
+        return false;
+    e->a = k->last;
+    if (k->last != 0)
+        seqmap_get(&x->waiting, k->last)->b = (int64_t)seq;
+    else
+        k->first = seq;
+    k->last = seq;
+    return true;
+}
+
+/* Returns false if the message was not waiting. */
+static bool unlink_waiting(struct key_index *x, struct key *k, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&x->waiting, seq);
+    if (e == NULL)
+        return false;
+    uint64_t before = e->a, after = (uint64_t)e->b;
+    seqmap_remove(&x->waiting, seq);
+    if (before != 0)
+        seqmap_get(&x->waiting, before)->b = (int64_t)after;
+    else
+        k->first = after;
+    if (after != 0)
+        seqmap_get(&x->waiting, after)->a = before;
+    else
+        k->last = before;
+    return true;
+}
+
+bool key_index_add(struct key_index *x, uint64_t key, uint64_t seq, bool waits)
+{
+    struct key *k = find(x, key);
+    if (k == NULL && (k = calloc(1, sizeof *k)) != NULL)
+        table_add(&x->keys, &k->link, key);
+    struct seqmap_entry *e = k == NULL ? NULL : seqmap_put(&x->messages, seq);
+    if (e == NULL)
+        return false;
+    e->a = key;
+    begin_change(x, k);
+    k->out += !waits;
+    return (!waits || link_waiting(x, k, seq)) && end_change(x, k);
+}
+
+bool key_index_deliver(struct key_index *x, uint64_t seq)
+{
+    struct key *k = find(x, seqmap_get(&x->messages, seq)->a);
+    assert(k->first == seq);
+    begin_change(x, k);
+    k->out += unlink_waiting(x, k, seq);
+    return end_change(x, k);
+}
+
+bool key_index_remove(struct key_index *x, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&x->messages, seq);
+    if (e == NULL)
+        return true;
+    struct key *k = find(x, e->a);
+    seqmap_remove(&x->messages, seq);
+    begin_change(x, k);
+    k->out -= !unlink_waiting(x, k, seq);
+    return end_change(x, k);
+}

@@ -1,0 +1,46 @@
+/* key_index.h: the pending messages of a consumer that orders by key, grouped by their keys.
+ *
+ * A message is *out* (delivered, and not settled) or *waiting*. A key is *ready* when it has a waiting
+ * message and fewer than `limit` out, and *blocked* when it has a waiting message and is not ready. Keys are
+ * 64-bit hashes. A key exists while it has a message, so memory follows the number of pending messages: about
+ * 50 bytes for each, and 80 for each key. Every operation takes logarithmic time.
+ *
+ * One owner thread. Zeroed memory with a `limit` is an empty index. A call that returns false has run out of
+ * memory, and the index may then only be freed. */
+#ifndef JETSTREAM_KEY_INDEX_H
+#define JETSTREAM_KEY_INDEX_H
+
+#include "base/heap.h"
+#include "base/table.h"
+#include "store/consumer/seqmap.h"
+
+HEAP_STRUCT(ready_keys, struct key *);
+
+struct key_index {
+    uint32_t limit;
+    size_t blocked; /* keys */
+    struct table keys;
+    struct ready_keys ready; /* by the sequence of their first waiting message */
+    struct seqmap messages;  /* sequence -> a: its key */
+    struct seqmap waiting;   /* sequence -> a, b: the waiting messages of its key before and after it, or 0 */
+};
+
+void key_index_free(struct key_index *);
+
+static inline size_t key_index_count(const struct key_index *x)
+{
+    return x->keys.count;
+}
+/* Returns whether a new message of this key may go out at once. */
+bool key_index_is_free(const struct key_index *, uint64_t key);
+/* Returns the lowest waiting message that may go out, or 0. */
+uint64_t key_index_first_ready(const struct key_index *);
+
+/* The sequence must be above those of the key's waiting messages. */
+bool key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
+/* A waiting message goes out. */
+bool key_index_deliver(struct key_index *, uint64_t seq);
+/* A message is settled or gone, whether it was out or waiting. An unknown one is ignored. */
+bool key_index_remove(struct key_index *, uint64_t seq);
+
+#endif

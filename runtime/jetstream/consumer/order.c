@@ -1,0 +1,228 @@
+/* Ordering by key (docs/ordering.md).
+ *
+ * The consumer reads its stream in order. A message whose key is not free is *parked*: it becomes pending
+ * with the mark CONSUMER_WAITING in place of a delivery time, and the consumer reads on. So the floor,
+ * retention, backups and replicas treat it like any pending message, and that mark is all that is stored.
+ *
+ * Keys are not stored. The leader builds a key_index by reading every pending message, in steps, whenever
+ * c->order is NULL. It delivers nothing new until that is done, and a lack of memory only drops the index. */
+#include "jetstream/consumer/consumer_i.h"
+
+#include "base/hash.h"
+#include "jetstream/consumer/key_index.h"
+
+#include <midge/headers.h>
+
+struct order {
+    struct key_index index;
+    uint64_t seed;
+    uint64_t read_through; /* the index has the pending messages up to this sequence */
+    bool complete;
+    bool stalled; /* the store cannot give the next pending message for now */
+    bool full;    /* the next message would have to wait, and look_ahead messages do */
+};
+
+/* ---- keys ---- */
+
+static uint64_t hash_tokens(slice subject, uint64_t tokens, uint64_t seed)
+{
+    uint64_t hash = seed;
+    for (; tokens != 0; tokens >>= 1) {
+        const uint8_t *dot = subject.len == 0 ? NULL : memchr(subject.ptr, '.', subject.len);
+        slice token = dot == NULL ? subject : slice_first(subject, (size_t)(dot - subject.ptr));
+        if ((tokens & 1) != 0)
+            hash = hash_bytes(token, hash);
+        subject = slice_from(subject, token.len + 1);
+    }
+    return hash;
+}
+
+/* A missing token or header counts as an empty one. Two keys with the same hash would wait for each other,
+ * and each would still be in order. */
+static uint64_t key_of(const struct consumer *c, const struct store_msg *m)
+{
+    slice value = SLICE_EMPTY;
+    switch (c->settings.order_by) {
+    case ORDER_BY_TOKENS:
+        return hash_tokens(m->subject, c->settings.tokens, c->order->seed);
+    case ORDER_BY_SUBJECT:
+        value = m->subject;
+        break;
+    case ORDER_BY_HEADER:
+        if (!codec_headers_get(m->hdr, c->settings.header, &value))
+            value = SLICE_EMPTY;
+        break;
+    case ORDER_BY_NOTHING:
+        break;
+    }
+    return hash_bytes(value, c->order->seed);
+}
+
+/* ---- the index ---- */
+
+void order_free(struct consumer *c)
+{
+    if (c->order != NULL)
+        key_index_free(&c->order->index);
+    free(c->order);
+    c->order = NULL;
+}
+
+static enum found out_of_memory(struct consumer *c, int64_t now)
+{
+    order_free(c);
+    wait_for_store(c, STORE_NO_MEMORY, now);
+    return FOUND_WAIT;
+}
+
+/* After an update that removed midge.order_by, the messages that still wait share one key without a limit. */
+static bool begin(struct consumer *c)
+{
+    c->order = calloc(1, sizeof *c->order);
+    if (c->order == NULL)
+        return false;
+    c->sink->random(c->ctx, &c->order->seed, sizeof c->order->seed);
+    c->order->index.limit = c->settings.order_by == ORDER_BY_NOTHING ? UINT32_MAX : c->settings.per_key;
+    return true;
+}
+
+/* An update has taken a waiting message out of the filters. An ack would remove it from a work queue. */
+static void drop(struct consumer *c, uint64_t seq, int64_t now)
+{
+    (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, 0, seq, 1, CONSUMER_DROPPED}, now);
+    if (keeps_interest(c))
+        c->sink->settled(c->ctx, 0);
+}
+
+/* Adds one pending message to the index. Returns FOUND when the index is complete. */
+static enum found build(struct consumer *c, int64_t now)
+{
+    struct store_msg m;
+    if (c->order == NULL && !begin(c))
+        return out_of_memory(c, now);
+    struct order *o = c->order;
+    const struct seqmap_entry *e = o->complete ? NULL : seqmap_after(&state_of(c)->pending, o->read_through);
+    o->complete = e == NULL;
+    if (o->complete)
+        return FOUND;
+    uint64_t seq = e->key;
+    bool waits = e->b == CONSUMER_WAITING;
+    enum store_rc rc = load_pending(c, seq, &m, now);
+    if (c->order == NULL) /* forgetting the message has dropped the index */
+        return FOUND_GONE;
+    o->stalled = rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_AGAIN;
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
+        wait_for_pending(c, rc, now);
+        return FOUND_WAIT;
+    }
+    o->read_through = seq;
+    if (rc == STORE_NOT_FOUND)
+        return FOUND_GONE;
+    if (waits && !consumer_matches(c, m.subject))
+        drop(c, seq, now);
+    else if (!key_index_add(&o->index, key_of(c, &m), seq, waits))
+        return out_of_memory(c, now);
+    return FOUND_GONE;
+}
+
+bool order_building(const struct consumer *c)
+{
+    if (c->order == NULL)
+        return is_ordered(c) && state_of(c)->pending.count > 0;
+    return !c->order->complete && !c->order->stalled;
+}
+
+void order_forget(struct consumer *c, uint64_t seq)
+{
+    if (!key_index_remove(&c->order->index, seq) || !is_ordered(c))
+        order_free(c);
+    else
+        c->order->full = false;
+    make_ready(c);
+}
+
+void order_delivered(struct consumer *c, const struct candidate *m)
+{
+    struct key_index *index = &c->order->index;
+    bool kept =
+        m->waited ? key_index_deliver(index, m->msg.seq) : key_index_add(index, m->key, m->msg.seq, false);
+    c->order->full = false;
+    if (!kept || !is_ordered(c))
+        order_free(c);
+}
+
+/* ---- finding the next message ---- */
+
+static enum found park(struct consumer *c, const struct candidate *m, int64_t now)
+{
+    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, 1,
+                                     CONSUMER_WAITING};
+    if (!decide(c, &e, now) || !key_index_add(&c->order->index, m->key, m->msg.seq, true)) {
+        if (seqmap_get(&state_of(c)->pending, m->msg.seq) != NULL)
+            pass(c, m->msg.seq, now);
+        return out_of_memory(c, now);
+    }
+    pass(c, m->msg.seq, now);
+    return FOUND_GONE;
+}
+
+/* Looks at the first message that is not yet pending, and parks it if its key is not free. */
+static enum found read_on(struct consumer *c, struct candidate *m, int64_t now)
+{
+    enum found found = find_unseen(c, m, now);
+    if (c->order == NULL) /* the index ran out of memory on the way */
+        return FOUND_GONE;
+    c->order->full = false;
+    if (found != FOUND)
+        return found;
+    m->key = key_of(c, &m->msg);
+    if (key_index_is_free(&c->order->index, m->key))
+        return FOUND;
+    c->order->full = state_of(c)->waiting >= c->settings.look_ahead;
+    return c->order->full ? FOUND_FULL : park(c, m, now);
+}
+
+enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
+{
+    enum found found = build(c, now);
+    if (found != FOUND)
+        return found;
+    uint64_t seq = key_index_first_ready(&c->order->index);
+    if (seq == 0)
+        return read_on(c, m, now);
+    enum store_rc rc = load_pending(c, seq, &m->msg, now);
+    m->waited = true;
+    if (rc == STORE_OK || rc == STORE_NOT_FOUND)
+        return rc == STORE_OK ? FOUND : FOUND_GONE;
+    wait_for_pending(c, rc, now);
+    return FOUND_WAIT;
+}
+
+void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
+{
+    enum found found = FOUND_GONE;
+    if (!count_on(c))
+        return;
+    count_new(c);
+    for (; budget > 0 && found == FOUND_GONE && is_ordered(c); budget--) {
+        struct candidate m = {.count = 1};
+        found = build(c, now);
+        if (found == FOUND)
+            found = c->settings.order_by == ORDER_BY_NOTHING ? FOUND_NONE : read_on(c, &m, now);
+    }
+    if (found == FOUND_GONE)
+        make_ready(c);
+}
+
+void order_write(struct codec_json_writer *w, const struct consumer *c)
+{
+    const struct order *o = c->order;
+    codec_json_key(w, SLICE_LIT("midge_ordering"));
+    codec_json_object(w);
+    codec_json_put_uint(w, "active_keys", o == NULL ? 0 : key_index_count(&o->index));
+    codec_json_put_uint(w, "blocked_keys", o == NULL ? 0 : o->index.blocked);
+    codec_json_put_uint(w, "waiting_messages", state_of(c)->waiting);
+    codec_json_put_uint(w, "look_ahead", c->settings.look_ahead);
+    codec_json_put_bool(w, "look_ahead_full", o != NULL && o->full);
+    codec_json_object_end(w);
+}
