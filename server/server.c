@@ -5,6 +5,7 @@
 #include "delivery/import_stream.h"
 #include "delivery/letters.h"
 #include "fabric/view.h"
+#include "jetstream/api/screen.h"
 #include "server/advisories.h"
 #include "server/cull.h"
 #include "server/files.h"
@@ -341,6 +342,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_SERVICE_IMPORT] = &import_service_ops;
     s->delivery.ops[DELIVERY_STREAM_IMPORT] = &import_stream_ops;
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
+    s->delivery.screen = js_screen;
     if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))
         return server_fail(err, "out of memory");
     const struct tenants_config config = {.host = h,

@@ -2,6 +2,7 @@
 
 #include "base/time_text.h"
 #include "client/urls.h"
+#include "jetstream/cluster/peers.h"
 #include "server/options.h"
 
 enum { WITH_JETSTREAM = 7 }; /* flags: it has JetStream, and can do what came later */
@@ -25,7 +26,9 @@ void server_info_write(struct server_info *s, struct codec_json_writer *w)
     codec_json_put_string(w, "ver", SLICE_LIT(OPTIONS_VERSION));
     options_put_labels(o, w);
     codec_json_put_bool(w, "jetstream", jetstream);
-    codec_json_put_uint(w, "flags", jetstream ? WITH_JETSTREAM : 0);
+    bool has_peers = cluster.cluster.len > 0 || o->leafnodes.remote_count > 0;
+    codec_json_put_uint(w, "flags",
+                        jetstream ? WITH_JETSTREAM | (has_peers ? JS_PEER_CONSUMER_SETTINGS : 0) : 0);
     codec_json_put_uint(w, "seq", atomic_fetch_add(&s->seq, 1) + 1);
     codec_json_put_string(w, "time", time_text(env_wall_ns(s->host->env), time));
     codec_json_object_end(w);

@@ -218,3 +218,24 @@ enum mapping_result account_mappings_apply(const struct account_mappings *all, s
     }
     return MAPPING_NONE;
 }
+
+bool account_mappings_all(const struct account_mappings *m, slice subject,
+                          bool (*fn)(void *ctx, slice subject), void *ctx)
+{
+    uint8_t texts[2][4096];
+    slice last = SLICE_EMPTY;
+    for (uint64_t percent = 0; m != NULL && percent < 100; percent++) {
+        struct codec_out out = codec_out_on(texts[last.ptr == texts[0]], sizeof texts[0]);
+        enum mapping_result r =
+            account_mappings_apply(m, subject, (((percent << 32) / 100 + 1) << 32) + percent, &out);
+        slice to = r == MAPPING_DONE ? codec_out_slice(&out) : subject;
+        if (!codec_out_ok(&out))
+            return false;
+        if (r == MAPPING_LOST || slice_eq(to, last))
+            continue;
+        if (!fn(ctx, to))
+            return false;
+        last = to;
+    }
+    return m != NULL || fn(ctx, subject);
+}

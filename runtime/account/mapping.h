@@ -51,4 +51,9 @@ enum mapping_result {
 enum mapping_result account_mappings_apply(const struct account_mappings *m, slice subject, uint64_t random,
                                            struct codec_out *out);
 
+/* Returns whether `fn` is true for every destination that the subject may get, or for the subject itself
+ * where it may stay as it is. `m` may be NULL. A destination above 4 KiB gives false. */
+bool account_mappings_all(const struct account_mappings *m, slice subject,
+                          bool (*fn)(void *ctx, slice subject), void *ctx);
+
 #endif

@@ -177,6 +177,22 @@ bool client_admit(struct client *c, struct message *m)
     return is_free(c, m->subject) || may_publish(c, m->subject);
 }
 
+static bool allows(void *c, slice subject)
+{
+    const struct principal *p = &((struct client *)c)->principal;
+    return !is_reserved(c, subject) && permissions_publish(p->perms, NULL, subject);
+}
+
+static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct message *m)
+{
+    const struct delivery_publisher p = {c->principal.perms, allows, c};
+    struct delivery *d = client_delivery(c);
+    uint32_t takers;
+    return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
+               ? takers
+               : delivery_give(d, &c->origin, c->principal.account, m);
+}
+
 /* (The message is made for who wants it: its frame is no burden for those that nobody does.) */
 static __attribute__((noinline)) uint32_t give(struct client *c, const struct codec_client_pub *pub,
                                                slice subject, slice payload, struct body *body)
@@ -188,6 +204,8 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
+    if (delivery_screens(client_delivery(c), subject))
+        return give_screened(c, &m);
     return delivery_give(client_delivery(c), &c->origin, c->principal.account, &m);
 }
 

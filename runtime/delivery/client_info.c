@@ -29,6 +29,7 @@ static const struct codec_json_field fields[] = {
     TEXT(client_id, "client_id"),
     TEXT(nonce, "nonce"),
     TEXT(reply, "reply"),
+    TEXT(checked, "midge_checked"),
 };
 
 const struct codec_json_table client_info_table =

@@ -8,7 +8,8 @@
 #include "base/time_text.h"
 #include <midge/json.h>
 
-#define CLIENT_INFO_HEADER "Nats-Request-Info"
+#define CLIENT_INFO_HEADER  "Nats-Request-Info"
+#define CLIENT_INFO_CHECKED "Midge-Checked" /* a header that delivery_host.screen writes */
 
 struct client_info {
     slice start; /* RFC 3339 */
@@ -22,8 +23,9 @@ struct client_info {
     slice jwt, issuer_key, name_tag;
     struct codec_json_strings tags;
     slice kind, client_type, client_id, nonce, reply;
-    slice permissions;              /* JSON of what it may do, or empty; not among the members */
-    int64_t stays;                  /* ns until its login runs out, 0: it does not; the same */
+    slice checked;     /* CLIENT_INFO_CHECKED of a JetStream request, as it entered this server */
+    slice permissions; /* JSON of what it may do, or empty; not among the members */
+    int64_t stays;     /* ns until its login runs out, 0: it does not; the same */
     char start_text[TIME_TEXT_MAX]; /* where `start` may stand */
 };
 

@@ -151,6 +151,7 @@ struct delivery_frame {
 struct codec_json_writer;
 struct delivery;
 struct msg_trace;
+struct permissions;
 
 /* The functions of one kind. */
 struct delivery_ops {
@@ -176,6 +177,13 @@ extern const struct delivery_ops delivery_service_ops; /* of DELIVERY_SERVICE */
 /* Gateways that get a message though no subscription says so: delivery_collect them. */
 typedef void (*delivery_gateways_fn)(void *ctx, struct delivery *d, struct account *a, slice subject);
 
+/* A client or a leaf connection whose message is screened. */
+struct delivery_publisher {
+    const struct permissions *permissions; /* NULL: it has no restrictions of its own */
+    bool (*allows)(void *ctx, slice subject);
+    void *ctx;
+};
+
 /* What all loops share; set up before they start. */
 struct delivery_host {
     struct env *env;
@@ -189,6 +197,10 @@ struct delivery_host {
     const struct delivery_ops
         *traced_clients;     /* of DELIVERY_CLIENT, for messages that are traced (msg_trace.h) */
     struct imports *imports; /* import.h */
+    /* [any loop] Sees what clients and leaf nodes publish under "$JS.", after mappings. Returns true when it
+     * has published the message itself, with more headers (jetstream/api/screen.h). May be NULL. */
+    bool (*screen)(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
+                   const struct delivery_publisher *, uint32_t *takers);
     /* `"server": {...}`, for what the server tells; may be NULL. */
     void (*put_server)(void *ctx, struct codec_json_writer *w);
     void *put_server_ctx;
@@ -231,6 +243,11 @@ void delivery_host_free(struct delivery_host *h);
 static inline struct delivery *delivery_on(struct delivery_host *h, const struct net_loop *l)
 {
     return &h->per_loop[l->slot];
+}
+
+static inline bool delivery_screens(const struct delivery *d, slice subject)
+{
+    return subject.len > 0 && subject.ptr[0] == '$' && d->host->screen != NULL;
 }
 
 /* [loop, online] Publish into an account; the number of takers (a peer counts as one). Permissions are the

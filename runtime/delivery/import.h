@@ -58,4 +58,8 @@ void imports_end(struct imports *im, struct epoch_reader *r);
 
 extern const struct delivery_ops import_service_ops;
 
+/* Returns the header CLIENT_INFO_CHECKED of a message that comes straight from a client or a leaf connection.
+ * Elsewhere no server has screened it, and the result is empty. */
+slice import_checked(const struct origin *from, const struct message *m);
+
 #endif

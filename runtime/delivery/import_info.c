@@ -2,6 +2,7 @@
  * system services act on it, so a request never crosses an import with a header that its publisher wrote. */
 #include "delivery/import_internal.h"
 
+#include <midge/headers.h>
 #include <string.h>
 
 void import_tell(const struct delivery *d, const struct origin_client *c, bool detailed,
@@ -22,6 +23,13 @@ void import_tell(const struct delivery *d, const struct origin_client *c, bool d
 static bool is_leaf(const struct origin *from)
 {
     return from->from == FROM_LEAF || from->from == FROM_SPOKE;
+}
+
+slice import_checked(const struct origin *from, const struct message *m)
+{
+    slice value;
+    bool direct = !from->imported && (from->from == FROM_CLIENT || is_leaf(from));
+    return direct && codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value) ? value : SLICE_EMPTY;
 }
 
 /* Describes the publisher. A message that the server publishes for a user (a republished copy, a consumer's
@@ -51,6 +59,7 @@ static void gather(const struct delivery *d, const struct origin *from, const st
             slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI"))
             info->reply = m->reply; /* batches that are acknowledged on the way need it */
     }
+    info->checked = im->exporter->account->system ? import_checked(from, m) : SLICE_EMPTY;
     if (before != NULL)
         info->service = im->importer->name;
     if (!shared && (im->exporter->account->system || (known && im->share))) {

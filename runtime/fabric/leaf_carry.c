@@ -109,6 +109,19 @@ static bool is_from_own_cluster(const struct leaf *f, slice via)
     return own;
 }
 
+static bool allows(void *leaf, slice subject)
+{
+    return leaf_rules_from_peer(leaf_rules_of(leaf), subject, SLICE_EMPTY) == LEAF_FINE;
+}
+
+static void publish(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
+{
+    const struct delivery_publisher p = {f->principal.perms, allows, f};
+    uint32_t takers;
+    if (!delivery_screens(d, m->subject) || !d->host->screen(d, from, f->principal.account, m, &p, &takers))
+        delivery_publish(d, from, f->principal.account, m);
+}
+
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -136,7 +149,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0)
-            delivery_publish(d, &from, f->principal.account, &m.message);
+            publish(f, d, &from, &m.message);
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

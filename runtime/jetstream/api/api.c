@@ -1,6 +1,7 @@
 /* The way of a request: in, to its route, over its tasks, out. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
+#include "jetstream/api/screen.h"
 #include "codec/bytes.h"
 #include <assert.h>
 #include <midge/headers.h>
@@ -200,7 +201,7 @@ bool js_api_needs_more(slice hdr)
     slice value;
     int64_t level = 0;
     if (hdr.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Nats-Required-Api-Level"), &value) ||
-        value.len == 0)
+        value.len == 0 || slice_eq_str(value, JS_API_LEVEL_MIDGE))
         return false;
     bool minus = value.ptr[0] == '-', sign = minus || value.ptr[0] == '+';
     if (value.len == sign)

@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "jetstream/api/requester.h"
+#include "jetstream/api/screen.h"
 #include "jetstream/config/fields.h"
 #include "store/format/hash.h"
 #include <midge/headers.h>
@@ -180,7 +181,8 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     char name[JS_NAME_MAX + 1 + NAME8];
     struct consumer_config config = b->config;
     adapt_sourcing(call, s, &config, name);
-    if (!check_identity(call, s, &config) || !settle_name(call, s, &config))
+    if (!js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure) ||
+        !check_identity(call, s, &config) || !settle_name(call, s, &config))
         return META_REFUSED;
     *c = meta_consumer(s, call->consumer);
     if (*c != NULL)

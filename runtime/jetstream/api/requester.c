@@ -31,6 +31,16 @@ bool js_requester_is_client(slice description)
     return client;
 }
 
+void js_requester_checked(slice description, slice account, struct codec_out *out)
+{
+    struct client_info info;
+    void *memory = read_info(description, &info);
+    if (memory != NULL && slice_eq(info.account, account) && info.service.len == 0 &&
+        !slice_eq_str(info.client_type, "mqtt"))
+        codec_out_put(out, info.checked);
+    free(memory);
+}
+
 void js_requester_write_public(struct codec_json_writer *w, slice description)
 {
     struct client_info info;
@@ -39,7 +49,7 @@ void js_requester_write_public(struct codec_json_writer *w, slice description)
         codec_json_null(w);
         return;
     }
-    info.jwt = SLICE_EMPTY;
+    info.jwt = info.checked = SLICE_EMPTY;
     info.alternates = (struct codec_json_strings){0};
     codec_json_write(w, &client_info_table, &info);
     free(memory);

@@ -8,6 +8,9 @@
 
 /* Is the requester a client connection, rather than a server that acts for one of its streams? */
 bool js_requester_is_client(slice description);
+/* Appends the result of the request's screening (screen.h), or nothing unless the requester is a NATS client
+ * or a leaf connection of this account. */
+void js_requester_checked(slice description, slice account, struct codec_out *);
 /* Writes the description for an advisory, which other users read: without the JWT, since a bearer JWT is a
  * credential. Writes null when the description is empty or cannot be read. */
 void js_requester_write_public(struct codec_json_writer *, slice description);

@@ -41,6 +41,26 @@ uint64_t lead_ha_cost(const struct meta_lead *l, slice account, const struct str
     return cost;
 }
 
+bool lead_needs_midge(const struct meta_lead *l, slice account, slice stream)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, account, stream);
+    bool needs = false;
+    for (size_t i = 0; s != NULL && !needs && i < s->consumers.count; i++)
+        needs =
+            consumer_needs_midge(&((const struct asset_consumer *)s->consumers.items[i].value)->now->config);
+    return needs;
+}
+
+bool lead_is_on_midge(const struct placement_scene *s, const struct asset_group *g)
+{
+    struct peer_set ids = {0};
+    peer_set_add_all(&ids, &g->peers);
+    peer_set_add_all(&ids, group_target(g));
+    size_t count = ids.count;
+    placement_keep_midge(s, &ids);
+    return ids.count == count;
+}
+
 size_t lead_ha_of_stream(const struct meta_lead *l, const struct stream_assignment *a,
                          struct asset_count out[PEER_SET_MAX])
 {

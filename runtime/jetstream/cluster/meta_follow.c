@@ -80,6 +80,8 @@ static struct peer_set new_home(const struct follow *w, const struct stand *s)
 {
     struct peer_set home = s->kept, rest = w->target, second = {0};
     const struct codec_json_strings *members = &w->stream->group.desired.members;
+    if (consumer_needs_midge(&s->consumer->config))
+        placement_keep_midge(&w->lead->scene, &rest);
     while (home.count > s->wanted)
         home.count--;
     while (home.count < s->wanted && rest.count > 0) {
@@ -111,6 +113,8 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
     const struct asset_group *old = &s->consumer->group;
     struct peer_set home = new_home(w, s);
     struct group_draft d;
+    if (home.count == 0 && consumer_needs_midge(&a.config))
+        return placement_refuse_settings(f);
     if (!regroup_begin(&d, old))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     bool grows = s->goal->count == 1 && s->kept.count == 1 && home.count > 1;
@@ -164,10 +168,12 @@ bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *st
 
 /* Somebody else of the stream's, who is up if anybody is; empty: there is none. */
 static slice successor(struct placement_scene *scene, const struct stream_assignment *stream,
-                       const struct peer_set *stay, slice peer)
+                       const struct consumer_config *c, const struct peer_set *stay, slice peer)
 {
     struct peer_set all, online = {0}, offline = {0};
     lead_stream_target(stream, &all);
+    if (consumer_needs_midge(c))
+        placement_keep_midge(scene, &all);
     for (size_t i = 0; i < all.count; i++) {
         if (!slice_eq(all.ids[i], peer) && !peer_set_has(stay, all.ids[i]))
             peer_set_add(placement_online(scene, all.ids[i]) ? &online : &offline, all.ids[i]);
@@ -188,7 +194,8 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
     peer_set_add(&gone, peer);
     stay = base;
     peer_set_remove(&stay, peer);
-    slice next = stay.count < base.count ? successor(&l->scene, stream, &stay, peer) : SLICE_EMPTY;
+    slice next =
+        stay.count < base.count ? successor(&l->scene, stream, &c->config, &stay, peer) : SLICE_EMPTY;
     if (next.len > 0)
         peer_set_add(&stay, next);
     int64_t replicas = lead_consumer_replicas(&stream->config, &c->config);

@@ -126,6 +126,7 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const st
     struct placement_wish wish = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
                                   .config = c,
                                   .ha_cost = lead_ha_cost(l, client_info_owner(client), c),
+                                  .needs_midge = lead_needs_midge(l, client_info_owner(client), c->name),
                                   .has = has,
                                   .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
     *d = (struct group_draft){.group = {.store = c->storage}};
@@ -247,6 +248,12 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
     *d = (struct group_draft){
         .group = {.store = c->mem_storage ? STORE_MEMORY : s->config.storage, .cluster = s->group.cluster}};
     places_of_stream(&s->group, &all);
+    if (consumer_needs_midge(c)) {
+        /* While the stream changes its servers, the consumer may have to follow it to any of them. */
+        placement_keep_midge(scene, &all);
+        if (all.count < replicas || (s->group.has_desired && !lead_is_on_midge(scene, &s->group)))
+            return placement_refuse_settings(f);
+    }
     for (size_t i = 0; i < all.count; i++) {
         if (placement_online(scene, all.ids[i]))
             peer_set_add(&online, all.ids[i]);

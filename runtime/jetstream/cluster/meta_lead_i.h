@@ -5,6 +5,7 @@
 
 #include "jetstream/cluster/assignment_draft.h"
 #include "jetstream/cluster/meta_lead.h"
+#include "jetstream/config/consumer_settings.h"
 
 struct meta_lead {
     struct meta_lead_options options;
@@ -44,6 +45,10 @@ void lead_stream_target(const struct stream_assignment *, struct peer_set *);
 int64_t lead_consumer_replicas(const struct stream_config *, const struct consumer_config *);
 /* HA assets that a stream brings to each of its servers: itself, and its consumers with replicas. */
 uint64_t lead_ha_cost(const struct meta_lead *, slice account, const struct stream_config *);
+/* Returns whether the stream has a consumer that only midge can run. */
+bool lead_needs_midge(const struct meta_lead *, slice account, slice stream);
+/* Returns whether midge runs on all servers that the group has or is to have. */
+bool lead_is_on_midge(const struct placement_scene *, const struct asset_group *);
 /* The servers on which a consumer counts as HA asset. */
 void lead_ha_peers(const struct stream_assignment *, const struct consumer_assignment *, struct peer_set *);
 /* What each of the stream's servers has of it, counted so; their number. */

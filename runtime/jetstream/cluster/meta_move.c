@@ -70,13 +70,14 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     peer_set_add_all(&stay, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
     peer_set_remove(&stay, leaving);
-    struct placement_wish wish = {.replicas = config.num_replicas < 1 ? 1 : (size_t)config.num_replicas,
-                                  .cluster =
-                                      a->group.has_desired ? a->group.desired.cluster : a->group.cluster,
-                                  .config = &config,
-                                  .keep = &stay,
-                                  .avoid = &avoid,
-                                  .ha_cost = lead_ha_cost(l, client_info_owner(&a->client), &config)};
+    struct placement_wish wish = {
+        .replicas = config.num_replicas < 1 ? 1 : (size_t)config.num_replicas,
+        .cluster = a->group.has_desired ? a->group.desired.cluster : a->group.cluster,
+        .config = &config,
+        .keep = &stay,
+        .avoid = &avoid,
+        .ha_cost = lead_ha_cost(l, client_info_owner(&a->client), &config),
+        .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), config.name)};
     bool found = find_place(l, &wish, out, &why);
     *cluster = wish.cluster;
     if (!found)

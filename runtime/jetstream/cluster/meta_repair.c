@@ -33,12 +33,14 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
     for (size_t i = 0; i < excluded->count; i++)
         peer_set_add(&avoid, excluded->ids[i]);
     for (size_t n = most;; n--) {
-        const struct placement_wish wish = {.replicas = n,
-                                            .cluster = cluster,
-                                            .config = &a->config,
-                                            .keep = stay,
-                                            .avoid = &avoid,
-                                            .only = w->only};
+        const struct placement_wish wish = {
+            .replicas = n,
+            .cluster = cluster,
+            .config = &a->config,
+            .keep = stay,
+            .avoid = &avoid,
+            .only = w->only,
+            .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
         if (placement_choose(&l->scene, &wish, out, &why))
             return true;
         if (n <= stay->count + 1)

@@ -99,11 +99,13 @@ static bool scale_up(struct change *c, const struct peer_set *now)
     g->cluster = cluster;
     if (c->old->config.num_replicas <= 1 && lead_exceeds_ha(&c->lead->scene, now, cost))
         return js_fail(c->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    const struct placement_wish wish = {.replicas = (size_t)c->next->num_replicas,
-                                        .cluster = cluster,
-                                        .config = c->next,
-                                        .keep = now,
-                                        .ha_cost = cost};
+    const struct placement_wish wish = {
+        .replicas = (size_t)c->next->num_replicas,
+        .cluster = cluster,
+        .config = c->next,
+        .keep = now,
+        .ha_cost = cost,
+        .needs_midge = lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name)};
     if (!placement_choose(&c->lead->scene, &wish, &peers, &why))
         return placement_refuse(&why, c->next, c->failure);
     if (c->old->group.peers.count == 1 && !c->old->group.has_desired) /* it had no group until now */
@@ -192,6 +194,10 @@ static bool reshape(struct change *c)
     bool retains = c->next->retention != c->old->config.retention;
     if (!check_way(c, moves, scales || retains))
         return false;
+    /* Its consumers could end up on any of its present servers. */
+    if ((scales || retains) && !lead_is_on_midge(&c->lead->scene, &c->old->group) &&
+        lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name))
+        return placement_refuse_settings(c->failure);
     if (g->has_desired)
         g->desired.cancel_move = false;
     else
@@ -239,6 +245,10 @@ static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s
     peer_set_add_all(&stream, &s->group.peers);
     if (stream.count < replicas)
         return js_fail(f, JS_ERR_CONSUMER_REPLICAS_EXCEEDS_STREAM);
+    if (consumer_needs_midge(&a->config))
+        placement_keep_midge(&l->scene, &stream);
+    if (stream.count < replicas)
+        return placement_refuse_settings(f);
     while (peers.count < replicas && stream.count > 0) {
         slice id = stream.ids[placement_chance(&l->scene, stream.count)];
         peer_set_remove(&stream, id);
@@ -267,6 +277,10 @@ bool lead_change_consumer(struct meta_lead *l, const struct stream_assignment *s
     struct group_draft d;
     if (lead_is_offline(&l->scene, &old->group))
         return js_fail(f, JS_ERR_CONSUMER_OFFLINE);
+    if (consumer_needs_midge(&a->config) && !consumer_needs_midge(&old->config) &&
+        (!lead_is_on_midge(&l->scene, &old->group) ||
+         (s->group.has_desired && !lead_is_on_midge(&l->scene, &s->group))))
+        return placement_refuse_settings(f);
     if (!regroup_begin(&d, &old->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     if (!d.group.has_desired)

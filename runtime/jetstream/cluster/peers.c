@@ -243,7 +243,8 @@ static bool add_self(struct peer_book *b)
                                .domain = o->domain,
                                .online = true,
                                .jetstream = true,
-                               .account_nrg = true};
+                               .account_nrg = true,
+                               .consumer_settings = true};
     k->heard = env_mono_ns(o->env);
     return true;
 }

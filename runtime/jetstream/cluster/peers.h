@@ -12,6 +12,9 @@
 /* The id of the server with this name: eight characters of its hash. */
 raft_id js_peer_id(slice server_name);
 
+/* A bit of the `flags` that a clustered server announces, far above the Go server's. */
+#define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
+
 struct js_peer {
     raft_id id;
     slice name, cluster, domain, version;
@@ -22,6 +25,7 @@ struct js_peer {
     bool jetstream;  /* it runs JetStream */
     bool selectable; /* ... and has told its limits: streams may be placed on it */
     bool binary_snapshots, account_nrg;
+    bool consumer_settings; /* it knows ordering by key and dead letters */
     /* Bytes. Of its configuration: */
     int64_t max_memory, max_storage;
     /* In use, and promised to streams with max_bytes: */

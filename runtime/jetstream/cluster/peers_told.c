@@ -134,6 +134,7 @@ void told_peer_show(const struct told_peer *p, struct js_peer *out)
         .selectable = told,
         .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
+        .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
         .max_memory = js->config.max_memory,
         .max_storage = js->config.max_storage,
         .memory = js->stats.memory,

@@ -62,6 +62,20 @@ bool placement_online(const struct placement_scene *s, slice id)
     return m != NULL && m->peer != NULL && m->peer->online;
 }
 
+bool placement_knows_settings(const struct placement_scene *s, slice id)
+{
+    const struct placement_member *m = placement_member(s, id);
+    return m != NULL && m->peer != NULL && m->peer->consumer_settings;
+}
+
+void placement_keep_midge(const struct placement_scene *s, struct peer_set *ids)
+{
+    for (size_t i = ids->count; i-- > 0;) {
+        if (!placement_knows_settings(s, ids->ids[i]))
+            peer_set_remove(ids, ids->ids[i]);
+    }
+}
+
 size_t placement_chance(struct placement_scene *s, size_t n)
 {
     s->seed = s->seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
@@ -176,6 +190,10 @@ static bool will_do(const struct placement_scene *s, const struct placement_wish
         return false;
     if (has_tag(p, SLICE_LIT("!jetstream"))) {
         why->exclude_tag = true;
+        return false;
+    }
+    if (w->needs_midge && !p->consumer_settings) {
+        why->not_midge = true;
         return false;
     }
     if (!check_tags(p, w->config, why))
@@ -326,9 +344,13 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
         bool is;
         const char *text;
     } reasons[] = {
-        {r->offline, ", peer offline"},         {r->exclude_tag, ", exclude tag set"},
-        {r->storage, ", insufficient storage"}, {r->unique_tag, ", server tag not unique"},
-        {r->other, ", miscellaneous issue"},    {r->no_cluster, ", jetstream not enabled in cluster"},
+        {r->offline, ", peer offline"},
+        {r->exclude_tag, ", exclude tag set"},
+        {r->storage, ", insufficient storage"},
+        {r->unique_tag, ", server tag not unique"},
+        {r->other, ", miscellaneous issue"},
+        {r->no_cluster, ", jetstream not enabled in cluster"},
+        {r->not_midge, ", a server would ignore the midge.* settings of a consumer"},
     };
     char text[JS_FAILURE_TEXT];
     struct codec_out out = codec_out_on(text, sizeof(text));
@@ -341,4 +363,9 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
     put_tags(&out, ", tags excluded [", r->excluded, c);
     size_t len = codec_out_ok(&out) ? out.len : sizeof(text) - 1;
     return js_fail_text(f, JS_ERR_CLUSTER_NO_PEERS, "%.*s", (int)len, text);
+}
+
+bool placement_refuse_settings(struct js_failure *f)
+{
+    return placement_refuse(&(struct placement_refusal){.not_midge = true}, NULL, f);
 }

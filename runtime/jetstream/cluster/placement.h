@@ -52,6 +52,10 @@ static inline slice placement_id(const struct placement_member *m)
 const struct placement_member *placement_member(const struct placement_scene *, slice id); /* NULL: none */
 /* Is it up, as far as we know? */
 bool placement_online(const struct placement_scene *, slice id);
+/* Is it known to run consumers with midge.* settings? */
+bool placement_knows_settings(const struct placement_scene *, slice id);
+/* Removes the servers that are not. */
+void placement_keep_midge(const struct placement_scene *, struct peer_set *);
 /* A number below n. */
 size_t placement_chance(struct placement_scene *, size_t n);
 
@@ -70,11 +74,12 @@ struct placement_wish {
     uint64_t ha_cost;              /* HA assets that each new server gets; 0: their limit does not matter */
     const struct asset_count *has; /* ... of which it has some already */
     size_t has_count;
+    bool needs_midge; /* the stream has a consumer with midge.* settings, which follows it */
 };
 
 /* Why there was no place: of all servers and clusters that were asked. */
 struct placement_refusal {
-    bool offline, exclude_tag, storage, unique_tag, other, no_cluster;
+    bool offline, exclude_tag, storage, unique_tag, other, no_cluster, not_midge;
     uint64_t missing, excluded; /* tags of the configuration, by their places; the first 64 */
 };
 
@@ -83,5 +88,7 @@ bool placement_choose(struct placement_scene *, const struct placement_wish *, s
                       struct placement_refusal *);
 /* JS_ERR_CLUSTER_NO_PEERS in the Go server's words. Always false. */
 bool placement_refuse(const struct placement_refusal *, const struct stream_config *, struct js_failure *);
+/* The same for a consumer with midge.* settings. */
+bool placement_refuse_settings(struct js_failure *);
 
 #endif

@@ -26,6 +26,9 @@ struct meta_options {
     bool clustered; /* streams may have replicas */
     /* Does anybody subscribe to this subject? */
     bool (*has_interest)(void *ctx, slice account, slice subject);
+    /* account_mappings_all with the account's mappings. NULL: there are none. */
+    bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
+                       void *fn_ctx);
     void *ctx;
 };
 

@@ -83,7 +83,7 @@ static bool check(const struct meta_stream *s, struct consumer_config *config, b
         return js_fail(f, JS_ERR_NO_LIMITS);
     const struct consumer_rules rules = {
         .server = a->meta->options.limits, .account = *limits, .pedantic = pedantic, .stream = &s->config};
-    return consumer_config_check(config, &rules, f);
+    return consumer_config_check(config, &rules, f) && meta_check_dead_letter(s, config, f);
 }
 
 static enum meta_verdict change(struct meta_consumer *c, struct consumer_config *config,

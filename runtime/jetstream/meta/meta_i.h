@@ -36,4 +36,7 @@ bool meta_check_join(const struct meta_stream *, slice name, const struct consum
 bool meta_check_filters(const struct meta_stream *, slice name, const struct consumer_config *,
                         struct js_failure *);
 
+/* Do its dead letters stay out of its own way? */
+bool meta_check_dead_letter(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
+
 #endif

@@ -6,6 +6,7 @@
 #include "account/share.h"
 #include "identity/claims.h"
 #include "delivery/client_info.h"
+#include "delivery/import.h"
 
 #include <midge/subject.h>
 
@@ -35,7 +36,8 @@ static bool uses_another(const struct js_account *a)
 }
 
 /* Who asks, for advisories; empty when it is the server itself. */
-static void describe(const struct js_account *a, const struct origin *from, struct codec_out *json)
+static void describe(const struct js_account *a, const struct origin *from, const struct message *m,
+                     struct codec_out *json)
 {
     struct client_info info = {.rtt = 0};
     struct codec_json_writer w = codec_json_writer_on(json);
@@ -43,6 +45,7 @@ static void describe(const struct js_account *a, const struct origin *from, stru
         return;
     from->client->tell(from->client, &info);
     info.server = a->node->options.server;
+    info.checked = import_checked(from, m);
     codec_json_write(&w, &client_info_table, &info);
     if (!codec_out_ok(json))
         json->len = 0;
@@ -60,7 +63,7 @@ static enum delivery_verdict let_in(struct delivery_service *door, struct delive
         return DELIVERY_NO;
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
         return DELIVERY_YES; /* somebody may answer who is behind a leaf connection: we are silent */
-    describe(a, from, &json);
+    describe(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);
     enum delivery_verdict v = letterbox_ops.take(d, from, a->letter, m);

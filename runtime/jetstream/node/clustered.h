@@ -133,6 +133,8 @@ enum js_share js_clustered_whose(void *node, enum js_asked, slice account, slice
 enum api_part js_clustered_part(void *clustered, const struct asset_stream *, const struct asset_consumer *);
 bool js_clustered_is_online(void *clustered, slice peer);
 /* How many of its servers are. */
+/* Returns whether all servers of the stream know the midge.* settings of consumers. */
+bool js_clustered_on_midge(const struct js_clustered *, slice account, slice stream);
 size_t js_clustered_online(const struct js_clustered *, const struct asset_group *);
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
 

@@ -31,6 +31,18 @@ size_t js_clustered_online(const struct js_clustered *c, const struct asset_grou
     return online;
 }
 
+bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice stream)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    bool all = s != NULL && s->now != NULL;
+    for (size_t i = 0; all && i < s->now->group.peers.count; i++) {
+        const struct js_peer *p =
+            js_peers_named(js_cluster_peers(c->node->cluster), s->now->group.peers.items[i]);
+        all = p != NULL && p->consumer_settings;
+    }
+    return all;
+}
+
 /* Since then, if not 0. */
 static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
 {

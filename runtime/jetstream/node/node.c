@@ -1,6 +1,8 @@
 #include "jetstream/node/clustered.h"
 #include "jetstream/node/transfer.h"
 
+#include "account/mapping.h"
+#include "account/share.h"
 #include "base/arena.h"
 
 #include <midge/subject.h>
@@ -39,6 +41,13 @@ static bool api_interest(void *ctx, slice account, slice subject)
     struct js_node *n = ctx;
     struct account *a = find_account(n, account);
     return a != NULL && sublist_has_interest(a->sublist, subject, n->home_shard->delivery->scratch);
+}
+
+static bool api_all_mapped(void *ctx, slice account, slice subject, bool (*fn)(void *, slice), void *fn_ctx)
+{
+    struct account *a = find_account(ctx, account);
+    const struct share *share = a == NULL ? NULL : account_share(a);
+    return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, fn_ctx);
 }
 
 static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
@@ -86,6 +95,7 @@ static bool make_engines(struct js_node *n)
                                     .max_storage = o->max_storage,
                                     .clustered = o->clustering.on,
                                     .has_interest = api_interest,
+                                    .all_mapped = api_all_mapped,
                                     .ctx = n};
     n->meta = js_meta_new(&mo);
     if (n->meta == NULL)

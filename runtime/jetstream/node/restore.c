@@ -2,6 +2,8 @@
 #include "jetstream/node/transfer.h"
 
 #include "jetstream/api/advisory.h"
+#include "jetstream/api/screen.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered.h"
 #include "jetstream/node/node_i.h"
@@ -317,6 +319,20 @@ bool js_restore_runs(const struct js_node *n, slice account, slice stream)
     return r != NULL;
 }
 
+/* Restoring a consumer creates it, so the same rules hold for its midge.* settings. */
+static void check_settings(struct js_restore *r, const struct found_consumer *consumers,
+                           struct js_failure *why)
+{
+    struct account *a = r->account->account;
+    for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = js_load_next(f)) {
+        const struct consumer_config *c = js_load_named(f).config;
+        if (js_screen_allows_restore(codec_out_slice(&r->client), a, c, why) && r->node->clustered != NULL &&
+            consumer_needs_midge(c) &&
+            !js_clustered_on_midge(r->node->clustered, a->name, slice_str(r->name)))
+            placement_refuse_settings(why);
+    }
+}
+
 static void open_stream(struct js_restore *r)
 {
     slice account = r->account->account->name;
@@ -330,6 +346,7 @@ static void open_stream(struct js_restore *r)
     }
     struct js_failure why = {0};
     struct found_consumer *consumers = js_load_consumers(r->account, m, r->shop.place, &why);
+    check_settings(r, consumers, &why);
     if (why.error != JS_OK) {
         js_load_forget(consumers);
         js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);

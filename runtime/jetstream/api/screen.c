@@ -1,0 +1,234 @@
+#include "jetstream/api/screen.h"
+
+#include "account/mapping.h"
+#include "account/permissions.h"
+#include "account/share.h"
+#include "delivery/client_info.h"
+#include "delivery/delivery.h"
+#include "jetstream/api/api.h"
+#include "jetstream/api/requester.h"
+#include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/document.h"
+#include "jetstream/config/fields.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdlib.h>
+
+#define REFUSED     SLICE_LIT("-")
+#define CHECKED_MAX 3000 /* bytes of permissions; the requester's description must fit CLIENT_INFO_ROOM */
+
+static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, slice subject), void *ctx)
+{
+    const struct share *share = account_share(a);
+    return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, ctx);
+}
+
+/* ---- where the request enters ---- */
+
+/* Returns what follows "$JS.API." or "$JS.<domain>.API.", or nothing. */
+static slice api_call(slice subject)
+{
+    const slice api = SLICE_LIT("API.");
+    slice rest = slice_from(subject, sizeof "$JS." - 1);
+    const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
+    if (!slice_starts(subject, SLICE_LIT("$JS.")) || dot == NULL)
+        return SLICE_EMPTY;
+    slice after_domain = slice_from(rest, (size_t)(dot - rest.ptr) + 1);
+    if (slice_starts(after_domain, api))
+        return slice_from(after_domain, api.len);
+    return slice_starts(rest, api) ? after_domain : SLICE_EMPTY;
+}
+
+static bool contains(slice text, const char *part)
+{
+    size_t len = strlen(part);
+    for (size_t at = 0; at + len <= text.len; at++) {
+        if (text.ptr[at] == (uint8_t)part[0] && memcmp(text.ptr + at, part, len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns what an earlier server recorded, if the request comes over a leaf connection. */
+static slice checked_before(const struct origin *from, const struct message *m)
+{
+    slice value;
+    if (codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value))
+        return REFUSED; /* it has crossed an import */
+    return from->from != FROM_CLIENT && codec_headers_get(m->hdr, SLICE_LIT(CLIENT_INFO_CHECKED), &value)
+               ? value
+               : SLICE_EMPTY;
+}
+
+/* Publishes the request with our headers first, where they hide any of the same names. Without memory nobody
+ * gets it. */
+static uint32_t pass_on(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
+                        slice checked, bool needs_midge)
+{
+    const uint8_t *lf = m->hdr.len == 0 ? NULL : memchr(m->hdr.ptr, '\n', m->hdr.len);
+    slice others = lf == NULL ? SLICE_EMPTY : slice_from(m->hdr, (size_t)(lf - m->hdr.ptr) + 1);
+    struct codec_out hdr = js_out();
+    struct message_sizes sizes;
+    codec_headers_begin(&hdr, 0, SLICE_EMPTY);
+    codec_headers_field(&hdr, SLICE_LIT(CLIENT_INFO_CHECKED), checked);
+    if (needs_midge && !js_api_needs_more(m->hdr))
+        codec_headers_field(&hdr, SLICE_LIT("Nats-Required-Api-Level"), SLICE_LIT(JS_API_LEVEL_MIDGE));
+    codec_out_put(&hdr, others.len > 0 ? others : SLICE_LIT("\r\n"));
+    struct message marked = {.subject = m->subject,
+                             .reply = m->reply,
+                             .hdr = codec_out_slice(&hdr),
+                             .data = m->data,
+                             .share = m->share};
+    message_sizes(&marked, &sizes);
+    uint32_t takers = codec_out_ok(&hdr) ? delivery_publish(d, from, a, &marked) : 0;
+    free(hdr.ptr);
+    return takers;
+}
+
+struct create_body {
+    void *memory;
+    struct consumer_config config;
+};
+static const struct codec_json_field create_rows[] = {
+    FIELD_FIXED(struct create_body, config, &consumer_config_table)};
+static const struct codec_json_table create_table =
+    CODEC_JSON_TABLE("server.CreateConsumerRequest", struct create_body, create_rows);
+
+static bool screen_create(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
+                          const struct delivery_publisher *p, uint32_t *takers)
+{
+    struct create_body body = {.memory = NULL};
+    struct js_failure ignored; /* the API replies with that */
+    bool named = (contains(m->data, "midge.") || contains(m->data, "\\u00")) &&
+                 js_document_read(&create_table, &body, m->data, false, &ignored) &&
+                 consumer_settings_named(&body.config);
+    slice to = named ? consumer_settings_of(&body.config).dead_letter : SLICE_EMPTY;
+    slice before = checked_before(from, m);
+    bool allowed =
+        to.len > 0 && (before.len == 0 || slice_eq(before, to)) && all_mapped(a, to, p->allows, p->ctx);
+    bool screened = named || contains(m->hdr, CLIENT_INFO_CHECKED);
+    if (screened)
+        *takers = pass_on(d, from, a, m, allowed ? to : REFUSED, named);
+    js_document_free(&create_table, &body);
+    return screened;
+}
+
+static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
+                               const struct message *m, const struct delivery_publisher *p)
+{
+    uint8_t text[CHECKED_MAX];
+    struct codec_out list = codec_out_on(text, sizeof text);
+    slice before = checked_before(from, m);
+    codec_out_byte(&list, '[');
+    codec_out_put(&list, p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions));
+    codec_out_put(&list, before.len > 0 ? SLICE_LIT(",") : SLICE_LIT("]"));
+    codec_out_put(&list, slice_from(before, 1));
+    bool known = codec_out_ok(&list) && (before.len == 0 || before.ptr[0] == '[');
+    return pass_on(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
+}
+
+bool js_screen(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
+               const struct delivery_publisher *p, uint32_t *takers)
+{
+    slice call = api_call(m->subject);
+    if (call.len == 0 || a->system) /* in the system account a request was screened before its import */
+        return false;
+    if (slice_starts(call, SLICE_LIT("CONSUMER.CREATE.")) ||
+        slice_starts(call, SLICE_LIT("CONSUMER.DURABLE.CREATE.")))
+        return screen_create(d, from, a, m, p, takers);
+    if (!slice_starts(call, SLICE_LIT("STREAM.RESTORE.")))
+        return false;
+    *takers = screen_restore(d, from, a, m, p);
+    return true;
+}
+
+/* ---- where it is carried out ---- */
+
+static bool refuse(struct js_failure *f, slice to, slice checked)
+{
+    return js_fail_text(
+        f, JS_ERR_CONSUMER_INVALID_POLICY, "consumer metadata \"midge.dead_letter\": %s \"%.*s\"%s",
+        checked.len > 0 ? "the requester has no permission to publish to"
+                        : "cannot check the requester's permission to publish to",
+        (int)slice_first(to, 256).len, (const char *)to.ptr,
+        checked.len > 0 ? "" : ": it must be a NATS client of this account, connected to a midge server");
+}
+
+bool js_screen_allows_create(slice requester, slice account, const struct consumer_config *c,
+                             struct js_failure *f)
+{
+    slice to = consumer_settings_of(c).dead_letter;
+    if (to.len == 0)
+        return true;
+    struct codec_out checked = js_out();
+    js_requester_checked(requester, account, &checked);
+    slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
+    bool allowed = (slice_eq(value, to) && !slice_eq(value, REFUSED)) || refuse(f, to, value);
+    free(checked.ptr);
+    return allowed;
+}
+
+struct publish_rules {
+    struct codec_json_strings allow, deny;
+};
+struct publisher {
+    void *memory;
+    struct publish_rules publish;
+};
+static const struct codec_json_field rules_rows[] = {
+    FIELD(struct publish_rules, allow, CODEC_JSON_T_STRINGS, KEEP),
+    FIELD(struct publish_rules, deny, CODEC_JSON_T_STRINGS, KEEP)};
+static const struct codec_json_table rules_table =
+    CODEC_JSON_TABLE("server.SubjectPermission", struct publish_rules, rules_rows);
+static const struct codec_json_field publisher_rows[] = {
+    FIELD_FIXED(struct publisher, publish, &rules_table)};
+static const struct codec_json_table publisher_table =
+    CODEC_JSON_TABLE("server.Permissions", struct publisher, publisher_rows);
+
+static bool any_matches(const struct codec_json_strings *patterns, slice subject)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < patterns->count; i++)
+        found = codec_subject_matches(patterns->items[i], subject);
+    return found;
+}
+
+static bool rules_allow(void *ctx, slice subject)
+{
+    const struct publish_rules *r = ctx;
+    return (r->allow.count == 0 || any_matches(&r->allow, subject)) && !any_matches(&r->deny, subject);
+}
+
+static bool all_allow(slice list, struct account *a, slice to)
+{
+    struct codec_json json;
+    struct codec_json_token token;
+    struct js_failure ignored;
+    enum codec_json_event e = CODEC_JSON_NULL;
+    codec_json_init(&json, list);
+    bool allowed = codec_json_next(&json, &token) == CODEC_JSON_ARRAY;
+    while (allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT) {
+        struct publisher p = {.memory = NULL};
+        slice text;
+        allowed = codec_json_skip(&json, e, &token, &text) &&
+                  js_document_read(&publisher_table, &p, text, false, &ignored) &&
+                  all_mapped(a, to, rules_allow, &p.publish);
+        js_document_free(&publisher_table, &p);
+    }
+    return allowed && e == CODEC_JSON_ARRAY_END;
+}
+
+bool js_screen_allows_restore(slice requester, struct account *a, const struct consumer_config *c,
+                              struct js_failure *f)
+{
+    slice to = consumer_settings_of(c).dead_letter;
+    if (to.len == 0)
+        return true;
+    struct codec_out checked = js_out();
+    js_requester_checked(requester, a->name, &checked);
+    slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
+    bool allowed = all_allow(value, a, to) || refuse(f, to, value);
+    free(checked.ptr);
+    return allowed;
+}

@@ -1,0 +1,40 @@
+/* screen.h: checks of JetStream API requests that only the server with the publisher's connection can make.
+ *
+ * Whoever creates a consumer with midge.dead_letter must be allowed to publish to that subject. Only the
+ * server that has the client, or a leaf connection on the way, knows those permissions. So every midge server
+ * screens what enters it, with or without JetStream, and records the result in the header
+ * CLIENT_INFO_CHECKED. The result reaches the API in the description of the requester, which no publisher can
+ * write. A request that was not screened (it entered at a Go server, crossed an import, or was published by a
+ * stream) has none there.
+ *
+ *     a request to create a consumer     the dead-letter subject, if the publisher may use it
+ *     a request to restore a stream      a JSON array of the permissions of the publisher and the leaf
+ * connections either, when it is refused         "-"
+ *
+ * A request with any midge.* key also gets the API level "midge". A Go server, or an earlier midge, refuses
+ * that instead of creating a consumer whose settings it would ignore. Any loop. */
+#ifndef JETSTREAM_API_SCREEN_H
+#define JETSTREAM_API_SCREEN_H
+
+#include "jetstream/config/consumer_config.h"
+
+#define JS_API_LEVEL_MIDGE "midge"
+
+struct account;
+struct delivery;
+struct delivery_publisher;
+struct message;
+struct origin;
+
+/* delivery_host.screen */
+bool js_screen(struct delivery *, struct origin *, struct account *, const struct message *,
+               const struct delivery_publisher *, uint32_t *takers);
+
+/* Both return whether the requester, given by its description, may have the consumer's dead letters published
+ * in the account. They are true for a consumer without midge.dead_letter. */
+bool js_screen_allows_create(slice requester, slice account, const struct consumer_config *,
+                             struct js_failure *);
+bool js_screen_allows_restore(slice requester, struct account *, const struct consumer_config *,
+                              struct js_failure *);
+
+#endif
