@@ -41,3 +41,11 @@ foreach(load nats-load js-load mqtt-load fabric-load identity-load cluster-load)
     target_link_libraries(${load} PRIVATE PkgConfig::OPENSSL)
     set_target_properties(${load} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 endforeach()
+
+# Ordering by key under load.
+midge_warnings_for(keys_load.c)
+add_executable(keys-load keys_load.c js_load_wire.c nats_load_net.c nats_load_measure.c
+    ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
+target_include_directories(keys-load PRIVATE ${CMAKE_SOURCE_DIR}/runtime/include)
+target_link_libraries(keys-load PRIVATE PkgConfig::OPENSSL)
+set_target_properties(keys-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)

@@ -1,8 +1,8 @@
 # Real clients against the server that SERVER_UNDER_TEST names: for CTest that is midge.
 pkg_check_modules(LIBNATS REQUIRED IMPORTED_TARGET libnats)
 set(peer_sources peer.c ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
-midge_warnings_for(test_libnats.c test_libnats_js.c peer.c)
-foreach(name test_libnats test_libnats_js)
+midge_warnings_for(test_libnats.c test_libnats_js.c test_libnats_keys.c peer.c)
+foreach(name test_libnats test_libnats_js test_libnats_keys)
     add_executable(${name} ${name}.c ${peer_sources})
     target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/unit ${CMAKE_SOURCE_DIR}/runtime/include)
     target_link_libraries(${name} PRIVATE PkgConfig::LIBNATS PkgConfig::CUNIT)
@@ -12,6 +12,7 @@ endforeach()
 set(client_env SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge CERTS=${CMAKE_BINARY_DIR}/certs LOOPS=2)
 add_test(NAME client_libnats COMMAND test_libnats WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_libnats_js COMMAND test_libnats_js WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+add_test(NAME client_libnats_keys COMMAND test_libnats_keys WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js COMMAND node tests/clients/client.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_backup COMMAND node tests/clients/backup.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_buckets COMMAND node tests/clients/buckets.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
@@ -23,13 +24,14 @@ add_test(NAME client_js_replace COMMAND node tests/clients/replace.mjs WORKING_D
 add_test(NAME client_mosquitto COMMAND node tests/clients/mosquitto.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_browser COMMAND node tests/clients/browser.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 add_test(NAME client_js_sourcing COMMAND node tests/clients/sourcing.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(client_libnats client_libnats_js client_js client_js_backup client_js_buckets client_js_origin
+set_tests_properties(client_libnats client_libnats_js client_libnats_keys
+    client_js client_js_backup client_js_buckets client_js_origin
     client_js_faults client_js_faults_large client_js_replace client_js_mqtt client_js_sourcing client_mosquitto client_browser
     PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
     FIXTURES_REQUIRED certs)
 
 # Operators, accounts and who lets their users in; features of streams on one server and on three.
-foreach(test callout accounts ocsp watching streams guards rolling)
+foreach(test callout accounts ocsp watching streams guards rolling keys keys_guards)
     add_test(NAME client_js_${test} COMMAND node tests/clients/${test}.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(client_js_${test} PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
         FIXTURES_REQUIRED certs)

@@ -127,6 +127,18 @@ foreach(function msg_ids_add consumer_state_decode stream_group_committed)
     target_link_options(test_cluster_sim_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# Ordering by key and dead letters, in histories and in a cluster.
+midge_warnings_for(main_keys_sim.c test_keys_sim.c)
+add_executable(keys-sim main_keys_sim.c)
+target_link_libraries(keys-sim PRIVATE midge-sim)
+set_target_properties(keys-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_keys_sim test_keys_sim.c)
+target_link_libraries(test_keys_sim PRIVATE midge-history)
+target_compile_definitions(test_keys_sim PRIVATE KEYS_SHARE=$<IF:$<BOOL:${MIDGE_SANITIZE}>,1,4>)
+foreach(function key_index_is_free key_index_remove consumer_state_decode dead_copy_headers dead_copy_read_reply)
+    target_link_options(test_keys_sim PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # Replicas whose message files are damaged.
 midge_warnings_for(test_repair_sim.c)
 midge_test(test_repair_sim test_repair_sim.c)

@@ -1,6 +1,7 @@
 #include "sim/js_model.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static bool over(unsigned limit, unsigned value)
 {
@@ -51,7 +52,7 @@ unsigned model_last(const struct model_stream *s, unsigned filter)
 
 static bool is_pending(const struct model_record *r)
 {
-    return r->state == MODEL_PENDING || r->state == MODEL_DUE;
+    return r->state == MODEL_PENDING || r->state == MODEL_DUE || r->state == MODEL_DYING;
 }
 
 static bool has_deliveries_left(const struct model_consumer *c, const struct model_record *r)
@@ -63,7 +64,7 @@ static bool has_deliveries_left(const struct model_consumer *c, const struct mod
 static bool is_revived(const struct model_stream *s, const struct model_consumer *c, unsigned seq)
 {
     return s->config.retention != MODEL_LIMITS && c->records[seq].state == MODEL_EXHAUSTED &&
-           has_deliveries_left(c, &c->records[seq]);
+           has_deliveries_left(c, &c->records[seq]) && c->config.order == MODEL_UNORDERED;
 }
 
 bool model_awaits(const struct model_stream *s, const struct model_consumer *c, unsigned seq)
@@ -75,6 +76,23 @@ bool model_needs(const struct model_stream *s, const struct model_consumer *c, u
 {
     return model_awaits(s, c, seq) || is_pending(&c->records[seq]) ||
            c->records[seq].state == MODEL_EXHAUSTED;
+}
+
+unsigned model_key(const struct model_stream *s, const struct model_consumer *c, unsigned seq)
+{
+    const struct model_msg *m = &s->msgs[seq];
+    const unsigned keys[] = {0, m->subject, m->subject / 2, m->subject % 2, m->key};
+    return keys[c->config.order];
+}
+
+bool model_is_blocked(const struct model_stream *s, const struct model_consumer *c, unsigned seq)
+{
+    unsigned out = 0;
+    if (c->config.order == MODEL_UNORDERED || !model_awaits(s, c, seq))
+        return false;
+    for (unsigned at = 1; at <= s->last; at++)
+        out += is_pending(&c->records[at]) && model_key(s, c, at) == model_key(s, c, seq);
+    return out >= c->config.per_key;
 }
 
 unsigned model_in_state(const struct model_consumer *c, enum model_state state)
@@ -95,7 +113,7 @@ unsigned model_num_pending(const struct model_stream *s, const struct model_cons
 
 unsigned model_num_ack_pending(const struct model_consumer *c)
 {
-    return model_in_state(c, MODEL_PENDING) + model_in_state(c, MODEL_DUE);
+    return model_in_state(c, MODEL_PENDING) + model_in_state(c, MODEL_DUE) + model_in_state(c, MODEL_DYING);
 }
 
 unsigned model_num_redelivered(const struct model_consumer *c)
@@ -106,7 +124,8 @@ unsigned model_num_redelivered(const struct model_consumer *c)
     return c->config.max_deliver == 1 ? 0 : count;
 }
 
-/* Due messages come first. Then, while max_ack_pending allows, revived ones and new ones, each in order. */
+/* Due messages come first. Then, while max_ack_pending allows, revived ones and new ones, each in order.
+ * An ordered consumer passes over at most look_ahead messages whose keys are blocked. */
 unsigned model_next(const struct model_stream *s, const struct model_consumer *c)
 {
     for (unsigned seq = 1; seq <= s->last; seq++) {
@@ -116,7 +135,13 @@ unsigned model_next(const struct model_stream *s, const struct model_consumer *c
     if (over(c->config.max_ack_pending, model_num_ack_pending(c) + 1))
         return 0;
     for (unsigned seq = 1; seq <= s->last; seq++) {
-        if (is_revived(s, c, seq) || model_awaits(s, c, seq))
+        if (is_revived(s, c, seq))
+            return seq;
+    }
+    for (unsigned seq = 1, passed = 0; seq <= s->last && !over(c->config.look_ahead, passed); seq++) {
+        if (model_is_blocked(s, c, seq))
+            passed++;
+        else if (model_awaits(s, c, seq))
             return seq;
     }
     return 0;
@@ -258,8 +283,43 @@ void model_update(struct model_stream *s, struct model_stream_config config)
 
 static void retry(struct model_consumer *c, struct model_record *r)
 {
-    r->state = has_deliveries_left(c, r) ? MODEL_DUE : MODEL_EXHAUSTED;
+    r->state = has_deliveries_left(c, r) ? MODEL_DUE : c->config.dead_letter ? MODEL_DYING : MODEL_EXHAUSTED;
     c->gave_up |= r->state == MODEL_EXHAUSTED;
+}
+
+static void settle(struct model_stream *s, struct model_consumer *c, unsigned seq)
+{
+    c->records[seq].state = MODEL_ACKED;
+    if (s->config.retention == MODEL_WORKQUEUE)
+        model_delete(s, seq);
+}
+
+/* Copies and settles what is dying, if a stream takes it. */
+static void bury(struct model_stream *s)
+{
+    for (unsigned i = 0; s->takes_dead_letters && i < MODEL_CONSUMERS; i++) {
+        struct model_consumer *c = &s->consumers[i];
+        for (unsigned seq = 1; seq <= s->last; seq++) {
+            const struct model_record *r = &c->records[seq];
+            if (r->state != MODEL_DYING)
+                continue;
+            if (s->dead_count == MODEL_DEAD_LETTERS)
+                abort();
+            if (!c->copied[seq])
+                s->dead[s->dead_count++] = (struct model_dead_letter){i, seq, r->deliveries, r->terminated,
+                                                                      has_expired(s, &s->msgs[seq])};
+            c->copied[seq] = true;
+            settle(s, c, seq);
+        }
+    }
+    if (s->takes_dead_letters)
+        enforce_interest(s);
+}
+
+void model_take_dead_letters(struct model_stream *s, bool takes)
+{
+    s->takes_dead_letters = takes;
+    bury(s);
 }
 
 void model_tick(struct model_stream *s)
@@ -271,6 +331,7 @@ void model_tick(struct model_stream *s)
                 retry(c, r);
         }
     }
+    bury(s);
     enforce_limits(s);
 }
 
@@ -313,9 +374,12 @@ void model_change(struct model_stream *s, struct model_consumer *c, struct model
 {
     c->config = config;
     for (struct model_record *r = c->records; r < c->records + MODEL_SEQS; r++) {
-        if (r->state == MODEL_DUE)
+        if (r->state == MODEL_DYING && !config.dead_letter && r->terminated)
+            settle(s, c, (unsigned)(r - c->records));
+        else if (r->state == MODEL_DUE || (r->state == MODEL_DYING && !config.dead_letter))
             retry(c, r);
     }
+    bury(s);
     enforce_interest(s);
 }
 
@@ -327,7 +391,9 @@ void model_destroy(struct model_stream *s, struct model_consumer *c)
 
 void model_reset(struct model_stream *s, struct model_consumer *c, unsigned seq)
 {
-    *c = (struct model_consumer){.exists = true, .config = c->config};
+    c->deliveries = 0;
+    c->gave_up = false;
+    memset(c->records, 0, sizeof c->records);
     skip_below(c, seq);
     enforce_interest(s);
 }
@@ -342,7 +408,10 @@ void model_progress(const struct model_stream *s, struct model_consumer *c, unsi
 void model_deliver(struct model_stream *s, struct model_consumer *c, unsigned seq)
 {
     struct model_record *r = &c->records[seq];
-    skip_below(c, seq);
+    for (unsigned at = 1; at < seq; at++) {
+        if (c->records[at].state == MODEL_UNSEEN && !model_awaits(s, c, at))
+            c->records[at].state = MODEL_SKIPPED;
+    }
     r->state = MODEL_PENDING;
     r->deliveries++;
     r->consumer_seq = ++c->deliveries;
@@ -354,22 +423,33 @@ void model_deliver(struct model_stream *s, struct model_consumer *c, unsigned se
 void model_ack(struct model_stream *s, struct model_consumer *c, unsigned seq)
 {
     for (unsigned at = c->config.ack == MODEL_ACK_EXPLICIT ? seq : 1; at <= seq; at++) {
-        if (!is_pending(&c->records[at]) && c->records[at].state != MODEL_EXHAUSTED)
-            continue;
-        c->records[at].state = MODEL_ACKED;
-        if (s->config.retention == MODEL_WORKQUEUE)
-            model_delete(s, at);
+        const struct model_record *r = &c->records[at];
+        if ((is_pending(r) && !r->terminated) || r->state == MODEL_EXHAUSTED)
+            settle(s, c, at);
     }
     enforce_interest(s);
+}
+
+void model_term(struct model_stream *s, struct model_consumer *c, unsigned seq)
+{
+    struct model_record *r = &c->records[seq];
+    if (!c->config.dead_letter || !is_pending(r)) {
+        model_ack(s, c, seq);
+    } else if (r->state != MODEL_DYING) {
+        r->state = MODEL_DYING;
+        r->terminated = true;
+        bury(s);
+    }
 }
 
 void model_nak(struct model_stream *s, struct model_consumer *c, unsigned seq, unsigned delay)
 {
     struct model_record *r = &c->records[seq];
-    if (!is_pending(r))
+    if (!is_pending(r) || r->state == MODEL_DYING)
         return;
     if (delay == 0) {
         retry(c, r);
+        bury(s);
         return;
     }
     r->state = MODEL_PENDING;

@@ -19,6 +19,7 @@ enum {
     MODEL_ALL = (1 << MODEL_SUBJECTS) - 1,
     MODEL_CONSUMERS = 5,
     MODEL_IDS = 4,
+    MODEL_DEAD_LETTERS = 200,
     MODEL_TTL_NEVER = 1000, /* the message outlives max_age, too */
 };
 
@@ -39,6 +40,7 @@ struct model_msg {
     unsigned payload; /* identifies the message */
     unsigned size;    /* as the stream counts it */
     unsigned id;      /* 1..MODEL_IDS; 0: none */
+    unsigned key;     /* the header that a consumer may order by; 0: none */
     unsigned ttl;
     enum model_rollup rollup;
     unsigned born; /* tick */
@@ -55,6 +57,9 @@ enum model_deliver {
 };
 enum model_ack { MODEL_ACK_EXPLICIT, MODEL_ACK_ALL, MODEL_ACK_NONE, MODEL_ACK_FLOW_CONTROL };
 
+/* A subject has two variable tokens: subject / 2 is the first, and subject % 2 the second. */
+enum model_order { MODEL_UNORDERED, MODEL_BY_SUBJECT, MODEL_BY_FIRST, MODEL_BY_SECOND, MODEL_BY_HEADER };
+
 struct model_consumer_config {
     unsigned filter;
     enum model_deliver deliver;
@@ -62,6 +67,9 @@ struct model_consumer_config {
     enum model_ack ack;
     unsigned max_ack_pending, max_deliver, ack_wait;
     bool backoff; /* each redelivery waits one tick longer than the first delivery */
+    enum model_order order;
+    unsigned per_key, look_ahead; /* not 0 with an order */
+    bool dead_letter;
 };
 
 /* What one message is to one consumer. */
@@ -71,6 +79,7 @@ enum model_state {
     MODEL_PENDING,   /* delivered, and waits for its ack */
     MODEL_DUE,       /* pending, and to be delivered again */
     MODEL_EXHAUSTED, /* delivered max_deliver times without an ack */
+    MODEL_DYING,     /* pending, and waits for a stream to take its dead letter */
     MODEL_ACKED,
 };
 
@@ -79,6 +88,7 @@ struct model_record {
     unsigned deliveries;
     unsigned consumer_seq; /* of the latest delivery */
     unsigned deadline;     /* tick at which a pending message is due; 0: never */
+    bool terminated;       /* why it is dying */
 };
 
 struct model_consumer {
@@ -87,6 +97,13 @@ struct model_consumer {
     unsigned deliveries; /* the consumer sequence */
     bool gave_up;        /* a message was exhausted since the last reset, so the ack floor may lag */
     struct model_record records[MODEL_SEQS];
+    bool copied[MODEL_SEQS]; /* the message has a dead letter, also from before a reset */
+};
+
+struct model_dead_letter {
+    unsigned consumer, seq, deliveries;
+    bool terminated;
+    bool optional; /* the message expired at about the time of its last ack wait */
 };
 
 struct model_stream {
@@ -95,6 +112,9 @@ struct model_stream {
     unsigned last;
     struct model_msg msgs[MODEL_SEQS]; /* by sequence */
     struct model_consumer consumers[MODEL_CONSUMERS];
+    bool takes_dead_letters; /* some other stream does */
+    unsigned dead_count;
+    struct model_dead_letter dead[MODEL_DEAD_LETTERS];
 };
 
 /* ---- the stream ---- */
@@ -108,6 +128,7 @@ unsigned model_purge(struct model_stream *, unsigned filter, unsigned below, uns
 bool model_delete(struct model_stream *, unsigned seq);
 void model_update(struct model_stream *, struct model_stream_config);
 void model_tick(struct model_stream *);
+void model_take_dead_letters(struct model_stream *, bool takes);
 /* Copies what a consumer of the origin delivers, which has ack policy none. A mirror keeps sequences and
  * timestamps. */
 void model_copy(struct model_stream *, struct model_stream *origin, struct model_consumer *, bool mirror);
@@ -131,6 +152,7 @@ bool model_may_deliver(const struct model_stream *, const struct model_consumer 
 unsigned model_next(const struct model_stream *, const struct model_consumer *);
 void model_deliver(struct model_stream *, struct model_consumer *, unsigned seq);
 void model_ack(struct model_stream *, struct model_consumer *, unsigned seq);
+void model_term(struct model_stream *, struct model_consumer *, unsigned seq);
 void model_nak(struct model_stream *, struct model_consumer *, unsigned seq, unsigned delay);
 void model_progress(const struct model_stream *, struct model_consumer *, unsigned seq);
 
@@ -138,6 +160,9 @@ void model_progress(const struct model_stream *, struct model_consumer *, unsign
 bool model_awaits(const struct model_stream *, const struct model_consumer *, unsigned seq);
 /* The message is awaited, pending or exhausted. */
 bool model_needs(const struct model_stream *, const struct model_consumer *, unsigned seq);
+unsigned model_key(const struct model_stream *, const struct model_consumer *, unsigned seq);
+/* The message is awaited, and its key has all the unacknowledged messages that it may have. */
+bool model_is_blocked(const struct model_stream *, const struct model_consumer *, unsigned seq);
 unsigned model_in_state(const struct model_consumer *, enum model_state);
 unsigned model_num_pending(const struct model_stream *, const struct model_consumer *);
 unsigned model_num_ack_pending(const struct model_consumer *);

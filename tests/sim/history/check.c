@@ -112,14 +112,21 @@ static bool positions_agree(const struct play *p, unsigned i, const struct json 
          awaited++) {
         enum model_state state = c->records[awaited].state;
         delivered = c->records[awaited].deliveries > 0 ? awaited : delivered;
-        open = open == 0 && (state == MODEL_PENDING || state == MODEL_DUE) ? awaited : open;
+        open = open == 0 && (state == MODEL_PENDING || state == MODEL_DUE || state == MODEL_DYING) ? awaited
+                                                                                                   : open;
         acked = open == 0 && state == MODEL_ACKED ? awaited : acked;
     }
     bool lags = c->gave_up;
     bool all_settled =
         open == 0 && !lags && (c->config.ack == MODEL_ACK_EXPLICIT || c->config.ack == MODEL_ACK_NONE);
+    unsigned read_to = awaited - 1;
+    if (p->readers[i].was_ordered &&
+        awaited <= s->last) { /* messages that wait for their keys count as read */
+        read_to = s->last;
+        all_settled = false;
+    }
     return within("delivered.stream_seq", number(json_get(info, "delivered"), "stream_seq"), delivered,
-                  awaited - 1, why) &&
+                  read_to, why) &&
            within("ack_floor.stream_seq", number(floor, "stream_seq"), lags ? 0 : acked,
                   (open > 0 ? open : awaited) - 1, why) &&
            within("ack_floor.consumer_seq", number(floor, "consumer_seq"), all_settled ? c->deliveries : 0,
@@ -143,7 +150,8 @@ static bool consumer_agrees(struct play *p, unsigned i, char why[TEXT_MAX])
         json_get(info, "push_bound") != NULL || number(info, "num_waiting") > 0);
     add(want, form, c->deliveries, model_num_pending(&p->stream, c), model_num_ack_pending(c),
         model_num_redelivered(c), p->readers[i].listening);
-    bool agrees = same(strrchr(subject, '.') + 1, got, want, why) && positions_agree(p, i, info, why);
+    bool agrees = same(strrchr(subject, '.') + 1, got, want, why) && positions_agree(p, i, info, why) &&
+                  settings_agree(p, i, info, why);
     json_free(info);
     return agrees;
 }
@@ -160,7 +168,7 @@ static bool all_agree(struct play *p, char why[TEXT_MAX])
             return false;
     }
     return stream_agrees(p, "S", &p->stream, why) && copy_agrees(p, "M", &p->mirror, why) &&
-           copy_agrees(p, "O", &p->source, why);
+           copy_agrees(p, "O", &p->source, why) && dead_stream_agrees(p, why);
 }
 
 /* Retention, copies and replicas act shortly after the reply to a request, so the check is repeated. */

@@ -75,6 +75,8 @@ static void take_reply(struct play *p, const struct sim_frame *f)
     if (strtoul(f->subject + strlen("reply."), NULL, 10) != p->requests) /* that request has timed out */
         return;
     p->replied = true;
+    (void)snprintf(p->reply_headers, sizeof p->reply_headers, "%.*s",
+                   f->header[0] == '\0' ? 0 : (int)(f->data - f->header), f->header);
     (void)snprintf(p->reply, sizeof p->reply, "%.*s", f->refused ? 3 : (int)f->size,
                    f->refused ? "503" : f->data);
 }

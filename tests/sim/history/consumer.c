@@ -182,8 +182,9 @@ void step_ack(struct play *p)
         model_progress(&p->stream, c, seq);
         r->retry_lost = true;
     } else {
-        send_ack(p, i, seq, kind == 5 ? "+TERM" : "+ACK");
-        model_ack(&p->stream, c, seq);
+        bool term = kind == 5 || (kind == 6 && c->config.dead_letter);
+        send_ack(p, i, seq, term ? "+TERM" : "+ACK");
+        (term ? model_term : model_ack)(&p->stream, c, seq);
         r->highest_ack = c->records[seq].consumer_seq;
     }
     touch(p);
@@ -226,6 +227,7 @@ static void configure(struct play *p, int i, const struct model_consumer_config 
         add(body, ",\"flow_control\":true,\"idle_heartbeat\":1000000000");
     else if (c->ack != MODEL_ACK_NONE)
         add(body, ",\"ack_wait\":%lld", c->ack_wait > 0 ? ticks(p, c->ack_wait) : (long long)NEVER);
+    add_settings(body, c);
     add(body, "}}");
     conn_must(p, "CONSUMER.CREATE", i, body);
     touch(p);
@@ -308,6 +310,8 @@ void step_create_consumer(struct play *p)
     if (p->stream.consumers[i].exists || overlaps_in_work_queue(p, i, c.filter))
         return;
     c.ack = p->stream.config.retention == MODEL_WORKQUEUE ? MODEL_ACK_EXPLICIT : acks[draw(p, 8)];
+    if (p->settings && !one_in(p, 4))
+        c.ack = MODEL_ACK_EXPLICIT;
     *r = (struct reader){.push = c.ack == MODEL_ACK_FLOW_CONTROL || one_in(p, 5)};
     draw_start(p, r, &c);
     if (p->target->tick > 0 && (c.ack == MODEL_ACK_EXPLICIT || c.ack == MODEL_ACK_ALL))
@@ -315,6 +319,7 @@ void step_create_consumer(struct play *p)
     c.backoff = c.ack_wait > 0 && one_in(p, 4);
     c.max_deliver = draw_max_deliver(p, &c);
     c.max_ack_pending = draw_max_ack_pending(p, &c);
+    draw_settings(p, r, &c, true);
     configure(p, i, &c);
     model_create(&p->stream, &p->stream.consumers[i], c);
     if (p->target->reference && c.deliver == MODEL_DELIVER_LAST_PER_SUBJECT) {
@@ -325,7 +330,9 @@ void step_create_consumer(struct play *p)
 }
 
 /* How far a server has read past messages that do not match is its own affair, and it shows when the filter
- * changes. So a new filter must keep the open messages, and add none that lies before the next match. */
+ * changes. So a new filter must keep the open messages, and add none that lies before the next match. An
+ * ordered consumer may have read to the end, and gives up the waiting messages that its new filter excludes.
+ */
 static bool may_change_filter(const struct play *p, int i, unsigned filter)
 {
     const struct model_stream *s = &p->stream;
@@ -334,7 +341,9 @@ static bool may_change_filter(const struct play *p, int i, unsigned filter)
         return false;
     if (p->target->reference && filter == MODEL_ALL) /* the Go server miscounts from then on */
         return false;
-    for (unsigned seq = 1; seq <= s->last && !model_awaits(s, c, seq); seq++) {
+    for (unsigned seq = 1; seq <= s->last && (p->readers[i].was_ordered || !model_awaits(s, c, seq)); seq++) {
+        if (model_awaits(s, c, seq))
+            continue;
         bool matters = c->records[seq].state == MODEL_UNSEEN || s->config.retention != MODEL_LIMITS ||
                        c->config.ack != MODEL_ACK_EXPLICIT;
         if (model_needs(s, c, seq) ? !model_matches(s, seq, filter)
@@ -353,7 +362,11 @@ void step_update_consumer(struct play *p)
     struct model_consumer_config config = c->config;
     unsigned which = draw(p, 3), filter = draw_filter(p, false)->set;
     bool retrying = model_in_state(c, MODEL_EXHAUSTED) + model_in_state(c, MODEL_DUE) > 0;
-    if (which == 0 && may_change_filter(p, i, filter))
+    if (p->settings && one_in(p, 2)) {
+        unsubscribe(p, i); /* the server settles dying messages one by one, and would deliver in between */
+        check_state(p);
+        draw_settings(p, &p->readers[i], &config, false);
+    } else if (which == 0 && may_change_filter(p, i, filter))
         config.filter = filter;
     else if (which == 1 && !(p->target->reference && retrying))
         config.max_deliver = draw_max_deliver(p, &config);

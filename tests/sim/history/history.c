@@ -105,20 +105,26 @@ static const struct {
     void (*run)(struct play *);
     unsigned weight;
 } kinds[] = {
-    {step_publish, 24}, {step_fetch, 14},  {step_ack, 22},          {step_create_consumer, 7},
-    {step_batch, 4},    {step_listen, 3},  {step_reset, 3},         {step_update_consumer, 5},
-    {step_purge, 5},    {step_delete, 4},  {step_update_stream, 3}, {step_delete_consumer, 1},
-    {step_tick, 4},     {step_restart, 3}, {step_add_copy, 2},      {step_change_leader, 3},
+    {step_publish, 24},    {step_fetch, 14},  {step_ack, 22},          {step_create_consumer, 7},
+    {step_batch, 4},       {step_listen, 3},  {step_reset, 3},         {step_update_consumer, 5},
+    {step_purge, 5},       {step_delete, 4},  {step_update_stream, 3}, {step_delete_consumer, 1},
+    {step_tick, 4},        {step_restart, 3}, {step_add_copy, 2},      {step_change_leader, 3},
+    {step_dead_stream, 3}, /* the last one: only with settings */
 };
 enum { KINDS = sizeof kinds / sizeof kinds[0], ALWAYS = 4 };
+
+static bool has_settings(uint64_t seed)
+{
+    return seed / HISTORY_WITH_SETTINGS % 2 == 1;
+}
 
 /* Each history leaves out some kinds of steps and favours others, so that rare combinations pile up. */
 static void make(struct history *h, uint64_t seed)
 {
-    unsigned weights[KINDS], total = 0;
+    unsigned weights[KINDS] = {0}, total = 0;
     uint64_t random = ~seed;
     *h = (struct history){.seed = seed, .count = STEPS};
-    for (unsigned k = 0; k < KINDS; k++) {
+    for (unsigned k = 0; k + !has_settings(seed) < KINDS; k++) {
         weights[k] = kinds[k].weight * (k < ALWAYS ? 1 : (unsigned)(splitmix(&random) % 3));
         total += weights[k];
     }
@@ -155,13 +161,17 @@ static const char *play(const struct history_target *t, const struct history *h,
     p.target = t;
     p.log = log;
     p.random = h->seed;
+    p.settings = has_settings(h->seed) && !t->reference;
     t->open(t->ctx, h->seed);
     conn_begin(&p);
     create_stream(&p);
+    if (p.settings && !one_in(&p, 3))
+        step_dead_stream(&p);
     p.tick_began = t->now(t->ctx);
     for (unsigned i = 0; i < h->count && !failed(&p); i++)
         run_step(&p, h->steps[i]);
     check_messages(&p);
+    check_dead_letters(&p);
     delete_streams(&p);
     t->close(t->ctx);
     return failed(&p) ? p.failure : NULL;

@@ -11,6 +11,9 @@
 #include <stdint.h>
 #include <stdio.h>
 
+/* The seeds of every second million have consumers with midge.* settings, except on the Go server. */
+#define HISTORY_WITH_SETTINGS UINT64_C(1000000)
+
 enum history_fault { HISTORY_STOP, HISTORY_KILL };
 
 /* The servers under test, and one client connection to them. Times are nanoseconds. */

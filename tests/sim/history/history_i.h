@@ -5,6 +5,7 @@
  *     check.c       comparisons with the model
  *     stream.c      steps on streams, restarts and time
  *     consumer.c    steps on consumers
+ *     settings.c    ordering by key and dead letters
  *     reference.c   what is left out on the Go server
  *     simulated.c   simulated servers as a target */
 #ifndef SIM_HISTORY_I_H
@@ -33,6 +34,7 @@ struct reader {
     bool retry_lost; /* a message is due in the leader's memory only: it was rejected, or its timer restarted
                       */
     bool was_reset;
+    bool was_ordered;       /* the server may have read past messages that it has not delivered */
     bool start_vague;       /* servers may start anywhere before the first match */
     unsigned lasts_through; /* the stream's last sequence when a last_per_subject consumer was created */
     unsigned highest_ack;   /* consumer sequence */
@@ -59,6 +61,8 @@ struct play {
     struct reader readers[READERS];
     struct copy mirror, source;
     bool memory;
+    bool settings; /* consumers may have midge.* settings, and the stream D takes their dead letters */
+    bool has_dead_stream;
     bool uses_ids; /* excludes mirrors and sources, which have duplicate windows of their own */
     bool id_unsure[MODEL_IDS + 1];
     bool inside_batch[MODEL_SEQS]; /* the message may share its timestamp with the one before */
@@ -69,6 +73,7 @@ struct play {
     unsigned requests;
     bool replied;
     char reply[8192];
+    char reply_headers[2 * TEXT_MAX];
     char in[65536];
     size_t in_len;
 };
@@ -128,6 +133,17 @@ void check_listeners(struct play *);
 void check_state(struct play *);
 /* Reads every stored message. */
 void check_messages(struct play *);
+
+/* ---- settings.c */
+/* Draws the settings of a new consumer, or changes one of them. */
+void draw_settings(struct play *, struct reader *, struct model_consumer_config *, bool is_new);
+void add_settings(char body[TEXT_MAX], const struct model_consumer_config *);
+/* Creates D, or lets it take dead letters or not. */
+void step_dead_stream(struct play *);
+bool settings_agree(const struct play *, unsigned consumer, const struct json *info, char why[TEXT_MAX]);
+bool dead_stream_agrees(struct play *, char why[TEXT_MAX]);
+/* Reads every dead letter. */
+void check_dead_letters(struct play *);
 
 /* ---- reference.c */
 bool go_mishandles_purge(const struct play *, bool filtered);

@@ -82,6 +82,8 @@ void delete_streams(struct play *p)
         (void)conn_request(p, "$JS.API.STREAM.DELETE.M", "", "");
     if (p->source.exists)
         (void)conn_request(p, "$JS.API.STREAM.DELETE.O", "", "");
+    if (p->has_dead_stream)
+        (void)conn_request(p, "$JS.API.STREAM.DELETE.D", "", "");
     conn_must(p, "STREAM.DELETE", -1, "");
 }
 
@@ -191,6 +193,9 @@ static void draw_headers(struct play *p, struct outgoing *o)
     m->id = p->id_unsure[m->id] ? 0 : m->id;
     if (m->id > 0)
         add(o->headers, "Nats-Msg-Id: %u\r\n", m->id);
+    m->key = p->settings ? draw(p, 4) : 0;
+    if (m->key > 0)
+        add(o->headers, "Key: %u\r\n", m->key);
 }
 
 static void publish_one(struct play *p)
