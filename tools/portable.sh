@@ -11,7 +11,10 @@ shift
 musl_headers=/usr/include/$(uname -m)-linux-musl
 case $target in
 armv7) compiler=(arm-linux-gnueabihf-gcc -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64) headers=/usr/arm-linux-gnueabihf/include ;;
-musl) compiler=(gcc -nostdinc -isystem "$musl_headers" -isystem "$(gcc -print-file-name=include)") headers=$musl_headers ;;
+musl) # Debian's musl has no crypt.h, and libxcrypt's uses these macros of glibc.
+    compiler=(gcc -nostdinc -isystem "$musl_headers" -isystem "$(gcc -print-file-name=include)"
+        -D_SYS_CDEFS_H -D__BEGIN_DECLS= -D__END_DECLS= -D__THROW= '-D__nonnull(x)=') headers=$musl_headers
+    ;;
 *) compiler=("$target") headers=/usr/include ;;
 esac
 if ! command -v "${compiler[0]}" >/dev/null || [ ! -f "$headers/stdio.h" ]; then

@@ -62,7 +62,9 @@ void answers_init(struct answers *t)
 {
     pthread_mutexattr_t spins_first;
     pthread_mutexattr_init(&spins_first);
+#ifdef __GLIBC__ /* musl's mutexes spin first by themselves */
     pthread_mutexattr_settype(&spins_first, PTHREAD_MUTEX_ADAPTIVE_NP);
+#endif
     pthread_mutex_init(&t->lock, &spins_first);
     pthread_mutexattr_destroy(&spins_first);
 }

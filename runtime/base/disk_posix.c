@@ -15,6 +15,15 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifndef RWF_NOWAIT /* musl before 1.2.5 has no wrappers for these system calls */
+#include <sys/syscall.h>
+#define RWF_DSYNC                           0x2
+#define RWF_NOWAIT                          0x8
+#define OFFSET_HALVES(at)                   (long)(at), (long)((at) >> 32)
+#define preadv2(fd, iov, count, at, flags)  syscall(SYS_preadv2, fd, iov, count, OFFSET_HALVES(at), flags)
+#define pwritev2(fd, iov, count, at, flags) syscall(SYS_pwritev2, fd, iov, count, OFFSET_HALVES(at), flags)
+#endif
+
 struct posix_file {
     struct disk_file base;
     int fd;

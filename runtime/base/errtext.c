@@ -7,7 +7,11 @@
 const char *errtext(int err, char buf[static ERRTEXT_MAX])
 {
     int code = abs(err);
+#ifdef __GLIBC__
     const char *text = strerrordesc_np(code);
+#else
+    const char *text = strerror(code); /* musl returns constant texts, so any thread may call it */
+#endif
     if (text == NULL) {
         snprintf(buf, ERRTEXT_MAX, "errno %d", code);
         return buf;

@@ -94,7 +94,7 @@ void link_give_up(struct link *l, const char *why)
 {
     if (l->conn.closing)
         return;
-    snprintf(l->dial->why, sizeof l->dial->why, "%s", why);
+    snprintf(l->dial->why, sizeof l->dial->why, "%.*s", (int)sizeof l->dial->why - 1, why);
     shut(l, -EPROTO);
 }
 
