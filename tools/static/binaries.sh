@@ -18,12 +18,20 @@ describe_libraries() {
     done
 }
 
+# functions_to_keep BUILD: prints the symbols that /stacksz and the profiles need: all of midge's functions, and those that
+# the libraries export.
+functions_to_keep() {
+    "$triple-nm" --defined-only "$1"/libmidge-*.a | awk '$2 ~ /^[tT]$/ { print $3 }'
+    "$triple-nm" "$1/static/midge" | awk '$2 ~ /^[TW]$/ && $3 !~ /^ossl_/ { print $3 }'
+}
+
 mkdir -p "$out"
 for arch; do
     build_target "$arch" midge-static
     file=$out/midge-$version-linux-$arch
-    # The symbol table stays, because /stacksz and the profiles read it.
-    "$triple-strip" --strip-debug --discard-locals -o "$file" "build/static/$arch/static/midge"
+    built=build/static/$arch/static/midge
+    functions_to_keep "build/static/$arch" >"$built.symbols"
+    "$triple-objcopy" --strip-all --keep-symbols="$built.symbols" "$built" "$file"
     describe_libraries "build/static/sysroot-$arch" >"$file.libraries.txt"
     printf '%s\n' "$file"
 done

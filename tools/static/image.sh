@@ -34,6 +34,6 @@ for arch; do
 done
 file=$out/midge-$version-image.tar
 rm -f "$file"
-builder manifest push --quiet --all midge "oci-archive:$file:localhost/midge:latest"
+builder manifest push --quiet --all --compression-format gzip --compression-level 9 midge "oci-archive:$file:localhost/midge:latest"
 write_checksums "$out"
 printf '%s\n' "$file"

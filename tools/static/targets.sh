@@ -28,9 +28,9 @@ build_target() {
     tools/static/sysroot.sh "$arch" "$sysroot"
     [ "$dir/build.ninja" -nt "$sysroot/wanted" ] || rm -rf "$dir" # unpacked files are older than the objects
     say "building for $arch"
-    cmake -S . -B "$dir" -G Ninja --log-level=WARNING --no-warn-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
+    cmake -S . -B "$dir" -G Ninja --no-warn-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
         "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
-        -DMIDGE_TESTS=OFF -DMIDGE_DECODE=ON "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >&2
+        -DMIDGE_TESTS=OFF -DMIDGE_DECODE=ON "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >/dev/null
     # glibc warns of every function that could load a module; server/static/any_linux.c keeps it from doing so.
     cmake --build "$dir" -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "$@" |
         sed -u '/ld: .*: in function .*:$/d; /in statically linked applications requires at runtime/d' >&2

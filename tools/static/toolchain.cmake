@@ -23,6 +23,8 @@ set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "arm")
     # The sysroot's libraries have a 64-bit time_t. Stack traces need the unwind tables.
     string(APPEND CMAKE_C_FLAGS_INIT " -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64 -funwind-tables")
+elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    add_link_options(-Wl,-z,pack-relative-relocs) # saves 800 kB; Debian 12's linker cannot do it for ARM
 endif()
 
 # The unit tests are linked statically, too, so that qemu needs no loader. pkg-config names only what a shared OpenSSL needs.
