@@ -1,5 +1,6 @@
 #include "server/spread.h"
 
+#include "base/c_locale.h"
 #include "server/processors.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -19,6 +20,7 @@ struct spreading {
 
 static void *help(void *arg)
 {
+    use_c_locale();
     struct spreading *s = arg;
     for (size_t i = 0; i < s->count;) {
         i = atomic_fetch_add(&s->next, AT_ONCE);

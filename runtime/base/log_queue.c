@@ -1,5 +1,7 @@
 #include "base/log_queue.h"
 
+#include "base/c_locale.h"
+
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,6 +65,7 @@ static void report_dropped(struct log_queue *q, const struct item *item)
 
 static void *serve(void *ctx)
 {
+    use_c_locale();
     struct log_queue *q = ctx;
     pthread_mutex_lock(&q->lock);
     while (q->first != NULL || !q->stopping) {

@@ -1,5 +1,6 @@
 #include "net/env_uv.h"
 
+#include "base/c_locale.h"
 #include "base/blocking.h"
 #include "net/job_pool.h"
 
@@ -188,6 +189,7 @@ static void on_turn_end(uv_prepare_t *p)
 
 static void loop_main(void *arg)
 {
+    use_c_locale();
     struct real_loop *l = arg;
     if (l->handler.start != NULL)
         l->handler.start(l->ctx);
@@ -611,6 +613,7 @@ struct real_aside {
 
 static void aside_work(void *ctx)
 {
+    use_c_locale();
     struct real_aside *a = ctx;
     if (a->job.yields)
         (void)!nice(YIELDS_NICE); /* of this thread; refused: it runs as others do */

@@ -1,5 +1,7 @@
 #include "net/job_pool.h"
 
+#include "base/c_locale.h"
+
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -45,6 +47,7 @@ static struct pool_task *take(struct job_pool *p)
 
 static void *serve(void *ctx)
 {
+    use_c_locale();
     for (struct pool_task *t; (t = take(ctx)) != NULL;)
         t->run(t);
     return NULL;

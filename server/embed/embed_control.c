@@ -1,6 +1,7 @@
 /* The control thread of an embedded server: one run, from the configuration text to the last free. */
 #include "server/embed/embed_i.h"
 
+#include "base/c_locale.h"
 #include "net/env_uv.h"
 #include "server/embed/embed_config.h"
 #include "server/embed/embed_log.h"
@@ -212,6 +213,7 @@ static enum midge_status run_server(struct run *r, struct midge_error *error)
 
 void *embed_control(void *server)
 {
+    use_c_locale();
     struct midge_server *s = server;
     struct run r = {.s = s, .env = env_uv_new()};
     struct midge_error error = {"out of memory"};

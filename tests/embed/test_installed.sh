@@ -46,11 +46,18 @@ for program in source/fixture cmake/fixture; do
     check "the C++ example runs ($program)" prints $'server 1 answers\nserver 2 answers' "$work/$program"
 done
 
+# A locale with a decimal comma, made here because a system may have none. localedef warns of all that it leaves out.
+printf '%s\n' '<code_set_name> TINY' CHARMAP '<U0000>..<U007F> \x00' 'END CHARMAP' >"$work/charmap"
+printf '%s\n' LC_NUMERIC 'decimal_point ","' 'thousands_sep ""' 'grouping -1' 'END LC_NUMERIC' >"$work/comma.def"
+localedef -c -f "$work/charmap" -i "$work/comma.def" "$work/comma" 2>/dev/null
+build_c() { gcc "${strictly[@]}" -I "$prefix/include" -o "$2" "$1" -L "$libdir" -Wl,-rpath,"$libdir" -lmidge; }
+check 'a host with a locale builds' build_c tests/embed/localized.c "$work/localized"
+check 'its decimal comma does not reach the server' env -u LC_ALL LOCPATH="$work" LC_NUMERIC=comma "$work/localized"
+
 # The manual's program is the one block of C in it.
 # shellcheck disable=SC2016 # the backquotes are Markdown's
 sed -n '/^```c$/,/^```$/{/^```/!p}' docs/embedding.md >"$work/manual.c"
-check 'the program of the manual builds' gcc "${strictly[@]}" -I "$prefix/include" -o "$work/manual" "$work/manual.c" \
-    -L "$libdir" -Wl,-rpath,"$libdir" -lmidge
+check 'the program of the manual builds' build_c "$work/manual.c" "$work/manual"
 in_work() { (cd "$work" && "$@"); }
 check 'and runs' grep -qE '^nats://127\.0\.0\.1:[1-9][0-9]*$' <<<"$(in_work ./manual </dev/null)"
 finish
