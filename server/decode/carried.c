@@ -42,6 +42,15 @@ void frames_free(struct frames *f)
     free(f);
 }
 
+bool frames_gap(struct frames *f, const struct origin *origin)
+{
+    struct unframing *u = &f->sides[origin->direction];
+    if (u->begun)
+        inflateReset(&u->z);
+    u->broken = false;
+    return conversation_gap(f->inner, origin, NULL);
+}
+
 bool frames_finish(struct frames *f)
 {
     return conversation_finish(f->inner);

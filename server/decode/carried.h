@@ -13,6 +13,8 @@ struct frames *frames_new(struct rules *rules);
  * stream. false: out of memory or output; *problem, when not NULL: the frames cannot be read on, and why. */
 bool frames_take(struct frames *f, const struct origin *origin, const struct codec_ws_event *e,
                  const char **problem);
+/* Frames of that direction are missing before the next one. Returns false like frames_take. */
+bool frames_gap(struct frames *f, const struct origin *origin);
 bool frames_finish(struct frames *f);
 void frames_free(struct frames *f);
 

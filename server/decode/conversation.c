@@ -1,6 +1,7 @@
 /* conversation.c: what two sides say to each other. */
 #include "server/decode/conversation.h"
 #include "server/decode/carried.h"
+#include "server/decode/resync.h"
 #include "server/decode/session.h"
 #include "server/decode/stream.h"
 #include <stdlib.h>
@@ -10,6 +11,9 @@ struct conversation {
     bool inner;
     enum codec_protocol protocol; /* NO_PROTOCOL: not known yet */
     bool upgrading;               /* the request asks for it */
+    int from;                     /* of a single stream: its side, or -1 while that is not known */
+    uint8_t mqtt_version;         /* 0: not known yet */
+    bool mqtt_guessed;            /* a later packet may still correct it */
     struct origin origin;         /* of what is being read */
     struct stream streams[2];
     struct frames *frames; /* NULL: no WebSocket so far */
@@ -22,6 +26,10 @@ struct conversation *conversation_new(struct rules *rules, bool inner)
         c->rules = rules;
         c->inner = inner;
         c->protocol = inner ? CODEC_NO_PROTOCOL : rules->protocol;
+        c->from = rules->from;
+        c->mqtt_version = rules->mqtt_version;
+        for (int d = 0; d < 2 && rules->resync && c->protocol != CODEC_PROXY; d++)
+            stream_search(&c->streams[d], 0, true);
     }
     return c;
 }
@@ -163,6 +171,20 @@ static bool leave_proxy(struct conversation *c, struct stream *st, const struct 
 
 /* ---- streams ---- */
 
+/* Notes what an event tells about its connection. */
+static void learn(struct conversation *c, struct stream *st, const struct codec_event *e)
+{
+    if (st->search.unsure && !resync_is_neutral(e)) {
+        st->search.unsure = false;
+        c->protocol = e->protocol;
+        c->from = (int)e->direction;
+    }
+    if (e->protocol == CODEC_MQTT && e->mqtt.type == CODEC_MQTT_CONNECT) {
+        c->mqtt_version = e->mqtt.version;
+        c->mqtt_guessed = false;
+    }
+}
+
 static bool take_event(struct conversation *c, enum codec_direction d, struct codec_event *e, size_t size)
 {
     struct stream *st = &c->streams[d];
@@ -172,11 +194,14 @@ static bool take_event(struct conversation *c, enum codec_direction d, struct co
         return leave_proxy(c, st, e);
     }
     st->settled = st->wire.consumed;
+    uint64_t now = c->origin.time;
+    c->origin.time = stream_arrival(st, st->base + st->wire.consumed, now);
     bool ok = show(c, e); /* its bytes stay where they are until then */
+    c->origin.time = now;
+    learn(c, st, e);
     stream_use(st, size);
     if (e->protocol == CODEC_PROXY)
         skip(st);
-    codec_wire_learn(&c->streams[!d].wire, e);
     heed_upgrade(c, e);
     return ok;
 }
@@ -194,25 +219,119 @@ static bool find_more(struct conversation *c, enum codec_direction d, bool *ok)
     return rc == STREAM_OK;
 }
 
-/* Whoever records a connection that is there already has no CONNECT: then it is read without. */
-static bool begin_without_connect(struct conversation *c, struct stream *st, const struct codec_event *e)
+/* Prepares an MQTT parser for its next packet. A recording of a running connection has no CONNECT, so the
+ * packets have to tell the version. Returns false if that takes more bytes. */
+static bool prepare_mqtt(struct conversation *c, struct stream *st, bool final)
 {
-    if (e->protocol != CODEC_MQTT || e->error.kind != CODEC_MQTT_NOT_CONNECT)
-        return false;
-    printer_problem(c->rules->printer, &c->origin, st->base, "no CONNECT: read as MQTT 3.1.1");
-    stream_begin(st, CODEC_MQTT, st->wire.direction);
-    st->wire.mqtt.connected = true;
+    struct codec_mqtt *parser = &st->wire.mqtt;
+    slice in = stream_at_hand(st);
+    if (in.len == 0 || codec_mqtt_payload_left(parser) > 0)
+        return true;
+    parser->accept_legacy = true;
+    parser->connected |= in.ptr[0] >> 4 != CODEC_MQTT_CONNECT;
+    if (c->mqtt_version == 0 || (c->mqtt_guessed && c->mqtt_version == 5)) {
+        int version = resync_mqtt_version(parser, in);
+        if (version < 0 && !final && in.len <= STREAM_MAX)
+            return false;
+        if (version > 0 && version != c->mqtt_version) {
+            printer_problem(c->rules->printer, &c->origin, st->base + st->wire.consumed,
+                            version == 5 ? "no CONNECT: read as MQTT 5" : "no CONNECT: read as MQTT 3.1.1");
+            c->mqtt_version = (uint8_t)version;
+            c->mqtt_guessed = true;
+        }
+    }
+    parser->version = c->mqtt_version != 0 ? c->mqtt_version : 5;
     return true;
 }
 
-static bool run_stream(struct conversation *c, enum codec_direction d)
+/* ---- streams of which bytes are missing ---- */
+
+static void report_skipped(const struct conversation *c, struct stream *st, bool found)
+{
+    char text[80];
+    unsigned long long skipped = st->base - st->search.began;
+    snprintf(text, sizeof(text), "skipped %llu bytes %s", skipped,
+             found ? "to the next message" : "without a message");
+    if (skipped > 0)
+        printer_problem(c->rules->printer, &c->origin, st->search.began, text);
+    st->search.began = st->base;
+}
+
+/* The stream's bytes start with a message of r->protocol. Returns false if memory or the output fails. */
+static bool resume(struct conversation *c, struct stream *st, const struct resync *r)
+{
+    st->search.active = false;
+    if (r->protocol == CODEC_PROXY) { /* begin_streams reads the header */
+        c->protocol = CODEC_PROXY;
+        return true;
+    }
+    stream_begin(st, r->protocol, (enum codec_direction)r->from);
+    st->search.unsure = c->protocol == CODEC_NO_PROTOCOL || (c->rules->one && c->from < 0);
+    if (r->protocol != CODEC_WS || c->inner)
+        return true;
+    struct origin o = c->origin;
+    o.in = "ws";
+    if (c->frames == NULL && (c->frames = frames_new(c->rules)) == NULL)
+        return false;
+    return frames_gap(c->frames, &o);
+}
+
+/* Skips bytes up to the next message, and gives the stream a parser if there is one. */
+static bool search(struct conversation *c, enum codec_direction d, bool final)
+{
+    struct stream *st = &c->streams[d];
+    struct resync r = {.protocol = c->protocol,
+                       .from = c->rules->one ? c->from : (int)d,
+                       .mqtt_version = c->mqtt_guessed && c->mqtt_version == 5 ? 0 : c->mqtt_version,
+                       .at_packet = st->search.at_packet,
+                       .at_line = st->search.at_line,
+                       .final = final};
+    slice in = stream_at_hand(st);
+    size_t skipped;
+    bool found = resync_find(&r, in, &skipped);
+    if (skipped > 0) {
+        st->search.at_packet = false;
+        st->search.at_line = in.ptr[skipped - 1] == '\n';
+        st->base += skipped;
+        stream_use(st, skipped);
+    }
+    if (found || final)
+        report_skipped(c, st, found);
+    return !found || resume(c, st, &r);
+}
+
+static void take_error(struct conversation *c, enum codec_direction d, const struct codec_event *e)
+{
+    struct stream *st = &c->streams[d];
+    uint64_t consumed = st->wire.consumed;
+    if (!st->search.tolerant || st->unpacker != NULL || st->proxy) {
+        give_up(c, d, st->base + e->error.offset, codec_event_error_text(e));
+    } else if (st->search.unsure && st->settled > 0) { /* it may be another dialect, or the other side */
+        stream_search(st, 0, true);
+    } else {
+        printer_problem(c->rules->printer, &c->origin, st->base + e->error.offset, codec_event_error_text(e));
+        c->rules->malformed++;
+        size_t skip = e->error.offset > consumed ? (size_t)(e->error.offset - consumed) : consumed == 0;
+        stream_search(st, slice_first(stream_at_hand(st), skip).len, false);
+    }
+}
+
+/* Shows the events of the bytes at hand. `final`: no bytes follow them directly. */
+static bool run_stream(struct conversation *c, enum codec_direction d, bool final)
 {
     struct stream *st = &c->streams[d];
     struct codec_event e;
     const char *problem;
     bool ok = true, more = true;
     c->origin.direction = d;
-    while (ok && more && st->begun && !st->over && !st->paused) {
+    while (ok && more && !st->over && !st->paused) {
+        if (st->search.active)
+            ok = search(c, d, final);
+        if (!ok || !st->begun || st->search.active ||
+            (st->wire.protocol == CODEC_MQTT && !prepare_mqtt(c, st, final)))
+            break;
+        if (final)
+            st->wire.whole = 0; /* a message without its payload is shown without it */
         enum stream_rc s2 = stream_look_for_s2(st, &problem);
         slice in = stream_at_hand(st);
         if (s2 != STREAM_OK) {
@@ -222,10 +341,9 @@ static bool run_stream(struct conversation *c, enum codec_direction d)
         }
         enum codec_rc rc = codec_wire_next(&st->wire, &in, &e);
         size_t size = stream_at_hand(st).len - in.len;
-        if (rc == CODEC_ERROR && begin_without_connect(c, st, &e))
-            continue;
         if (rc == CODEC_ERROR) {
-            give_up(c, d, st->base + e.error.offset, codec_event_error_text(&e));
+            stream_use(st, size);
+            take_error(c, d, &e);
         } else if (rc == CODEC_EVENT) {
             ok = take_event(c, d, &e, size);
         } else {
@@ -258,15 +376,23 @@ static enum codec_protocol guess_one(const struct rules *s, slice bytes, enum co
     return p;
 }
 
+/* A stream whose start is missing finds its protocol by a search instead. */
+static slice bytes_to_guess_from(const struct stream *st)
+{
+    return st->search.active || st->begun ? SLICE_EMPTY : stream_at_hand(st);
+}
+
 /* No more is known from these bytes; of a stream inside another that is no fault, its frames were shown. */
 static void give_up_guessing(struct conversation *c)
 {
-    bool dialer = stream_at_hand(&c->streams[CODEC_FROM_DIALER]).len > 0;
-    bool acceptor = stream_at_hand(&c->streams[CODEC_FROM_ACCEPTOR]).len > 0;
+    bool dialer = bytes_to_guess_from(&c->streams[CODEC_FROM_DIALER]).len > 0;
+    bool acceptor = bytes_to_guess_from(&c->streams[CODEC_FROM_ACCEPTOR]).len > 0;
     if (!c->inner && (dialer || acceptor))
         give_up(c, dialer ? CODEC_FROM_DIALER : CODEC_FROM_ACCEPTOR, 0, "no known protocol");
-    skip(&c->streams[0]);
-    skip(&c->streams[1]);
+    for (int d = 0; d < 2; d++) {
+        if (!c->streams[d].search.tolerant)
+            skip(&c->streams[d]);
+    }
 }
 
 /* The dialler's header, while which the acceptor's bytes wait. Asked for by name it is all that is looked at.
@@ -274,7 +400,7 @@ static void give_up_guessing(struct conversation *c)
 static void begin_proxy(struct conversation *c)
 {
     struct stream *dialer = &c->streams[CODEC_FROM_DIALER], *acceptor = &c->streams[CODEC_FROM_ACCEPTOR];
-    if (!dialer->begun) {
+    if (!dialer->begun && !dialer->search.active) {
         stream_begin(dialer, CODEC_PROXY, CODEC_FROM_DIALER);
         dialer->proxy = c->rules->protocol != CODEC_PROXY;
     }
@@ -290,7 +416,7 @@ static void begin_streams(struct conversation *c, bool final)
 {
     const struct rules *r = c->rules;
     struct stream *dialer = &c->streams[CODEC_FROM_DIALER], *acceptor = &c->streams[CODEC_FROM_ACCEPTOR];
-    slice out = stream_at_hand(dialer), in = stream_at_hand(acceptor);
+    slice out = bytes_to_guess_from(dialer), in = bytes_to_guess_from(acceptor);
     enum codec_direction d = r->from < 0 ? CODEC_FROM_DIALER : (enum codec_direction)r->from;
     if (c->protocol == CODEC_NO_PROTOCOL) {
         c->protocol = r->one ? guess_one(r, out, &d) : codec_protocol_guess(out, in);
@@ -306,9 +432,9 @@ static void begin_streams(struct conversation *c, bool final)
         begin_proxy(c);
         return;
     }
-    if (!dialer->begun)
+    if (!dialer->begun && !dialer->search.active)
         stream_begin(dialer, c->protocol, r->one ? d : CODEC_FROM_DIALER);
-    if (!acceptor->begun)
+    if (!acceptor->begun && !acceptor->search.active)
         stream_begin(acceptor, c->protocol, CODEC_FROM_ACCEPTOR);
 }
 
@@ -320,7 +446,7 @@ static bool run(struct conversation *c, bool final)
     for (int round = 0; ok && round < 3; round++) {
         if ((!dialer->begun || !acceptor->begun) && !(dialer->over && acceptor->over))
             begin_streams(c, final);
-        ok = run_stream(c, CODEC_FROM_DIALER) && run_stream(c, CODEC_FROM_ACCEPTOR);
+        ok = run_stream(c, CODEC_FROM_DIALER, final) && run_stream(c, CODEC_FROM_ACCEPTOR, final);
     }
     return ok;
 }
@@ -331,29 +457,49 @@ bool conversation_feed(struct conversation *c, const struct origin *origin, slic
 {
     struct stream *st = &c->streams[origin->direction];
     c->origin = *origin;
-    return st->over || (stream_put(st, bytes) && run(c, false));
+    if (st->over)
+        return true;
+    if (!stream_put(st, bytes))
+        return false;
+    if (st->search.active)
+        stream_note_arrival(st, origin->time);
+    return run(c, false);
 }
 
-void conversation_gap(struct conversation *c, const struct origin *origin, const char *why)
+bool conversation_gap(struct conversation *c, const struct origin *origin, const char *why)
 {
-    struct stream *st = &c->streams[origin->direction];
+    enum codec_direction d = origin->direction;
+    struct stream *st = &c->streams[d];
     c->origin = *origin;
-    if (!st->over)
-        give_up(c, origin->direction, st->base + st->wire.consumed, why);
+    bool ok = run_stream(c, d, true);
+    uint64_t offset = st->base + (st->begun ? st->wire.consumed : 0) + stream_at_hand(st).len;
+    if (st->over || (why == NULL && offset == 0 && c->protocol == CODEC_PROXY && d == CODEC_FROM_DIALER))
+        return ok;
+    if (st->unpacker != NULL || st->proxy ||
+        c->rules->protocol == CODEC_PROXY) { /* these cannot be searched */
+        give_up(c, d, offset, why != NULL ? why : "bytes are missing");
+        return ok;
+    }
+    if (why != NULL) {
+        printer_problem(c->rules->printer, &c->origin, offset, why);
+        c->rules->malformed++;
+    }
+    stream_search(st, stream_at_hand(st).len, true);
+    return ok;
 }
 
-bool conversation_close(struct conversation *c, enum codec_direction direction)
+bool conversation_close(struct conversation *c, enum codec_direction direction, bool *both)
 {
-    c->streams[direction].over = c->streams[direction].closed = true;
-    return c->streams[0].closed && c->streams[1].closed;
+    struct stream *st = &c->streams[direction];
+    bool ok = !st->search.active || run_stream(c, direction, true);
+    st->over = st->closed = true;
+    *both = c->streams[0].closed && c->streams[1].closed;
+    return ok;
 }
 
 bool conversation_finish(struct conversation *c)
 {
-    for (int d = 0; d < 2; d++) {
-        c->streams[d].paused = false;
-        c->streams[d].wire.whole = 0; /* a message without its payload is shown without it */
-    }
+    c->streams[0].paused = c->streams[1].paused = false;
     bool ok = run(c, true);
     struct stream *st = &c->streams[0];
     bool inside = stream_at_hand(st).len > 0 || st->packed.end > st->packed.begin ||

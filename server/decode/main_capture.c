@@ -2,9 +2,11 @@
 #include "server/decode/relay.h"
 #include "server/decode/session.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -81,6 +83,26 @@ static bool observe(void *context, uint64_t connection, enum codec_direction dir
     return sessions_feed(r->sessions, &chunk) && fflush(r->printer->out) == 0;
 }
 
+/* A capture contains passwords and tokens, so only its owner may read it, even if the file existed before. A
+ * pipe or a device keeps its mode. Returns NULL with errno set, and then leaves an existing file whole. */
+static FILE *create_private(const char *path)
+{
+    struct stat status;
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return NULL;
+    bool ok = fstat(fd, &status) == 0;
+    if (ok && S_ISREG(status.st_mode))
+        ok = ((status.st_mode & 077) == 0 || fchmod(fd, 0600) == 0) && ftruncate(fd, 0) == 0;
+    FILE *file = ok ? fdopen(fd, "wb") : NULL;
+    if (file == NULL) {
+        int error = errno;
+        close(fd);
+        errno = error;
+    }
+    return file;
+}
+
 static bool begin(struct recorder *r, const struct settings *o, struct printer *printer)
 {
     *r = (struct recorder){
@@ -89,7 +111,7 @@ static bool begin(struct recorder *r, const struct settings *o, struct printer *
         return false;
     if (o->path == NULL)
         return true;
-    r->file = fopen(o->path, "wb");
+    r->file = create_private(o->path);
     if (r->file == NULL)
         return false;
     struct codec_out out = codec_out_on(r->room, sizeof(r->room));

@@ -21,6 +21,9 @@ static const char usage[] =
     "guess\n"
     "      --raw            the input is a raw stream, whatever its first byte is\n"
     "      --port PORT      in packet files: the port of the acceptor where no SYN was seen\n"
+    "      --resync         a raw stream may begin inside a message: skip to the next one, also after an "
+    "error\n"
+    "      --mqtt-version V 3.1.1 or 5, for MQTT that was recorded without its CONNECT; default: guess\n"
     "      --raft           show the RAFT messages that servers' messages carry\n"
     "      --color WHEN     auto (default), always, never\n"
     "      --no-progress    no bar on the terminal\n"
@@ -32,7 +35,8 @@ struct settings {
     enum codec_protocol protocol;
     enum format format;
     int from;
-    bool raw, raft, progress;
+    bool raw, raft, resync, progress;
+    uint8_t mqtt_version;
     unsigned port;
     const char *color, *path;
 };
@@ -61,15 +65,25 @@ static bool read_port(const char *text, unsigned *port)
     return errno == 0 && end != text && *end == '\0' && v > 0 && v <= 65535;
 }
 
+static bool read_mqtt_version(const char *text, uint8_t *version)
+{
+    if (strcmp(text, "3.1.1") == 0 || strcmp(text, "4") == 0)
+        return *version = 4, true;
+    if (strcmp(text, "5") == 0 || strcmp(text, "5.0") == 0)
+        return *version = 5, true;
+    return false;
+}
+
 /* -1: go on; else the exit code. */
 static int read_options(int argc, char **argv, struct settings *o)
 {
-    enum { FROM = 256, RAW, RAFT, PORT, COLOR, NO_PROGRESS };
+    enum { FROM = 256, RAW, RAFT, PORT, COLOR, NO_PROGRESS, RESYNC, MQTT_VERSION };
     static const struct option options[] = {
         {"protocol", required_argument, NULL, 'p'}, {"format", required_argument, NULL, 'f'},
         {"from", required_argument, NULL, FROM},    {"raw", no_argument, NULL, RAW},
         {"raft", no_argument, NULL, RAFT},          {"port", required_argument, NULL, PORT},
         {"color", required_argument, NULL, COLOR},  {"no-progress", no_argument, NULL, NO_PROGRESS},
+        {"resync", no_argument, NULL, RESYNC},      {"mqtt-version", required_argument, NULL, MQTT_VERSION},
         {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0},
     };
     int c;
@@ -95,6 +109,13 @@ static int read_options(int argc, char **argv, struct settings *o)
             o->color = optarg;
             if (strcmp(optarg, "auto") != 0 && strcmp(optarg, "always") != 0 && strcmp(optarg, "never") != 0)
                 return complain("not auto, always or never:", optarg);
+            break;
+        case MQTT_VERSION:
+            if (!read_mqtt_version(optarg, &o->mqtt_version))
+                return complain("not an MQTT version (3.1.1, 5):", optarg);
+            break;
+        case RESYNC:
+            o->resync = true;
             break;
         case RAW:
             o->raw = true;
@@ -126,6 +147,21 @@ static bool use_color(const struct settings *o)
     return strcmp(o->color, "always") == 0;
 }
 
+static struct sessions *open_sessions(const struct source *source, struct printer *printer,
+                                      const struct settings *o)
+{
+    enum codec_protocol p = o->protocol != CODEC_NO_PROTOCOL ? o->protocol : source_protocol(source);
+    struct sessions *sessions = sessions_new(printer, p, source_is_raw(source), o->from);
+    if (sessions == NULL)
+        return NULL;
+    if (o->raft)
+        sessions_show_raft(sessions);
+    if (o->resync)
+        sessions_resync(sessions);
+    sessions_set_mqtt_version(sessions, o->mqtt_version);
+    return sessions;
+}
+
 /* All chunks through the sessions; false: trouble, which was told. */
 static bool decode(struct source *source, struct printer *printer, const struct settings *o,
                    size_t *malformed)
@@ -137,12 +173,8 @@ static bool decode(struct source *source, struct printer *printer, const struct 
     bool ok = true;
     progress_init(&progress, o->progress, source_size(source));
     while (ok && (rc = source_next(source, &chunk)) == SOURCE_CHUNK) {
-        if (sessions == NULL) { /* a capture's header has been read by now */
-            enum codec_protocol p = o->protocol != CODEC_NO_PROTOCOL ? o->protocol : source_protocol(source);
-            sessions = sessions_new(printer, p, source_is_raw(source), o->from);
-            if (sessions != NULL && o->raft)
-                sessions_show_raft(sessions);
-        }
+        if (sessions == NULL) /* a capture's header has been read by now */
+            sessions = open_sessions(source, printer, o);
         ok = sessions != NULL && sessions_feed(sessions, &chunk);
         progress_at(&progress, source_read_bytes(source));
     }

@@ -14,7 +14,8 @@ struct early {
 };
 
 struct flow {
-    bool begun; /* expected is known */
+    bool begun;  /* expected is known */
+    bool joined; /* its SYN was not seen, and no data has been given out yet */
     bool ended;
     uint32_t expected; /* sequence number of the next byte */
     struct early *early;
@@ -40,6 +41,9 @@ struct packets {
     enum codec_direction direction;
     struct early *given;
     uint64_t time;
+    bool at_end;    /* the file has no more packets */
+    bool truncated; /* it ends in a packet that cannot be read */
+    size_t flushed; /* then: the flows whose held data has been given out */
 };
 
 struct packets *packets_open(FILE *file, unsigned port, const char **problem)
@@ -193,7 +197,7 @@ static bool drain(struct packets *p, struct chunk *chunk)
     while (f->early != NULL) {
         struct early *e = f->early;
         bool gap = ahead(e->seq, f->expected) > 0;
-        if (gap && f->held <= RE_HELD && !f->ended)
+        if (gap && f->held <= RE_HELD && !f->ended && !p->at_end)
             return false;
         f->early = e->next;
         f->held -= e->len;
@@ -228,6 +232,8 @@ static bool take_data(struct packets *p, struct connection *c, enum codec_direct
     /* what a capture's length limit cut off leaves a gap */
     f->expected = seq + (uint32_t)s->data.len;
     *chunk = make_chunk(p, c, direction, bytes);
+    chunk->joined = f->joined;
+    f->joined = false;
     return true;
 }
 
@@ -238,8 +244,9 @@ static bool take_segment(struct packets *p, const struct segment *s, struct chun
     struct flow *f = &c->flows[direction];
     uint32_t seq = s->syn ? s->seq + 1 : s->seq;
     c->last = p->packet;
-    if (!f->begun) {
+    if (!f->begun && (s->syn || s->data.len > 0)) { /* an empty keep-alive has the sequence number before */
         f->begun = true;
+        f->joined = !s->syn;
         f->expected = seq;
     }
     p->draining = c;
@@ -253,12 +260,28 @@ static bool take_segment(struct packets *p, const struct segment *s, struct chun
     return data;
 }
 
+/* At the end of the file no missing packet can come any more, so all held data is given out. */
+static bool flush_held(struct packets *p, struct chunk *chunk)
+{
+    for (; p->flushed < 2 * (size_t)RE_CONNECTIONS; p->flushed++) {
+        p->draining = &p->table[p->flushed / 2];
+        p->direction = (enum codec_direction)(p->flushed % 2);
+        if (drain(p, chunk))
+            return true;
+    }
+    return false;
+}
+
 enum source_rc packets_next(struct packets *p, struct chunk *chunk, const char **problem)
 {
     for (;;) {
         struct pcap_pkthdr *header;
         const u_char *bytes;
         struct segment s;
+        if (p->at_end && flush_held(p, chunk))
+            return SOURCE_CHUNK;
+        if (p->at_end)
+            return p->truncated ? (*problem = pcap_geterr(p->pcap), SOURCE_FAILED) : SOURCE_END;
         if (p->draining != NULL && drain(p, chunk))
             return SOURCE_CHUNK;
         if (p->draining != NULL && p->draining->flows[p->direction].ended) {
@@ -269,10 +292,11 @@ enum source_rc packets_next(struct packets *p, struct chunk *chunk, const char *
         }
         p->draining = NULL;
         int rc = pcap_next_ex(p->pcap, &header, &bytes);
-        if (rc == PCAP_ERROR_BREAK)
-            return SOURCE_END;
-        if (rc != 1)
-            return *problem = pcap_geterr(p->pcap), SOURCE_FAILED;
+        if (rc != 1) {
+            p->at_end = true;
+            p->truncated = rc != PCAP_ERROR_BREAK;
+            continue;
+        }
         p->packet++;
         p->time = (uint64_t)header->ts.tv_sec * 1000000000u + (uint64_t)header->ts.tv_usec * 1000u;
         if (segment_read(p->link_type, slice_make(bytes, header->caplen), &s) && take_segment(p, &s, chunk))

@@ -29,6 +29,16 @@ void sessions_show_raft(struct sessions *s)
     s->rules.raft = true;
 }
 
+void sessions_resync(struct sessions *s)
+{
+    s->rules.resync = true;
+}
+
+void sessions_set_mqtt_version(struct sessions *s, uint8_t version)
+{
+    s->rules.mqtt_version = version;
+}
+
 void sessions_free(struct sessions *s)
 {
     for (size_t i = 0; i < s->count; i++)
@@ -76,10 +86,14 @@ bool sessions_feed(struct sessions *s, const struct chunk *chunk)
     struct origin origin = {s->rules.one,    chunk->connection, chunk->direction,
                             chunk->has_time, chunk->time,       NULL};
     c->last = ++s->chunks;
-    if (chunk->missing != NULL)
-        conversation_gap(c->conversation, &origin, chunk->missing);
-    bool ok = conversation_feed(c->conversation, &origin, chunk->bytes);
-    if (chunk->end && conversation_close(c->conversation, chunk->direction))
+    bool ok = true;
+    if (chunk->missing != NULL || chunk->joined)
+        ok = conversation_gap(c->conversation, &origin, chunk->missing);
+    ok = ok && conversation_feed(c->conversation, &origin, chunk->bytes);
+    bool both_closed = false;
+    if (chunk->end)
+        ok = conversation_close(c->conversation, chunk->direction, &both_closed) && ok;
+    if (both_closed)
         ok = forget(s, c) && ok;
     return ok;
 }

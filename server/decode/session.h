@@ -22,6 +22,12 @@ struct sessions *sessions_new(struct printer *printer, enum codec_protocol proto
 /* RAFT messages are shown behind the messages that carry them. */
 void sessions_show_raft(struct sessions *s);
 
+/* Every stream may begin inside a message, and continues at the next message after an error. */
+void sessions_resync(struct sessions *s);
+
+/* MQTT streams without a CONNECT are read as this version, 4 or 5, instead of a guessed one. */
+void sessions_set_mqtt_version(struct sessions *s, uint8_t version);
+
 /* false: out of memory, or the output cannot be written. */
 bool sessions_feed(struct sessions *s, const struct chunk *chunk);
 

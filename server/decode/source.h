@@ -18,6 +18,7 @@ struct chunk {
     slice bytes;
     bool end;            /* nothing follows in this direction */
     const char *missing; /* bytes before these were not recorded: why; else NULL */
+    bool joined;         /* these are the first bytes of a direction whose start was not recorded */
 };
 
 enum source_rc {

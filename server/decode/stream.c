@@ -68,6 +68,43 @@ void stream_use(struct stream *st, size_t n)
     use(&st->plain, n);
 }
 
+/* ---- searches ---- */
+
+void stream_search(struct stream *st, size_t skip, bool at_packet)
+{
+    st->base += (st->begun ? st->wire.consumed : 0) + skip;
+    stream_use(st, skip);
+    st->wire = (struct codec_wire){.protocol = CODEC_NO_PROTOCOL};
+    st->begun = st->paused = false;
+    st->search.active = st->search.tolerant = true;
+    st->search.at_packet = at_packet;
+    st->search.at_line = false;
+    st->search.began = st->base;
+}
+
+void stream_note_arrival(struct stream *st, uint64_t time)
+{
+    struct search *s = &st->search;
+    size_t kept = 0;
+    for (size_t i = 0; i < s->arrival_count; i++) {
+        if (s->arrivals[i].offset > st->base)
+            s->arrivals[kept++] = s->arrivals[i];
+    }
+    if (kept == STREAM_ARRIVALS) /* the last packets share a time */
+        kept--;
+    s->arrivals[kept] = (struct arrival){st->base + stream_at_hand(st).len, time};
+    s->arrival_count = kept + 1;
+}
+
+uint64_t stream_arrival(const struct stream *st, uint64_t offset, uint64_t now)
+{
+    for (size_t i = 0; i < st->search.arrival_count; i++) {
+        if (st->search.arrivals[i].offset >= offset)
+            return st->search.arrivals[i].time;
+    }
+    return now;
+}
+
 /* ---- S2 ---- */
 
 static bool may_be_packed(const struct stream *st)

@@ -19,6 +19,25 @@ struct bytes {
     size_t begin, end, cap;
 };
 
+/* The time at which the bytes before a stream offset had arrived. */
+struct arrival {
+    uint64_t offset, time;
+};
+
+#define STREAM_ARRIVALS 32
+
+/* The state of a stream of which bytes are missing. */
+struct search {
+    bool active;   /* the stream has no parser until a message is found */
+    bool tolerant; /* an error starts another search, because the last one may have guessed wrongly */
+    bool unsure;   /* no event so far has told the dialect or the side */
+    bool at_packet, at_line; /* see struct resync */
+    uint64_t began;          /* the stream offset at which the search began */
+    /* Bytes wait during a search, but their events show the time of their own packet. */
+    struct arrival arrivals[STREAM_ARRIVALS];
+    size_t arrival_count;
+};
+
 struct stream {
     bool begun;       /* wire is made */
     bool proxy;       /* it reads the PROXY header in front */
@@ -28,6 +47,7 @@ struct stream {
     uint64_t base;    /* stream offset where the wire began */
     uint64_t settled; /* wire.consumed behind the last event */
     struct codec_wire wire;
+    struct search search;
     struct bytes plain, packed;
     struct s2_reader *unpacker; /* NULL: nothing is packed */
 };
@@ -47,6 +67,15 @@ bool stream_put(struct stream *st, slice bytes);
 /* What the parser has not used; and n bytes of it are used now. */
 slice stream_at_hand(const struct stream *st);
 void stream_use(struct stream *st, size_t n);
+
+/* Drops the parser and the next `skip` bytes, and starts a search for the next message. */
+void stream_search(struct stream *st, size_t skip, bool at_packet);
+
+/* During a search: notes that the bytes at hand had arrived at `time`. */
+void stream_note_arrival(struct stream *st, uint64_t time);
+
+/* Returns the noted time of the bytes before `offset`, or `now` if they did not have to wait. */
+uint64_t stream_arrival(const struct stream *st, uint64_t offset, uint64_t now);
 
 /* Does an S2 stream begin here? STREAM_MORE: cannot be told yet. STREAM_OK: no, or it was begun. */
 enum stream_rc stream_look_for_s2(struct stream *st, const char **problem);

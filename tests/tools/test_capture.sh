@@ -67,6 +67,16 @@ start_server "$build/midge" "$work/midge.log" || finish
 midge=$port
 session midge "$midge"
 
+# ---- a capture contains passwords ----
+
+check 'a new capture is private' test "$(stat -c %a "$work/midge-near.cap")" = 600
+head -c 1000 /dev/zero >"$work/old.cap"
+chmod 644 "$work/old.cap"
+start_capture old "$midge"
+end_capture
+check 'a file that existed becomes private' test "$(stat -c %a "$work/old.cap")" = 600
+check 'and loses its old bytes' decode "$work/old.cap"
+
 # ---- a server that is not there; the signal that ends it ----
 
 start_capture nobody 1

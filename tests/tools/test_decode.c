@@ -560,6 +560,14 @@ static void test_program(void)
     CU_ASSERT_STRING_EQUAL(out,
                            "midge-decode: offset 0: no CONNECT: read as MQTT 3.1.1\n"
                            "PUBLISH offset=0 topic=\"a\" qos=0 size=1 payload=\"b\"\nPINGREQ offset=6\n");
+    CU_ASSERT_EQUAL(run("printf '0\\005\\000\\001a\\000b' | " DECODE "-p mqtt --mqtt-version 3.1.1 2>&1", out,
+                        sizeof(out)),
+                    0);
+    CU_ASSERT_PTR_NOT_NULL(strstr(out, "size=2"));
+    CU_ASSERT_EQUAL(
+        run("printf 'rest\\r\\nMSG a 1 1\\r\\nx\\r\\n' | " DECODE "--resync 2>&1", out, sizeof(out)), 0);
+    CU_ASSERT_STRING_EQUAL(out, "midge-decode: offset 0: skipped 6 bytes to the next message\n"
+                                "MSG offset=6 subject=\"a\" sid=\"1\" size=1 payload=\"x\"\n");
     CU_ASSERT_EQUAL(run("printf 'PUB a 5\\r\\nhe' | " DECODE "2>&1", out, sizeof(out)), 2);
     CU_ASSERT_PTR_NOT_NULL(strstr(out, "the input ends inside a message"));
     CU_ASSERT_EQUAL(run("printf 'RS+ a b\\r\\n' | " DECODE "-p leaf --from server 2>&1", out, sizeof(out)),
