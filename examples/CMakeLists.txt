@@ -1,8 +1,8 @@
 # The same with CMake: cmake -S . -B build -DCMAKE_PREFIX_PATH=/where/it/is/installed
 cmake_minimum_required(VERSION 3.16)
 project(midge-examples LANGUAGES C)
-find_package(midge-codec 0.1 REQUIRED)
-foreach(program publish mqtt_print rewrite)
+find_package(midge-codec 0.2 REQUIRED)
+foreach(program subjects publish js_publish mqtt_print rewrite)
     add_executable(${program} ${program}.c)
     target_compile_definitions(${program} PRIVATE _DEFAULT_SOURCE)
     target_link_libraries(${program} PRIVATE midge::codec)

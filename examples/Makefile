@@ -2,12 +2,13 @@
 #     make PKG_CONFIG_PATH=/usr/local/lib/pkgconfig
 PKG_CONFIG ?= pkg-config
 CFLAGS ?= -O2 -Wall -Wextra
-programs = publish mqtt_print rewrite
+programs = subjects publish js_publish mqtt_print rewrite
 
 all: $(programs)
 
 %: %.c dial.h
-	$(CC) -std=c17 -D_DEFAULT_SOURCE $(CFLAGS) -o $@ $< $(LDFLAGS) `$(PKG_CONFIG) --cflags --libs midge-codec`
+	$(CC) -std=c17 -D_DEFAULT_SOURCE $(CFLAGS) -o $@ $< $(LDFLAGS) `$(PKG_CONFIG) --cflags --libs midge-codec` \
+	    -Wl,-rpath,`$(PKG_CONFIG) --variable=libdir midge-codec`
 
 clean:
 	rm -f $(programs)

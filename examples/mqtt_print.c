@@ -66,15 +66,15 @@ static void print_packet(const struct codec_mqtt_event *e)
 
 int main(int argc, char **argv)
 {
-    static uint8_t buffer[1 << 20]; /* holds the longest packet that this program takes */
+    static uint8_t buffer[1 << 20]; /* holds a packet; a larger payload is printed in parts */
     struct codec_mqtt parser;
     struct codec_mqtt_event event;
     size_t len = 0;
-    ssize_t n;
+    ssize_t n = 0;
     codec_mqtt_init(&parser, argc > 2 ? CODEC_MQTT_FROM_SERVER : CODEC_MQTT_FROM_CLIENT);
     parser.version = argc > 2 ? (uint8_t)atoi(argv[2]) : 0; /* a client's CONNECT tells it */
-    parser.max_packet = sizeof(buffer);
-    while ((n = read(STDIN_FILENO, buffer + len, sizeof(buffer) - len)) > 0) {
+    parser.accept_legacy = true;                            /* MQTT 3.1 and bridges, too */
+    while (len < sizeof(buffer) && (n = read(STDIN_FILENO, buffer + len, sizeof(buffer) - len)) > 0) {
         slice in = slice_make(buffer, len + (size_t)n);
         enum codec_rc rc;
         while ((rc = codec_mqtt_next(&parser, &in, &event)) == CODEC_EVENT)
@@ -84,8 +84,21 @@ int main(int argc, char **argv)
                     codec_mqtt_error_text(event.error.kind));
             return 2;
         }
-        len = in.len; /* the beginning of a packet: more comes behind it */
+        if (codec_mqtt_payload_left(&parser) > sizeof(buffer)) {
+            printf("PART");
+            print_text("payload", in);
+            printf("\n");
+            codec_mqtt_payload_taken(&parser, in.len);
+            in.len = 0;
+        }
+        len = in.len; /* the start of a packet stays, and the next read appends to it */
         memmove(buffer, in.ptr, len);
     }
-    return len == 0 ? 0 : (fprintf(stderr, "the input ends inside a packet\n"), 2);
+    if (n == 0 && len == 0 && codec_mqtt_payload_left(&parser) == 0)
+        return 0;
+    fputs(n < 0   ? "cannot read the input\n"
+          : n > 0 ? "a packet is too long\n"
+                  : "the input ends inside a packet\n",
+          stderr);
+    return 2;
 }

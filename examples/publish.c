@@ -7,7 +7,7 @@
 /* CONNECT, the message, and a PING whose answer says that both were taken. */
 static void say(int fd, const char *subject, const char *text)
 {
-    uint8_t room[65536];
+    static uint8_t room[2 << 20];
     struct codec_out out = codec_out_on(room, sizeof(room));
     struct codec_connect hello;
     codec_connect_defaults(&hello);
@@ -43,8 +43,10 @@ int main(int argc, char **argv)
         return 1;
     }
     int fd = dial(argv[1], argv[2]);
-    static uint8_t buffer[65536]; /* holds one line of the server: INFO is the longest */
+    static uint8_t
+        buffer[2 * CODEC_SERVER_LINE_LIMIT]; /* holds one line of the server: INFO is the longest */
     size_t len = 0;
+    bool sent = false;
     ssize_t n;
     struct codec_server parser;
     struct codec_server_event event;
@@ -53,12 +55,14 @@ int main(int argc, char **argv)
         slice in = slice_make(buffer, len + (size_t)n);
         enum codec_rc rc;
         while ((rc = codec_server_next(&parser, &in, &event)) == CODEC_EVENT) {
-            if (event.kind == CODEC_SERVER_INFO) /* also sent later, when the cluster changes: */
-                say(fd, argv[3], argv[4]);       /* this example is gone by then */
-            else if (event.kind == CODEC_SERVER_PONG)
+            if (event.kind == CODEC_SERVER_INFO && !sent) { /* more may come, when the cluster changes */
+                say(fd, argv[3], argv[4]);
+                sent = true;
+            } else if (event.kind == CODEC_SERVER_PONG) {
                 return 0;
-            else if (event.kind == CODEC_SERVER_ERR)
+            } else if (event.kind == CODEC_SERVER_ERR) {
                 return fprintf(stderr, "publish: %.*s\n", (int)event.text.len, event.text.ptr), 1;
+            }
         }
         if (rc == CODEC_ERROR)
             return fprintf(stderr, "publish: %s\n", codec_server_error_text(event.error.kind)), 1;
