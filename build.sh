@@ -29,7 +29,10 @@ Each command installs the packages that it needs (with apt-get, as root or by su
   parity differences      rewrite differences.md from docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]
                           install the server, its tools, the libraries, headers and documents (/usr/local)
-  dist                    make a source tarball that builds without Ragel and re2c
+  install codec [DESTDIR=DIR] [PREFIX=DIR]
+                          build and install only the codec library, which needs no other library
+  dist                    make a source tarball that builds without Ragel and re2c, and the codec library as one
+                          .c and one .h file
   dist deb                make Debian packages: the server as a service, its tools, the libraries
   dist static [ARCH...]   make one static file with the server and its tools for each of amd64, arm64 and armv7
   dist image [ARCH...]    make an OCI image for these processors
@@ -130,7 +133,7 @@ cmd_check() {
 cmd_test() {
     local type=release
     ! is_test_type "${1:-}" || { type=$1 && shift; }
-    tools/deps.sh build generate check test package
+    tools/deps.sh build generate check test abi package
     if ! tests/prepare.sh; then
         [ -z "${MIDGE_REQUIRE_PEERS:-}" ] || die "a peer is missing, and MIDGE_REQUIRE_PEERS is set"
         say "a peer is missing: the tests that need it are skipped"

@@ -36,7 +36,7 @@ for part in "${parts[@]}"; do
     while read -r package probe; do
         is_present "$package" "$probe" && continue
         [[ " ${missing[*]} " == *" $package "* ]] || missing+=("$package")
-        case $part in build | generate) essential=1 ;; esac
+        case $part in build | codec | generate) essential=1 ;; esac
     done < <(rows_of "$part")
 done
 [ ${#missing[@]} -gt 0 ] || exit 0

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# dist.sh: dist/midge-VERSION.tar.gz of the last commit, with gen/*.c in it: builds without Ragel and re2c.
+# dist.sh: dist/midge-VERSION.tar.gz of the last commit, with gen/*.c in it: builds without Ragel and re2c. Beside
+# it, midge-codec.c and midge-codec.h are the codec library as one file (amalgamate.py).
 #
 # The same commit gives the same bytes: names are sorted, owners are nobody's, times are the commit's.
 # DIST_DIR says where it goes (default dist).
@@ -19,7 +20,7 @@ die() {
     exit 1
 }
 git rev-parse -q --verify HEAD >/dev/null || die "not a git tree"
-for tool in ragel re2c; do command -v "$tool" >/dev/null || die "needs $tool"; done
+for tool in ragel re2c python3; do command -v "$tool" >/dev/null || die "needs $tool"; done
 [ -z "$(git status --porcelain)" ] || printf 'dist: what is not committed is left out\n' >&2
 
 version=$(sed -n 's/^project(midge VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)
@@ -48,4 +49,6 @@ export GEN_NO_LINES=1 # the generated text must not depend on where it was made
 mkdir -p "$dir"
 tar -C "$work" --format=ustar --sort=name --mtime="@$(git log -1 --format=%ct)" --owner=0 --group=0 --numeric-owner \
     --mode='u+rwX,go+rX,go-w' -cf - "$name" | gzip -9n >"$dir/$name.tar.gz"
+python3 "$work/$name/tools/amalgamate.py" "$work/$name" "$dir" "$version"
+printf 'dist: the codec library as one file: %s\n' "$dir/midge-codec.c and $dir/midge-codec.h" >&2
 printf '%s\n' "$dir/$name.tar.gz"

@@ -6,6 +6,7 @@
 #         bookworm ROOT
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
+. tests/tools/consumer.sh
 command -v dpkg-buildpackage >/dev/null && command -v dh >/dev/null || skip 'needs dpkg-dev and debhelper'
 git rev-parse -q --verify HEAD >/dev/null 2>&1 || export DEBFULLNAME=tests DEBEMAIL=tests@example.org
 build=$(realpath "$1") work=$(mktemp -d "$1/deb-test.XXXXXX")
@@ -32,6 +33,9 @@ embeds() { # The examples of libmidge-dev build against the two packages, and ru
         grep -qx '1: packed' "$work/out" && grep -qx 'server 2 answers' "$work/out"
 }
 check 'C and C++ programs embed the packaged server' embeds
+check "the library's package is named after its SONAME" has "$library" "usr/lib/.*libmidge-codec\.so\.$(dpkg-deb -f "$library" Package | tr -dc 0-9)"
+dpkg-deb -x "$library" "$work/codec" && dpkg-deb -x "$headers" "$work/codec"
+check_consumer 'the codec packages' "$work/consumer" -DCMAKE_PREFIX_PATH="$work/codec/usr"
 names_program() { dpkg-deb --fsys-tarfile "$server" | tar -xO ./lib/systemd/system/midge.service | grep -q '^ExecStart=/usr/bin/midge -c /etc/midge/midge.conf$'; }
 check 'the unit starts what the package has' names_program
 no_libsystemd() { ! dpkg-deb -f "$server" Depends | grep -q libsystemd; }

@@ -14,6 +14,8 @@ check 'there is one' test -s "$work/first/$tarball"
 check 'of this version' test "$tarball" = "midge-$(sed -n 's/^project(midge VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt).tar.gz"
 check 'made again it has the same name' test "$(pack second)" = "$tarball"
 check 'and the same bytes' cmp "$work/first/$tarball" "$work/second/$tarball"
+check 'the codec library is there as one file' test -s "$work/first/midge-codec.c" -a -s "$work/first/midge-codec.h"
+check 'with the same bytes each time' cmp "$work/first/midge-codec.c" "$work/second/midge-codec.c"
 
 tar -xzf "$work/first/$tarball" -C "$work"
 tree=$work/${tarball%.tar.gz}

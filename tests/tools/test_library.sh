@@ -3,6 +3,7 @@
 # exported with what the headers declare, compiles the examples against what was installed, and runs them.
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
+. tests/tools/consumer.sh
 build=$(realpath "$1") work=$build/library-test prefix=$build/library-test/usr
 rm -rf "$work"
 mkdir -p "$work/c" "$work/cmake"
@@ -56,6 +57,9 @@ alone() { # each header by itself, in C and in C++
     done
 }
 check 'every header stands alone, in C and in C++' alone 2>&1
+# Clang knows extensions that gcc lets pass.
+together() { { echo '#include <valarray>'$'\n''using namespace std;' && cat "$work/all.c"; } | clang-14 -x c++ -std=c++17 -pedantic-errors -I "$prefix/include" -fsyntax-only -; }
+check 'all headers together are pedantic C++17, also after "using namespace std"' together
 
 # ---- the examples: pkg-config and make, CMake ----
 
@@ -73,9 +77,33 @@ with_static() { # the static library needs no more flags
         "$prefix/lib/libmidge-codec.a" && ! grep -q libmidge <<<"$(ldd "$work/publish-static")"
 }
 check 'examples: the static library' with_static
-export LD_LIBRARY_PATH=$prefix/lib
+links_one_protocol() { # even without --gc-sections
+    gcc -I "$prefix/include" -o "$work/subjects-static" examples/subjects.c "$prefix/lib/libmidge-codec.a" &&
+        ! nm "$work/subjects-static" | grep -E 'codec_(mqtt|http|ws|raft|proxy|fabric|json|server)_'
+}
+check 'a program links only the protocol that it uses' links_one_protocol
 is_shared() { grep -q "libmidge-codec.so.* => $prefix" <<<"$(ldd "$work/c/publish")"; }
 check 'examples use the installed library' is_shared
+
+# ---- the manual's first program, built by the manual's command ----
+
+manual=$prefix/share/doc/midge/codec-library.md
+mkdir "$work/manual"
+awk '/^```c$/ { inside = ++blocks == 1; next } /^```/ { inside = 0 } inside' "$manual" >"$work/manual/subjects.c"
+check 'the manual shows examples/subjects.c' same <(sed 1d examples/subjects.c) "$work/manual/subjects.c"
+as_the_manual_says() { (cd "$work/manual" && eval "$(grep -m 1 '^cc subjects.c' "$manual")"); }
+check 'the command of the manual builds it' as_the_manual_says
+subjects=$work/manual/subjects
+check 'subjects: PUB and HPUB' prints_subjects "$subjects"
+bytes() { head -c "$1" /dev/zero | tr '\0' x; }
+large_traffic() {
+    printf 'CONNECT {"jwt":"%s"}\r\n' "$(bytes 9000)"
+    for size in 1048576 9000000 65520; do printf 'PUB s%s %s\r\n' $size $size && bytes $size && printf '\r\n'; done
+}
+check 'subjects: a long CONNECT and large messages' test "$(large_traffic | "$subjects" | xargs)" = 's1048576 s9000000 s65520'
+fails_on() { ! printf '%b' "$1" | "$subjects" >/dev/null 2>&1; }
+check 'subjects: input that ends inside a payload' fails_on 'PUB a 5\r\nab'
+check 'subjects: or inside a line' fails_on 'PUB a'
 
 # ---- the MQTT printer ----
 
@@ -96,10 +124,15 @@ check 'mqtt_print: input that ends inside a packet' truncated
 malformed() { printf '\020\001' | cat - "$golden"/mqtt-publisher.bin | "$work/c/mqtt_print" >/dev/null 2>"$work/err"; [ $? = 2 ]; }
 check 'mqtt_print: malformed input' malformed
 check 'mqtt_print: says where' grep -q '^offset 3: the packet ends inside a field' "$work/err"
+large_packet() { head -c 20 $golden/mqtt-publisher.bin && printf '\060\203\200\300\001\000\001t' && bytes "$1" && printf '\300\000'; }
+check 'mqtt_print: a payload of 3 MiB' test "$(large_packet 3145728 | "$work/c/mqtt_print" | tail -n 1)" = '3145756 PINGREQ'
+cut_short() { large_packet 3000000 | "$work/c/mqtt_print" >/dev/null 2>&1; [ "${PIPESTATUS[1]}" = 2 ]; }
+check 'mqtt_print: input that ends inside it' cut_short
 
 # ---- publish and rewrite, with midge ----
 
-start_server "$prefix/bin/midge" "$work/midge.log" || finish
+printf 'max_payload: 4MB\njetstream { store_dir: "%s" }\n' "$work/store" >"$work/midge.conf"
+start_server "$prefix/bin/midge" "$work/midge.log" -c "$work/midge.conf" || finish
 open_client 5 "$port"
 say 5 'CONNECT {"verbose":false,"headers":true}\r\nSUB > 1\r\nPING\r\n'
 lines=
@@ -130,11 +163,26 @@ check 'rewrite: others as they are' grep -q '^MSG other 1 2$' <<<"$lines"
 # a payload that comes in many reads
 lines=
 {
-    printf 'PUB team.big 300000\r\n'
-    head -c 300000 /dev/zero | tr '\0' x
+    printf 'PUB team.big 3000000\r\n'
+    head -c 3000000 /dev/zero | tr '\0' x
     printf '\r\n'
 } >&6
 check 'rewrite: a large message' heard 5 '^xxx'
-check 'rewrite: whole' test "${#REPLY}" = 300000
-check 'rewrite: with its head' grep -q '^MSG company.team.big 1 300000$' <<<"$lines"
+check 'rewrite: whole' test "${#REPLY}" = 3000000
+check 'rewrite: with its head' grep -q '^MSG company.team.big 1 3000000$' <<<"$lines"
+say 6 'PUB ask team.inbox 0\r\n\r\n'
+check 'rewrite: reply subjects, too' heard 5 '^MSG ask 1 company.team.inbox 0$'
+exec 6>&-
+
+# ---- js_publish ----
+
+stream='{"name":"S","subjects":["kept.>"],"max_msg_size":100}'
+say 5 "UNSUB 1\r\nSUB in 2\r\nPUB \$JS.API.STREAM.CREATE.S in ${#stream}\r\n$stream\r\n"
+check 'a stream' heard 5 '"did_create":true'
+js_says() { [ "$("$work/c/js_publish" 127.0.0.1 "$port" "${@:2}" 2>&1)" = "$1" ]; } # js_says OUTPUT ARGUMENT...
+check 'js_publish: an acknowledgement' js_says 'S 1' kept.a one
+check 'js_publish: with an ID' js_says 'S 2' kept.a two id
+check 'js_publish: a duplicate' js_says 'S 2 duplicate' kept.a two id
+check 'js_publish: an API error' js_says 'js_publish: message size exceeds maximum allowed (10054)' kept.a "$(bytes 200)"
+check 'js_publish: no stream' js_says 'js_publish: no stream listens on that subject' lost x
 finish
