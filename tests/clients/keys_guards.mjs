@@ -18,9 +18,11 @@ const ACCOUNTS = `accounts {
         users: [{ user: admin, password: p }, { user: worker, password: p, permissions: { publish: { deny: "secret.>" } } },
                 { user: link, password: p, permissions: { publish: { deny: "secret.link" } } }]
         exports: [{ service: "$JS.API.>", response_type: stream }]
+        imports: [{ service: { account: VAULT, subject: vault } }]
         mappings { alias: "secret.mapped", moved: "dead.moved", back: "s.back" }
     }
     B { users: [{ user: guest, password: p }], imports: [{ service: { account: A, subject: "$JS.API.>" }, to: "A.API.>" }] }
+    VAULT { jetstream: enabled, users: [{ user: keeper, password: p }], exports: [{ service: vault }] }
     SYS { users: [{ user: sys, password: p }] }
 }
 system_account: SYS`;
@@ -67,6 +69,15 @@ async function restoringIsCreating(admin, worker) {
     assert.equal((await admin.take('SAVED', 'c', 1))[0].string(), 'b');
 }
 
+async function anotherAccountTakesThem(admin, keeper) {
+    await keeper.stream({ name: 'VAULT', subjects: ['vault'] });
+    await admin.consumer('S', 'v', dead('vault'));
+    await admin.ack((await admin.take('S', 'v', 1))[0], '+TERM');
+    await admin.info('S', 'v', (i) => i.num_ack_pending === 0);
+    assert.equal((await keeper.jsm.streams.getMessage('VAULT', { seq: 1 })).header.get('Midge-Dead-Letter-Consumer'), 'v');
+    await keeper.nc.close();
+}
+
 async function everyWayIn(programs) {
     const peers = await startServers(programs, ACCOUNTS);
     const [hub, replicas] = [peers.at(-1), programs.length];
@@ -98,6 +109,7 @@ async function everyWayIn(programs) {
     await rejects(remote.consumer('S', 'r', dead('secret.link')), DENIED);
     await remote.consumer('S', 'r', dead('dead.x'));
 
+    await anotherAccountTakesThem(admin, await Admin.connect(hub, replicas, as('keeper')));
     await restoringIsCreating(admin, worker);
     return finish([...peers, edge], clients);
 }

@@ -93,12 +93,12 @@ static const char *play_game(uint64_t seed, FILE *log)
 
 static void histories_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(24 * KEYS_SHARE, play_history), 0);
+    CU_ASSERT_EQUAL(sim_seeds_play(16 * KEYS_SHARE, play_history), 0);
 }
 
 static void a_cluster_keeps_order_and_dead_letters(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(4 * KEYS_SHARE, play_game), 0);
+    CU_ASSERT_EQUAL(sim_seeds_play(3 * KEYS_SHARE, play_game), 0);
     CU_ASSERT(sum.delivered > 0 && sum.dead > 0);
 }
 

@@ -183,7 +183,7 @@ static void check_inactive(struct consumer *c, int64_t now)
 {
     if (c->inactive_after == 0 || (is_push(c) && c->bound))
         return;
-    int64_t from = c->last_use;
+    int64_t from = dead_letters_pending(c) ? now : c->last_use; /* its removal would lose them */
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
         if (c->waiting.count > 0)

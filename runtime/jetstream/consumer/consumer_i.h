@@ -312,6 +312,7 @@ void dead_letter(struct consumer *, uint64_t seq, int64_t mark, slice detail, in
 void dead_letters_run(struct consumer *, int64_t now, unsigned budget);
 /* Looks for marked messages in the state, and repeats failed copies at once. */
 void dead_letters_restart(struct consumer *);
+bool dead_letters_pending(const struct consumer *);
 /* These two need c->dead. */
 void dead_letters_forget(struct consumer *, uint64_t seq);
 void dead_letters_clock_stepped(struct consumer *, int64_t step);

@@ -137,6 +137,11 @@ static size_t count_marked(const struct dead_letters *d)
     return seq_queue_count(&d->fresh) + seq_queue_count(&d->failed) + d->flight_count;
 }
 
+bool dead_letters_pending(const struct consumer *c)
+{
+    return c->dead != NULL && count_marked(c->dead) > 0;
+}
+
 void dead_letters_forget(struct consumer *c, uint64_t seq)
 {
     struct dead_letters *d = c->dead;
