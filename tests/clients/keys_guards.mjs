@@ -57,15 +57,17 @@ async function restoringIsCreating(admin, worker) {
     await admin.consumer('SAVED', 'c', { ...ORDERED, ...dead('secret.saved') });
     for (const body of 'abc')
         await admin.publish('saved', body);
-    const [first] = await admin.take('SAVED', 'c', 1);
-    await admin.ack(first, '+TERM');
-    await admin.info('SAVED', 'c', (i) => i.midge_ordering.waiting_messages === 2);
+    await admin.ack((await admin.take('SAVED', 'c', 1))[0], '+ACK');
+    // In a cluster the backup then knows only the consumer's info, in which nothing is unacknowledged.
+    const { leader } = (await admin.jsm.streams.info('SAVED')).cluster;
+    if (admin.replicas > 1 && (await admin.jsm.consumers.info('SAVED', 'c')).cluster.leader === leader)
+        await admin.changeLeader('SAVED', 'c');
+    await admin.info('SAVED', 'c', (i) => i.midge_ordering.waiting_messages === 2 && i.num_ack_pending === 0);
     const backup = await admin.backup('SAVED');
     await admin.jsm.streams.delete('SAVED');
     assert.match(await worker.restore(backup), DENIED);
     assert.equal(await admin.restore(backup), undefined);
-    await admin.info('SAVED', 'c', (i) => i.midge_ordering.waiting_messages === 2 && i.midge_dead_letter.pending === 1);
-    await admin.stream({ name: 'SECRET', subjects: ['secret.saved'] });
+    await admin.info('SAVED', 'c', (i) => i.num_pending === 2);
     assert.equal((await admin.take('SAVED', 'c', 1))[0].string(), 'b');
 }
 

@@ -82,7 +82,7 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
     js_time_put(w, "ts", now);
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
-    if (c->settings.order_by != ORDER_BY_NOTHING)
+    if (is_ordered(c))
         order_write(w, c);
     if (c->settings.dead_letter.len > 0)
         dead_letters_write(w, c);

@@ -96,6 +96,8 @@ void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
     else if (!c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0)
         c->ahead--;
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
+    if (c->order != NULL) /* the look-ahead may have stopped at this message */
+        make_ready(c);
 }
 
 /* The stored state may be older than removals before a crash or a change of leader, so the first check looks

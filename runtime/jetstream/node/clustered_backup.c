@@ -23,17 +23,27 @@ struct clustered_backup {
     char token[CLUSTERED_TOKEN];
 };
 
+struct told_ordering {
+    int64_t waiting_messages;
+};
+static const struct codec_json_field ordering_rows[] = {
+    FIELD(struct told_ordering, waiting_messages, CODEC_JSON_T_INT, KEEP)};
+static const struct codec_json_table ordering_table =
+    CODEC_JSON_TABLE("midge.Ordering", struct told_ordering, ordering_rows);
+
 struct told {
     void *memory;
     slice name;
     struct consumer_position delivered, ack_floor;
     int64_t num_ack_pending;
+    struct told_ordering midge_ordering;
 };
 static const struct codec_json_field told_rows[] = {
     FIELD(struct told, name, CODEC_JSON_T_STRING, KEEP),
     FIELD_FIXED(struct told, delivered, &consumer_position_table),
     FIELD_FIXED(struct told, ack_floor, &consumer_position_table),
     FIELD(struct told, num_ack_pending, CODEC_JSON_T_INT, KEEP),
+    FIELD_FIXED(struct told, midge_ordering, &ordering_table),
 };
 static const struct codec_json_table told_table =
     CODEC_JSON_TABLE("server.ConsumerInfo", struct told, told_rows);
@@ -112,7 +122,9 @@ static void note(struct clustered_backup *b, const struct told *t)
         return;
     k->known = true;
     k->state.floor = t->ack_floor;
-    k->state.delivered = t->num_ack_pending > 0 ? t->ack_floor : t->delivered;
+    /* `delivered` has also passed the messages that wait for their keys. */
+    bool has_open = t->num_ack_pending > 0 || t->midge_ordering.waiting_messages > 0;
+    k->state.delivered = has_open ? t->ack_floor : t->delivered;
     if (--b->missing == 0)
         run(b);
 }
