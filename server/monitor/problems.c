@@ -1,5 +1,6 @@
 #include "server/monitor/problems.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -88,7 +89,8 @@ static void check_server(struct reporter *r, const struct survey_server *v)
     else if (i->state == SURVEY_UNHEALTHY)
         report(r, p, "Server %.*s is not healthy: %.*s.", NAME(i->name), (int)i->error.len,
                (const char *)slice_ptr(i->error));
-    else if (i->state == SURVEY_OK && v->member && v->reported != SURVEY_EVERYTHING)
+    else if (i->state == SURVEY_OK && (v->member || v->requested != SURVEY_NOTHING) &&
+             v->reported != SURVEY_EVERYTHING)
         report(r, (struct problem){NOTE, .kind = "partial", .server = v},
                "Some numbers are missing: server %.*s %s.", NAME(i->name),
                v->reported == v->requested ? "has too many streams and consumers to send them"
@@ -111,9 +113,14 @@ static void check_server(struct reporter *r, const struct survey_server *v)
 static void check_visibility(struct reporter *r)
 {
     const struct survey *s = r->survey;
-    bool unknown = false;
-    for (size_t i = 0; i < s->server_count; i++)
+    bool unknown = false, jetstream = false;
+    for (size_t i = 0; i < s->server_count; i++) {
         unknown = unknown || s->servers[i].item.state == SURVEY_UNKNOWN;
+        jetstream = jetstream || (i > 0 && !isnan(s->servers[i].item.numbers[SURVEY_STORAGE]));
+    }
+    if (jetstream && !s->clustered)
+        report(r, (struct problem){NOTE, .kind = "no_jetstream"},
+               "This server has no JetStream. To see the cluster's streams, ask a server that has.");
     if (unknown)
         report(r, (struct problem){NOTE, .kind = "local_only"}, "Other servers are not queried, because %s.",
                s->local_only ? "http_local_only is set" : "this server has no system account");

@@ -54,6 +54,10 @@ void survey_routes_free(struct survey_routes *r);
 bool survey_list_servers(struct survey *s, const struct monitor *m, const struct survey_routes *r,
                          bool can_query);
 
+/* The last step of that: sets `requested` of the other servers, within the limits of survey.h. Needs the
+ * table. */
+void survey_choose_details(struct survey *s);
+
 /* ---- survey_merge.c, survey_servers.c [job] ---- */
 
 enum survey_request { SURVEY_VARZ, SURVEY_HEALTHZ, SURVEY_JSZ, SURVEY_REQUESTS };

@@ -173,9 +173,10 @@ static void count_replicas(struct survey *s)
 
 /* A Go server cannot page the streams of an account, so the table's counts are what bounds a reply. The
  * streams of all servers come before anybody's consumers. */
-static void choose_details(struct survey *s)
+void survey_choose_details(struct survey *s)
 {
     double budget = SURVEY_REPLICAS_ALL;
+    count_replicas(s);
     for (int detail = SURVEY_ONLY_STREAMS; detail <= SURVEY_EVERYTHING; detail++) {
         for (size_t i = 1; i < s->server_count; i++) {
             struct survey_server *v = &s->servers[i];
@@ -218,9 +219,7 @@ bool survey_list_servers(struct survey *s, const struct monitor *m, const struct
     qsort(s->servers + 1, s->server_count - 1, sizeof *s->servers, by_name);
     for (size_t i = 1; i < s->server_count; i++)
         s->servers[i].queried = can_query && !s->local_only && is_server_id(s->servers[i].id);
-    if (s->table != NULL && !s->local_only) {
-        count_replicas(s);
-        choose_details(s);
-    }
+    if (s->table != NULL && !s->local_only)
+        survey_choose_details(s);
     return !arena_failed(s->arena);
 }

@@ -13,8 +13,13 @@ const LONG = 'L'.repeat(200);
 
 const text = (tab, selector) => tab.run((s) => document.querySelector(s)?.textContent ?? '', selector);
 const sees = (tab, selector, pattern) => eventually(`${pattern} in ${selector}`, async () => assert.match(await text(tab, selector), pattern));
-const click = (tab, label, within = 'body') => eventually(`a click on ${label}`, () =>
-    tab.run((l, w) => [...document.querySelectorAll(`${w} :is(a, button)`)].find((e) => e.textContent === l).click(), label, within));
+const click = (tab, label, within = 'body') => eventually(`a click on ${label}`, () => tab.run(async (l, w) => {
+    const target = [...document.querySelectorAll(`${w} :is(a, button)`)].find((e) => e.textContent === l);
+    const leaves = target.href !== undefined && target.hash !== location.hash;
+    const arrived = leaves && new Promise((done) => addEventListener('hashchange', done, { once: true }));
+    target.click();
+    await arrived;
+}, label, within));
 
 // Waits until the first table's rows, as objects with the titles of their columns as keys, pass the check.
 const rows = (tab, check) => eventually('the rows', async () => check(await tab.run(() => [...document.querySelector('tbody').rows]
@@ -32,7 +37,7 @@ async function inspect(tab, name) {
         assert.deepEqual(cut, [], `${name} on a ${size}`);
     }
     assert.deepEqual(await tab.run(() => [document.querySelectorAll('img, u').length, window.hit ?? 0]), [0, 0]);
-    assert.doesNotMatch(await text(tab, 'main'), /undefined|NaN|\[object/);
+    assert.doesNotMatch((await text(tab, 'main')).replace(/_INBOX\.\w+/g, ''), /undefined|NaN|\[object/);
     assert.deepEqual(tab.errors, []);
 }
 
@@ -55,7 +60,9 @@ async function browse(tab) {
         document.querySelector('input').dispatchEvent(new Event('input'));
     });
     await rows(tab, (r) => assert.equal(r.length, 10));
+    await tab.run(() => (window.old = true));
     await tab.send('Page.reload'); // the address holds the search
+    await eventually('the reload', async () => assert(await tab.run(() => !window.old)));
     await rows(tab, (r) => assert.equal(r.length, 10));
     await inspect(tab, 'stream');
 

@@ -174,8 +174,11 @@ const tests = {
         await peers[2].stop('SIGKILL');
 
         await reload(peers[0], 'server_name', 'http_local_only: true\nserver_name');
-        const z = await peers[0].get('/clusterz', { list: 'streams' });
-        assert.deepEqual([z.rows.map((s) => s.name), z.servers[1].state, z.servers[1].mem], [['ORDERS'], 'unknown', undefined]);
+        assert.deepEqual(await rowsOf(peers[0], 'streams', { stream: 'SOLO' }), []); // not even from the last survey
+        await eventually('only this server', async () => {
+            const z = await peers[0].get('/clusterz', { list: 'streams' });
+            assert.deepEqual([z.rows.map((s) => s.name), z.servers[1].state, z.servers[1].mem], [['ORDERS'], 'unknown', undefined]);
+        });
         return closeCluster(peers);
     },
 
@@ -214,12 +217,14 @@ const tests = {
             await addConsumer(nc, 'Q', name, { deliver_policy: name === 'c333' ? 'all' : 'new' });
         await nc.close();
         const page = async (query) => (await rowsOf(peer, 'consumers', query)).map((c) => c.name);
-        assert.deepEqual(await page({ limit: 1e9 }), names.slice(0, 500));
-        assert.deepEqual(await page({ offset: 590 }), names.slice(590));
-        assert.deepEqual(await page({ offset: '18446744073709551615' }), []);
-        assert.deepEqual(await page({ search: 'C59' }), names.slice(590));
-        assert.deepEqual(await page({ sort: 'pending', limit: 2 }), ['c333', 'c000']);
-        assert.deepEqual(problemsOf(await peer.get('/clusterz')).map((p) => p.text), ['1 stream is at or near its limit: Q.']);
+        await eventually('the pages', async () => {
+            assert.deepEqual(await page({ limit: 1e9 }), names.slice(0, 500));
+            assert.deepEqual(await page({ offset: 590 }), names.slice(590));
+            assert.deepEqual(await page({ offset: '18446744073709551615' }), []);
+            assert.deepEqual(await page({ search: 'C59' }), names.slice(590));
+            assert.deepEqual(await page({ sort: 'pending', limit: 2 }), ['c333', 'c000']);
+            assert.deepEqual(problemsOf(await peer.get('/clusterz')).map((p) => p.text), ['1 stream is at or near its limit: Q.']);
+        });
         for (const query of ['list=x', 'sort=x', 'state=x', 'offset=-1'])
             assert.equal((await fetch(`${peer.url}/clusterz?${query}`)).status, 400);
         assert.equal((await fetch(`${peer.url}/clusterz`)).headers.get('access-control-allow-origin'), null);
