@@ -89,8 +89,8 @@ static void check_server(struct reporter *r, const struct survey_server *v)
     else if (i->state == SURVEY_UNHEALTHY)
         report(r, p, "Server %.*s is not healthy: %.*s.", NAME(i->name), (int)i->error.len,
                (const char *)slice_ptr(i->error));
-    else if (i->state == SURVEY_OK && (v->member || v->requested != SURVEY_NOTHING) &&
-             v->reported != SURVEY_EVERYTHING)
+    else if (i->state == SURVEY_OK && v->jetstream && v->reported != SURVEY_EVERYTHING &&
+             (v == r->survey->servers || r->survey->table != NULL))
         report(r, (struct problem){NOTE, .kind = "partial", .server = v},
                "Some numbers are missing: server %.*s %s.", NAME(i->name),
                v->reported == v->requested ? "has too many streams and consumers to send them"

@@ -9,10 +9,11 @@
 #include <stdlib.h>
 
 #define SECOND INT64_C(1000000000)
-/* A survey is renewed after PAUSE_NS, and a further second for each MiB of replies. For STALE_NS more it is
- * still served while the next one is made, so that a server that hangs does not delay every reader. */
+/* A survey is due after PAUSE_NS, and a further second for each MiB of replies. A reader who comes within
+ * GRACE_NS after that starts the next one. Until that is complete, readers get the old one, so a server that
+ * hangs delays nobody who polls. Without such a reader the survey is freed, and the next reader waits. */
 #define PAUSE_NS SECOND
-#define STALE_NS (2 * SURVEY_TIMEOUT_NS)
+#define GRACE_NS (3 * SECOND)
 
 enum phase { IDLE, COPYING, QUERYING, MERGING };
 
@@ -133,7 +134,7 @@ static void end_round(struct surveyor *s, bool succeeded)
     s->waiters = NULL;
     forget_last(s);
     s->renew_at = s->loop->now + pause;
-    if (succeeded && !s->stopped && net_arm(s->loop, &s->expiry, s->renew_at + STALE_NS, forget_last, s)) {
+    if (succeeded && !s->stopped && net_arm(s->loop, &s->expiry, s->renew_at + GRACE_NS, forget_last, s)) {
         atomic_fetch_add(&survey->refs, 1);
         s->last = survey;
     }
@@ -318,6 +319,7 @@ static void start_round(struct surveyor *s)
     s->next->clustered = node != NULL && js_node_cluster(node) != NULL;
     s->next->local_only = o->http_local_only;
     s->round++;
+    net_disarm(s->loop, &s->expiry); /* end_round replaces the last survey */
     s->phase = COPYING;
     if (s->next->clustered && !s->copy_in_flight &&
         net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&

@@ -118,8 +118,9 @@ enum survey_detail { SURVEY_NOTHING, SURVEY_ONLY_STREAMS, SURVEY_EVERYTHING };
 struct survey_server {
     struct survey_item item;
     slice id, cluster, version, midge_version, uptime;
-    char peer[9]; /* its Raft ID */
-    bool member;  /* of the meta group */
+    char peer[9];   /* its Raft ID */
+    bool member;    /* of the meta group */
+    bool jetstream; /* it runs JetStream in this domain, perhaps without being a member yet */
     bool queried;
     enum survey_detail requested, reported;
 };

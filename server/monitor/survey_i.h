@@ -26,7 +26,7 @@ struct survey_table {
     struct arena *arena; /* owns the table */
     struct survey_assignment *assignments;
     size_t count;
-    raft_id members[SURVEY_SERVERS_MAX]; /* of the meta group, without this server */
+    raft_id members[SURVEY_SERVERS_MAX]; /* of the meta group */
     size_t member_count;
     struct survey_load loads[SURVEY_SERVERS_MAX];
     size_t load_count;

@@ -134,14 +134,16 @@ static void add_others(struct survey *s, const struct js_peers *peers, const str
     }
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
         const struct js_peer *p = &peers->list[i];
-        if (p->online)
-            set_online(s, server_of(s, p->id, p->name), p->server_id);
+        struct survey_server *v = p->online ? server_of(s, p->id, p->name) : NULL;
+        set_online(s, v, p->server_id);
+        if (v != NULL)
+            v->jetstream = p->jetstream;
     }
     for (size_t i = 0; peers != NULL && s->table != NULL && i < s->table->member_count; i++) {
         const struct js_peer *p = js_peers_find(peers, s->table->members[i]);
         struct survey_server *v = server_of(s, s->table->members[i], p != NULL ? p->name : SLICE_EMPTY);
         if (v != NULL)
-            v->member = true;
+            v->member = v->jetstream = true;
     }
 }
 
@@ -183,8 +185,8 @@ void survey_choose_details(struct survey *s)
             double streams = v->item.numbers[SURVEY_STREAMS], consumers = v->item.numbers[SURVEY_CONSUMERS];
             double more = detail == SURVEY_ONLY_STREAMS ? streams : consumers;
             double all = detail == SURVEY_ONLY_STREAMS ? streams : streams + consumers;
-            if (!v->queried || !v->member || (int)v->requested != detail - 1 || all > SURVEY_REPLICAS_EACH ||
-                more > budget)
+            if (!v->queried || !v->jetstream || (int)v->requested != detail - 1 ||
+                all > SURVEY_REPLICAS_EACH || more > budget)
                 continue;
             v->requested = (enum survey_detail)detail;
             budget -= more;
@@ -212,7 +214,7 @@ bool survey_list_servers(struct survey *s, const struct monitor *m, const struct
         return false;
     s->omitted_servers = r->omitted;
     set_online(s, server_of(s, js_peer_id(name), name), slice_str(m->config.identity->id));
-    s->servers[0].member = s->clustered;
+    s->servers[0].jetstream = node != NULL;
     s->servers[0].queried = true;
     s->servers[0].requested = node != NULL ? SURVEY_EVERYTHING : SURVEY_NOTHING;
     add_others(s, peers, r);

@@ -185,7 +185,7 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
         take_health(s, server, scratch, view_of(scratch, replies, i, SURVEY_HEALTHZ));
         if (i == 0)
             local = v.jetstream.meta;
-        if ((server->member || s->table == NULL) && slice_eq(v.jetstream.meta.leader, server->item.name) &&
+        if (server->jetstream && slice_eq(v.jetstream.meta.leader, server->item.name) &&
             (claimed.len == 0 || slice_eq(local.leader, server->item.name)))
             claimed = server->item.name;
         int64_t clock = v.now.len > 0 && js_time_read(v.now, &now) ? js_time_ns(now) : s->time;

@@ -56,6 +56,7 @@ static void begin(size_t count)
         *v = (struct survey_server){.item = survey_blank_item(),
                                     .peer = "peerid-0",
                                     .member = true,
+                                    .jetstream = true,
                                     .queried = true,
                                     .requested = SURVEY_EVERYTHING};
         v->peer[7] = (char)('0' + i);

@@ -50,9 +50,12 @@ size_t js_view_meta_members(const struct js_node *n, raft_id *ids, size_t room)
 {
     const struct js_cluster *c = js_node_cluster(n);
     const struct raft_group *meta = c == NULL ? NULL : js_cluster_meta(c);
-    struct raft_peer_status peer;
+    struct raft_status status;
     size_t count = 0;
-    while (meta != NULL && count < room && raft_peer_at(raft_node_raft(raft_group_node(meta)), count, &peer))
-        ids[count++] = peer.id;
+    if (meta == NULL)
+        return 0;
+    js_group_status(meta, &status);
+    for (; count < room && count < status.peers.count; count++)
+        ids[count] = status.peers.ids[count];
     return count;
 }

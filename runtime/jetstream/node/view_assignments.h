@@ -27,7 +27,7 @@ struct js_assignment_cursor {
 bool js_view_next_assignment(const struct js_node *, struct js_assignment_cursor *,
                              struct js_assignment_view *);
 
-/* Stores the IDs of at most `room` other members of the meta group. Returns how many it stored. */
+/* Stores the IDs of at most `room` members of the meta group. Returns how many it stored. */
 size_t js_view_meta_members(const struct js_node *, raft_id *ids, size_t room);
 
 #endif
