@@ -80,7 +80,7 @@ const tests = {
         await addExamples(nc, nats.headers);
         await addStream(nc, { name: 'COPY', mirror: { name: 'ORDERS' }, placement: { tags: ['s0'] } });
         await addStream(nc, { name: HOSTILE, sources: [{ name: 'ORDERS' }], placement: { tags: ['s0'] } });
-        await addConsumer(nc, 'ORDERS', 'keyed');
+        await addConsumer(nc, 'ORDERS', 'keyed', { metadata: { 'midge.order_by': 'subject', 'midge.dead_letter': 'solo' } });
         await nc.close();
 
         for (const peer of peers) { // each shows the same, whoever leads
@@ -93,19 +93,20 @@ const tests = {
                 const { ORDERS } = byName(z.rows);
                 assert.deepEqual(ORDERS.replicas, ['s0', 's1', 's2'].map((name) => ({ name, current: true, lag: 0 })));
                 assert.deepEqual([ORDERS.messages, ORDERS.max_bytes, ORDERS.pending, ORDERS.config], [40, 2 ** 20, 40, undefined]);
-                const { billing } = byName(await rowsOf(peer, 'consumers'));
+                const { billing, keyed } = byName(await rowsOf(peer, 'consumers'));
                 assert.deepEqual([billing.pending, billing.ack_pending, billing.blocked_keys], [30, 10, undefined]);
+                assert.deepEqual([keyed.blocked_keys >= 0, keyed.dead_letters_stored], [true, 0]);
                 const [account] = await rowsOf(peer, 'accounts');
                 assert.equal(account.storage, z.rows.reduce((sum, s) => sum + s.bytes * s.replicas.length, 0));
                 assert.equal(account.max_storage, 100 * 2 ** 20);
             });
         }
         const quiet = 'absent(ALERTS{alertstate="firing",alertname!~"MidgeDisk.*"})';
-        await eventually('every panel has data', () => assertResults(peers, [...grafanaQueries().filter((q) => !/ordering|dead_letter/.test(q)), quiet]));
+        await eventually('every panel has data', () => assertResults(peers, [...grafanaQueries(), quiet]));
         const page = peers.map((p) => p.metrics).join('');
         assert.match(page, /consumer_desc="a \\"quoted\\"\\né{122}"\}/);
         for (const name of new Set(readFileSync(RULES, 'utf8').match(/(?<!")\b(gnatsd|jetstream)_\w+/g)))
-            assert(page.includes(`\n${name}{`) || /ordering|dead_letter/.test(name) || name === 'jetstream_stream_lost_messages', `no series ${name}`); // that one needs damage
+            assert(page.includes(`\n${name}{`) || name === 'jetstream_stream_lost_messages', `no series ${name}`); // that one needs damage
 
         await peers[2].stop('SIGKILL');
         await eventually('a dead server', async () => {
