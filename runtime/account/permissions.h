@@ -11,6 +11,8 @@
 #ifndef ACCOUNT_PERMISSIONS_H
 #define ACCOUNT_PERMISSIONS_H
 
+#include "base/table.h"
+
 #include <midge/slice.h>
 
 /* ---- from configuration ---- */
@@ -84,9 +86,7 @@ bool permissions_reserved_reply(slice reply);
 
 /* Reply subjects to which a connection may answer. Guarded by the connection's lock. Start with {0}. */
 struct permissions_replies {
-    struct permissions_reply **slots; /* private: a hash table ... */
-    uint32_t cap;
-    uint32_t count;
+    struct table table;                        /* private: hashed with the seed of the permissions ... */
     size_t bytes;                              /* of the subjects */
     struct permissions_reply *oldest, *newest; /* ... and a list in the order of recording */
     int64_t pruned;

@@ -2,19 +2,14 @@
 #include "account/permissions_impl.h"
 
 #include "base/hash.h"
-#include <assert.h>
 #include <stdlib.h>
 
-enum {
-    SLOTS_MIN = 16,
-};
 #define PRUNE_EVERY_NS INT64_C(1000000000)
 
-/* One open reply. In its hash slot's chain and in the list by age. */
+/* One open reply. In the table and in the list by age. */
 struct permissions_reply {
-    struct permissions_reply *chain;
+    struct table_link link; /* first */
     struct permissions_reply *older, *newer;
-    uint64_t hash;
     int64_t since;
     int64_t used;
     size_t len;
@@ -23,12 +18,7 @@ struct permissions_reply {
 
 void permissions_replies_free(struct permissions_replies *r)
 {
-    while (r->oldest != NULL) {
-        struct permissions_reply *next = r->oldest->newer;
-        free(r->oldest);
-        r->oldest = next;
-    }
-    free(r->slots);
+    table_free_items(&r->table);
     *r = (struct permissions_replies){0};
 }
 
@@ -37,13 +27,16 @@ bool permissions_tracks_replies(const struct permissions *p)
     return p != NULL && p->responses;
 }
 
-/* The pointer to the record, or to where the chain of its slot ends; the table is not empty. */
-static struct permissions_reply **reply_at(struct permissions_replies *r, slice subject, uint64_t hash)
+static struct permissions_reply *find(const struct permissions *p, const struct permissions_replies *r,
+                                      slice subject)
 {
-    struct permissions_reply **at = &r->slots[hash & (r->cap - 1)];
-    while (*at != NULL && ((*at)->hash != hash || !slice_eq(slice_make((*at)->subject, (*at)->len), subject)))
-        at = &(*at)->chain;
-    return at;
+    struct table_link *link = table_first(&r->table, hash_bytes(subject, p->seed));
+    for (; link != NULL; link = table_next(link)) {
+        struct permissions_reply *e = CONTAINER_OF(link, struct permissions_reply, link);
+        if (slice_eq(slice_make(e->subject, e->len), subject))
+            return e;
+    }
+    return NULL;
 }
 
 static void list_add(struct permissions_replies *r, struct permissions_reply *e)
@@ -60,13 +53,10 @@ static void list_drop(struct permissions_replies *r, struct permissions_reply *e
     *(e->newer != NULL ? &e->newer->older : &r->newest) = e->older;
 }
 
-static void reply_drop(struct permissions_replies *r, struct permissions_reply **at)
+static void reply_drop(struct permissions_replies *r, struct permissions_reply *e)
 {
-    struct permissions_reply *e = *at;
-    assert(e != NULL);
-    *at = e->chain;
+    table_remove(&r->table, &e->link);
     list_drop(r, e);
-    r->count--;
     r->bytes -= e->len;
     free(e);
 }
@@ -77,35 +67,20 @@ static bool spent(const struct permissions *p, const struct permissions_reply *e
            (p->response_ns >= 0 && now - e->since > p->response_ns);
 }
 
-static bool grow(struct permissions_replies *r)
-{
-    uint32_t cap = r->cap == 0 ? SLOTS_MIN : r->cap * 2;
-    struct permissions_reply **slots = calloc(cap, sizeof(struct permissions_reply *));
-    if (slots == NULL)
-        return false;
-    for (struct permissions_reply *e = r->oldest; e != NULL; e = e->newer) {
-        e->chain = slots[e->hash & (cap - 1)];
-        slots[e->hash & (cap - 1)] = e;
-    }
-    free(r->slots);
-    r->slots = slots;
-    r->cap = cap;
-    return true;
-}
-
 /* Drops what can never be used again when there are many or a while has passed; always keeps the bounds. */
 static void prune(const struct permissions *p, struct permissions_replies *r, int64_t now)
 {
-    if (r->count > PERMISSIONS_REPLIES_PRUNE && now - r->pruned >= PRUNE_EVERY_NS) {
+    if (r->table.count > PERMISSIONS_REPLIES_PRUNE && now - r->pruned >= PRUNE_EVERY_NS) {
         r->pruned = now;
         for (struct permissions_reply *e = r->oldest, *newer; e != NULL; e = newer) {
             newer = e->newer;
             if (spent(p, e, now))
-                reply_drop(r, reply_at(r, slice_make(e->subject, e->len), e->hash));
+                reply_drop(r, e);
         }
     }
-    while (r->oldest != NULL && (r->count >= PERMISSIONS_REPLIES_MAX || r->bytes > PERMISSIONS_REPLIES_BYTES))
-        reply_drop(r, reply_at(r, slice_make(r->oldest->subject, r->oldest->len), r->oldest->hash));
+    while (r->oldest != NULL &&
+           (r->table.count >= PERMISSIONS_REPLIES_MAX || r->bytes > PERMISSIONS_REPLIES_BYTES))
+        reply_drop(r, r->oldest);
 }
 
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
@@ -114,42 +89,38 @@ void permissions_note_reply(const struct permissions *p, struct permissions_repl
     if (!permissions_tracks_replies(p) || permissions_publish_static(p, reply) ||
         permissions_respond(p, r, reply, now))
         return;
-    uint64_t hash = hash_bytes(reply, p->seed);
     prune(p, r, now);
-    if (r->count >= r->cap && !grow(r) && r->cap == 0)
-        return;
-    struct permissions_reply **at = reply_at(r, reply, hash), *e = malloc(sizeof(*e) + reply.len);
+    struct permissions_reply *e = malloc(sizeof(*e) + reply.len);
     if (e == NULL)
         return;
-    *e = (struct permissions_reply){.hash = hash, .since = now, .len = reply.len};
+    *e = (struct permissions_reply){.since = now, .len = reply.len};
     memcpy(e->subject, reply.ptr, reply.len);
-    *at = e;
+    table_add(&r->table, &e->link, hash_bytes(reply, p->seed));
     list_add(r, e);
-    r->count++;
     r->bytes += reply.len;
 }
 
 bool permissions_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                          int64_t now)
 {
-    if (!permissions_tracks_replies(p) || r->count == 0)
+    if (!permissions_tracks_replies(p) || r->table.count == 0)
         return false;
-    struct permissions_reply **at = reply_at(r, subject, hash_bytes(subject, p->seed));
-    if (*at == NULL)
+    struct permissions_reply *e = find(p, r, subject);
+    if (e == NULL)
         return false;
-    if (spent(p, *at, now)) {
-        reply_drop(r, at);
+    if (spent(p, e, now)) {
+        reply_drop(r, e);
         return false;
     }
-    (*at)->used++;
+    e->used++;
     return true;
 }
 
 bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                                int64_t now)
 {
-    if (!permissions_tracks_replies(p) || r->count == 0)
+    if (!permissions_tracks_replies(p) || r->table.count == 0)
         return false;
-    const struct permissions_reply *e = *reply_at(r, subject, hash_bytes(subject, p->seed));
+    const struct permissions_reply *e = find(p, r, subject);
     return e != NULL && !spent(p, e, now);
 }

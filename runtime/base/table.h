@@ -116,4 +116,10 @@ static inline void table_put(struct table *t, struct table_item *item, slice key
 /* Returns the table_item with this key, or NULL. A struct that begins with it needs no cast. */
 void *table_get(const struct table *, slice key);
 
+/* As table_after, for a table of table_items. */
+static inline void *table_item_after(const struct table *t, const struct table_item *item)
+{
+    return table_after(t, item == NULL ? NULL : &item->link);
+}
+
 #endif

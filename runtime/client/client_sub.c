@@ -104,7 +104,7 @@ void client_follow_streams(struct client *c)
 {
     const struct share *share = account_share(c->principal.account);
     size_t at = 0;
-    if (c->shadows.count == 0 && (share == NULL || share->stream_count == 0))
+    if (c->shadows.table.count == 0 && (share == NULL || share->stream_count == 0))
         return;
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
         if (!shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader))

@@ -8,7 +8,7 @@
 
 struct shadow {
     struct epoch_node dead;
-    struct shadow *next; /* in its slot */
+    struct table_link link;
     struct sub *original;
     const struct account *importer; /* whose `original` is */
     struct stream_import *import;   /* counted */
@@ -119,37 +119,14 @@ const struct delivery_ops import_stream_ops = {.take = take, .send = send_on, .a
 
 /* ---- the table ---- */
 
-static size_t hash_of(const struct sub *s)
+static uint64_t hash_of(const struct shadows *t, const struct sub *s)
 {
-    return (size_t)(((uintptr_t)s >> 4) * 0x9e3779b97f4a7c15U >> 20);
+    return table_hash_u64(&t->table, (uintptr_t)s);
 }
 
-static struct shadow **slot_of(const struct shadows *t, const struct sub *s)
+static struct shadow *shadow_of(struct table_link *link)
 {
-    return &t->slots[hash_of(s) & (t->slot_count - 1)];
-}
-
-static bool make_room(struct shadows *t)
-{
-    if (t->count < t->slot_count)
-        return true;
-    struct shadows grown = *t;
-    grown.slot_count = t->slot_count == 0 ? 4 : t->slot_count * 2;
-    struct shadow *next;
-    grown.slots = calloc(grown.slot_count, sizeof(struct shadow *));
-    if (grown.slots == NULL)
-        return false;
-    for (size_t i = 0; i < t->slot_count; i++) {
-        for (struct shadow *sh = t->slots[i]; sh != NULL; sh = next) {
-            struct shadow **slot = slot_of(&grown, sh->original);
-            next = sh->next;
-            sh->next = *slot;
-            *slot = sh;
-        }
-    }
-    free(t->slots);
-    *t = grown;
-    return true;
+    return CONTAINER_OF(link, struct shadow, link);
 }
 
 static void shadow_dead(struct epoch_node *node)
@@ -198,12 +175,9 @@ static struct shadow_peer *use_peer(struct shadows *t, struct account *a, struct
 
 /* ---- the table: entries ---- */
 
-/* *at is its link. */
-static void remove_shadow(struct shadows *t, struct shadow **at, struct epoch_reader *r)
+/* Ends a shadow that has left the table. */
+static void end_shadow(struct shadows *t, struct shadow *sh, struct epoch_reader *r)
 {
-    struct shadow *sh = *at;
-    *at = sh->next;
-    t->count--;
     sublist_remove(sh->import->exporter->sublist, r, sh->sub);
     if (sh->peer != NULL)
         drop_peer(t, sh->peer, r);
@@ -259,7 +233,7 @@ static bool put_exporter_subject(const struct stream_import *im, slice asked, st
 static struct shadow *make_shadow(struct shadows *t, struct account *a, struct stream_import *im,
                                   struct sub *s, slice subject)
 {
-    struct shadow *sh = make_room(t) ? calloc(1, sizeof *sh) : NULL;
+    struct shadow *sh = calloc(1, sizeof *sh);
     if (sh == NULL)
         return NULL;
     *sh = (struct shadow){.original = s, .importer = a, .import = im, .keep = true};
@@ -293,18 +267,16 @@ static bool add_shadow(struct shadows *t, struct account *a, struct stream_impor
         return false;
     }
     stream_import_ref(im);
-    sh->next = *slot_of(t, s);
-    *slot_of(t, s) = sh;
-    t->count++;
+    table_add(&t->table, &sh->link, hash_of(t, s));
     return true;
 }
 
 /* Keep the shadow that it has for this import. */
 static bool keep_shadow(struct shadows *t, const struct stream_import *im, const struct sub *s)
 {
-    struct shadow *sh = t->slot_count == 0 ? NULL : *slot_of(t, s);
+    struct shadow *sh = shadow_of(table_first(&t->table, hash_of(t, s)));
     while (sh != NULL && (sh->original != s || sh->import != im))
-        sh = sh->next;
+        sh = shadow_of(table_next(&sh->link));
     if (sh != NULL)
         sh->keep = true;
     return sh != NULL;
@@ -313,15 +285,18 @@ static bool keep_shadow(struct shadows *t, const struct stream_import *im, const
 /* Remove the subscription's shadows that are not kept. */
 static void sift(struct shadows *t, const struct sub *s, struct epoch_reader *r)
 {
-    struct shadow **at = t->slot_count == 0 ? NULL : slot_of(t, s);
-    while (at != NULL && *at != NULL) {
-        if ((*at)->original == s && !(*at)->keep) {
-            remove_shadow(t, at, r);
+    uint64_t hash = hash_of(t, s);
+    for (struct shadow *sh = shadow_of(table_first(&t->table, hash)); sh != NULL;) {
+        if (sh->original != s || sh->keep) {
+            sh = shadow_of(table_next(&sh->link));
             continue;
         }
-        (*at)->keep = (*at)->keep && (*at)->original != s;
-        at = &(*at)->next;
+        table_remove(&t->table, &sh->link); /* which may change the order of the others */
+        end_shadow(t, sh, r);
+        sh = shadow_of(table_first(&t->table, hash));
     }
+    for (struct table_link *link = table_first(&t->table, hash); link != NULL; link = table_next(link))
+        shadow_of(link)->keep &= shadow_of(link)->original != s;
 }
 
 static bool follow_one(struct shadows *t, struct account *a, struct stream_import *im, struct sub *s,
@@ -340,30 +315,32 @@ bool shadows_follow(struct shadows *t, struct account *a, struct sub *s, struct 
     bool ok = true;
     for (size_t i = 0; share != NULL && i < share->stream_count; i++)
         ok = follow_one(t, a, share->streams[i].import, s, r) && ok;
-    if (t->count > 0)
+    if (t->table.count > 0)
         sift(t, s, r);
     return ok;
 }
 
 void shadows_leave(struct shadows *t, const struct sub *s, struct epoch_reader *r)
 {
-    if (t->count == 0)
-        return;
-    sift(t, s, r);
-    if (t->count == 0)
-        shadows_clear(t, 0, r); /* who has none owns no memory */
+    if (t->table.count > 0)
+        sift(t, s, r);
+}
+
+struct clearing {
+    struct shadows *shadows;
+    struct epoch_reader *reader;
+};
+
+static bool clear_one(void *ctx, struct table_link *link)
+{
+    const struct clearing *c = ctx;
+    end_shadow(c->shadows, shadow_of(link), c->reader);
+    return false;
 }
 
 bool shadows_clear(struct shadows *t, size_t budget, struct epoch_reader *r)
 {
-    for (size_t i = 0; i < t->slot_count && t->count > 0; i++) {
-        for (; t->slots[i] != NULL; budget--) {
-            if (budget == 0)
-                return false;
-            remove_shadow(t, &t->slots[i], r);
-        }
-    }
-    free(t->slots);
-    *t = (struct shadows){.peer = t->peer};
-    return true;
+    while (t->table.count > 0 && budget > 0)
+        (void)table_sweep_some(&t->table, &t->cleared, &budget, clear_one, &(struct clearing){t, r});
+    return t->table.count == 0;
 }

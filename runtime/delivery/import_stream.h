@@ -14,6 +14,7 @@
 #ifndef DELIVERY_IMPORT_STREAM_H
 #define DELIVERY_IMPORT_STREAM_H
 
+#include "base/table.h"
 #include "delivery/delivery.h"
 
 struct shadow;
@@ -21,9 +22,8 @@ struct shadow;
 struct shadows {
     struct delivery_peer *peer; /* the leaf connection that they are of; NULL: a client's */
     struct shadow_peer *peers;
-    struct shadow **slots; /* by the subscription */
-    size_t slot_count;     /* a power of two, or 0 */
-    size_t count;
+    struct table table; /* by the address of the subscription, which no peer chooses */
+    uint64_t cleared;   /* the cursor of shadows_clear */
 };
 
 /* Make the shadows right that the account's present imports give it: also after a reload, when those that it

@@ -9,7 +9,7 @@ static void init(struct link *l)
     l->peer.id = g->id;
     pthread_mutex_init(&g->lock, NULL);
     env_random(l->terms->env, &g->subs.seed, sizeof g->subs.seed);
-    env_random(l->terms->env, &g->told.seed, sizeof g->told.seed);
+    env_random(l->terms->env, &g->told.table.seed, sizeof g->told.table.seed);
     codec_gateway_init(&l->parser);
     g->tls_version = g->tls_cipher = "";
     l->silent = true; /* no PING before the handshake has ended */
@@ -21,7 +21,7 @@ static void init(struct link *l)
     g->hash = c->hash;
     g->user = dial_url(l->dial)->user;
     g->password = dial_url(l->dial)->password;
-    g->heard = calloc(HEARD_BUCKETS, sizeof(struct heard *));
+    g->heard.seed = g->subs.seed;
 }
 
 static void begin(struct link *l)
@@ -37,8 +37,6 @@ static void begin(struct link *l)
         return;
     }
     link_log(l, LOG_INF, "Creating outbound gateway connection to \"%s\"", g->name);
-    if (g->heard == NULL)
-        link_close(l, "Read Error"); /* without memory: the dial tries again */
 }
 
 static void end(struct link *l)
@@ -47,7 +45,7 @@ static void end(struct link *l)
     gateways_unregister(g);
     if (!gateway_outbound(g))
         gateway_end_telling(g);
-    else if (g->heard != NULL)
+    else
         gateway_forget(g);
     /* One that was only heard of has nothing else to wait for. */
     if (gateway_outbound(g) && g->heard_info && !cluster_of(l->dial)->explicit)
@@ -56,7 +54,6 @@ static void end(struct link *l)
 
 static void destroy(struct link *l)
 {
-    free(gateway_of(l)->heard);
     pthread_mutex_destroy(&gateway_of(l)->lock);
 }
 

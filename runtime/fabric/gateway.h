@@ -26,7 +26,7 @@ struct gateway_hash {
 
 /* What the other cluster has said of one account. */
 struct heard {
-    struct heard *next; /* of the bucket */
+    struct table_item item; /* first; its key is `name` */
     enum heard_mode {
         HEARD_MISSES,  /* it wants all but what `misses` has, if it ever sends such messages */
         HEARD_NOTHING, /* A-: it wants nothing */
@@ -43,8 +43,6 @@ struct heard {
     char name[];
 };
 
-#define HEARD_BUCKETS 256
-
 struct gateway {
     struct link link; /* first; its owner is the gateways */
     bool registered;  /* it stands in the set */
@@ -59,7 +57,7 @@ struct gateway {
     struct gateway_hash hash; /* of the cluster */
     slice user, password;     /* of the URL that was dialled */
     struct sid_map subs;      /* the other side's interest; keys are "account subject queue" */
-    struct heard **heard;     /* by account, under the lock */
+    struct table heard;       /* by account, under the lock */
     struct held_total held;
     _Atomic size_t again; /* accounts with that mark */
     /* Inbound. */

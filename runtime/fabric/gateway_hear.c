@@ -6,7 +6,6 @@
 #include "fabric/gateway.h"
 
 #include "account/loader.h"
-#include "base/hash.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -17,17 +16,9 @@
 
 /* ---- accounts ---- */
 
-static struct heard **bucket_of(const struct gateway *g, slice account)
-{
-    return &g->heard[hash_bytes(account, g->subs.seed) % HEARD_BUCKETS];
-}
-
 static struct heard *find(const struct gateway *g, slice account)
 {
-    struct heard *h = *bucket_of(g, account);
-    while (h != NULL && !slice_eq(slice_make(h->name, h->len), account))
-        h = h->next;
-    return h;
+    return table_get(&g->heard, account);
 }
 
 static struct account *account_of(const struct gateway *g, slice name)
@@ -46,15 +37,13 @@ static struct heard *find_or_add(struct gateway *g, slice account, enum heard_mo
         (h = calloc(1, sizeof *h + account.len)) == NULL)
         return NULL;
     g->held.names += loaded == NULL;
-    struct heard **at = bucket_of(g, account);
     h->mode = mode;
-    h->misses.seed = g->subs.seed;
+    h->misses.table.seed = g->subs.seed;
     h->account = loaded;
     h->len = account.len;
     if (account.len > 0)
         memcpy(h->name, account.ptr, account.len);
-    h->next = *at;
-    *at = h;
+    table_put(&g->heard, &h->item, slice_make(h->name, h->len));
     return h;
 }
 
@@ -171,7 +160,7 @@ static void note_miss(struct gateway *g, struct heard *h, slice subject, bool ga
     pthread_mutex_lock(&g->lock);
     if (gained)
         told_forget(&h->misses, subject);
-    else if (h->misses.count < MISSES_MAX)
+    else if (h->misses.table.count < MISSES_MAX)
         told_set(&h->misses, &key, 1, &before);
     pthread_mutex_unlock(&g->lock);
 }
@@ -259,11 +248,10 @@ void gateway_on_all(struct gateway *g, slice account, bool ended)
 static size_t mark_moves(struct gateway *g, const struct accounts *t)
 {
     size_t subs = 0;
-    for (size_t i = 0; i < HEARD_BUCKETS; i++) {
-        for (struct heard *h = g->heard[i]; h != NULL; h = h->next) {
-            h->moves = accounts_find(t, name_of(h)) != h->account;
-            subs += h->moves ? h->plain + h->groups : 0;
-        }
+    for (struct heard *h = table_item_after(&g->heard, NULL); h != NULL;
+         h = table_item_after(&g->heard, &h->item)) {
+        h->moves = accounts_find(t, name_of(h)) != h->account;
+        subs += h->moves ? h->plain + h->groups : 0;
     }
     return subs;
 }
@@ -272,15 +260,14 @@ static size_t mark_moves(struct gateway *g, const struct accounts *t)
 static const struct heard *rebind(struct gateway *g, const struct accounts *t)
 {
     const struct heard *incomplete = NULL;
-    for (size_t i = 0; i < HEARD_BUCKETS; i++) {
-        for (struct heard *h = g->heard[i]; h != NULL; h = h->next) {
-            if (!h->moves)
-                continue;
-            g->held.names -= h->account == NULL;
-            h->account = accounts_find(t, name_of(h));
-            g->held.names += h->account == NULL;
-            incomplete = h->account != NULL && h->held.incomplete ? h : incomplete;
-        }
+    for (struct heard *h = table_item_after(&g->heard, NULL); h != NULL;
+         h = table_item_after(&g->heard, &h->item)) {
+        if (!h->moves)
+            continue;
+        g->held.names -= h->account == NULL;
+        h->account = accounts_find(t, name_of(h));
+        g->held.names += h->account == NULL;
+        incomplete = h->account != NULL && h->held.incomplete ? h : incomplete;
     }
     return incomplete;
 }
@@ -320,14 +307,10 @@ void gateway_forget(struct gateway *g)
         release(g, heard_of(g, sub), sub);
     sid_map_free(&g->subs);
     pthread_mutex_lock(&g->lock);
-    for (size_t i = 0; i < HEARD_BUCKETS; i++) {
-        while (g->heard[i] != NULL) {
-            struct heard *h = g->heard[i];
-            g->heard[i] = h->next;
-            told_free(&h->misses);
-            free(h);
-        }
-    }
+    for (struct heard *h = table_item_after(&g->heard, NULL); h != NULL;
+         h = table_item_after(&g->heard, &h->item))
+        told_free(&h->misses);
+    table_free_items(&g->heard);
     pthread_mutex_unlock(&g->lock);
 }
 

@@ -153,7 +153,7 @@ struct gateway_account *gateway_account_new(struct env *env)
 {
     struct gateway_account *a = calloc(1, sizeof *a);
     if (a != NULL)
-        env_random(env, &a->others.seed, sizeof a->others.seed);
+        env_random(env, &a->others.table.seed, sizeof a->others.table.seed);
     return a;
 }
 

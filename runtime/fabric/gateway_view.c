@@ -79,17 +79,16 @@ static void each_heard(struct gateway *g, slice name,
                                         [HEARD_SOME] = "Transitioning",
                                         [HEARD_ALL] = "Interest-Only"};
     pthread_mutex_lock(&g->lock);
-    for (size_t i = 0; i < HEARD_BUCKETS; i++) {
-        for (const struct heard *h = g->heard[i]; h != NULL; h = h->next) {
-            const struct gateway_account_view a = {.name = slice_make(h->name, h->len),
-                                                   .mode = modes[h->mode],
-                                                   .misses = h->misses.count,
-                                                   .plain = h->plain,
-                                                   .groups = h->groups,
-                                                   .account = h->account};
-            if (name.len == 0 || slice_eq(name, a.name))
-                fn(ctx, &a);
-        }
+    for (const struct heard *h = table_item_after(&g->heard, NULL); h != NULL;
+         h = table_item_after(&g->heard, &h->item)) {
+        const struct gateway_account_view a = {.name = slice_make(h->name, h->len),
+                                               .mode = modes[h->mode],
+                                               .misses = h->misses.table.count,
+                                               .plain = h->plain,
+                                               .groups = h->groups,
+                                               .account = h->account};
+        if (name.len == 0 || slice_eq(name, a.name))
+            fn(ctx, &a);
     }
     pthread_mutex_unlock(&g->lock);
 }

@@ -12,7 +12,7 @@ static void init(struct link *l)
     const struct leaf_remote *remote = leaf_remote_of(f);
     l->peer.name = f->name;
     env_random(l->terms->env, &f->subs.seed, sizeof f->subs.seed);
-    env_random(l->terms->env, &f->told.seed, sizeof f->told.seed);
+    env_random(l->terms->env, &f->told.table.seed, sizeof f->told.table.seed);
     codec_leaf_init(&l->parser);
     f->shadows.peer = &l->peer;
     leaf_introduce(f);

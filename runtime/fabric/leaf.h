@@ -69,8 +69,7 @@ struct leaf {
 
 /* A subscription that is not of a client here: another server's, or an import. */
 struct wish {
-    struct wish *next;
-    uint64_t hash;
+    struct table_link link; /* first */
     const struct sub *sub;
     unsigned kind; /* enum wish_kind of leaf_interest.c */
 };
@@ -81,10 +80,8 @@ struct leaf_alias;
 struct leaf_account {
     pthread_mutex_t lock; /* taken under the lock of the account's sublist */
     struct leaf *leafs;
-    size_t not_isolated;  /* of them */
-    struct wish **wishes; /* by subject and queue */
-    size_t mask, count;
-    uint64_t seed;
+    size_t not_isolated;   /* of them */
+    struct table wishes;   /* by subject and queue */
     char loop_subject[32]; /* "$LDS." and what nobody else has: who hears it has come round */
 };
 

@@ -18,31 +18,22 @@
 
 static uint64_t hash_of(const struct leaf_account *a, slice subject, slice queue)
 {
-    return hash_bytes(subject, a->seed) ^ (queue.len == 0 ? 0 : hash_bytes(queue, ~a->seed));
+    return hash_bytes(subject, a->wishes.seed) ^ (queue.len == 0 ? 0 : hash_bytes(queue, ~a->wishes.seed));
 }
 
-static bool is_about(const struct wish *w, uint64_t hash, slice subject, slice queue)
+static bool is_about(const struct wish *w, slice subject, slice queue)
 {
-    return w->hash == hash && slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
+    return slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
 }
 
-static bool grow(struct leaf_account *a)
+static struct wish *first_wish(const struct leaf_account *a, uint64_t hash)
 {
-    size_t size = a->wishes == NULL ? 64 : 2 * (a->mask + 1);
-    struct wish **wishes = calloc(size, sizeof(struct wish *));
-    if (wishes == NULL)
-        return a->wishes != NULL; /* longer chains serve, too */
-    for (size_t i = 0; a->wishes != NULL && i <= a->mask; i++) {
-        for (struct wish *w = a->wishes[i], *next; w != NULL; w = next) {
-            next = w->next;
-            w->next = wishes[w->hash & (size - 1)];
-            wishes[w->hash & (size - 1)] = w;
-        }
-    }
-    free(a->wishes);
-    a->wishes = wishes;
-    a->mask = size - 1;
-    return true;
+    return CONTAINER_OF(table_first(&a->wishes, hash), struct wish, link);
+}
+
+static struct wish *next_wish(const struct wish *w)
+{
+    return CONTAINER_OF(table_next(&w->link), struct wish, link);
 }
 
 /* For who looks at its leaf node. */
@@ -56,28 +47,21 @@ static void count_interest(const struct sub *sub, int64_t by)
 static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     struct wish *w = malloc(sizeof *w);
-    if (w == NULL || ((a->wishes == NULL || a->count > a->mask) && !grow(a))) {
-        free(w);
+    if (w == NULL)
         return;
-    }
-    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    *w = (struct wish){.next = a->wishes[hash & a->mask], .hash = hash, .sub = sub, .kind = kind};
-    a->wishes[hash & a->mask] = w;
-    a->count++;
+    *w = (struct wish){.sub = sub, .kind = kind};
+    table_add(&a->wishes, &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
     count_interest(sub, 1);
 }
 
 static void remove_wish(struct leaf_account *a, const struct sub *sub)
 {
-    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct wish **at = a->wishes == NULL ? NULL : &a->wishes[hash & a->mask];
-    while (at != NULL && *at != NULL && (*at)->sub != sub)
-        at = &(*at)->next;
-    if (at == NULL || *at == NULL)
+    struct wish *w = first_wish(a, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    while (w != NULL && w->sub != sub)
+        w = next_wish(w);
+    if (w == NULL)
         return; /* there was no memory for it */
-    struct wish *w = *at;
-    *at = w->next;
-    a->count--;
+    table_remove(&a->wishes, &w->link);
     count_interest(sub, -1);
     free(w);
 }
@@ -91,7 +75,7 @@ struct leaf_account *leaf_account_new(struct env *env)
         return NULL;
     pthread_mutex_init(&a->lock, NULL);
     env_random(env, random, sizeof random);
-    env_random(env, &a->seed, sizeof a->seed);
+    env_random(env, &a->wishes.seed, sizeof a->wishes.seed);
     char *to = stpcpy(a->loop_subject, "$LDS.");
     for (size_t i = 0; i < sizeof random; i++)
         *to++ = letters[random[i] % 62];
@@ -102,13 +86,7 @@ void leaf_account_free(struct leaf_account *a)
 {
     if (a == NULL)
         return;
-    for (size_t i = 0; a->wishes != NULL && i <= a->mask; i++) {
-        for (struct wish *w = a->wishes[i], *next; w != NULL; w = next) {
-            next = w->next;
-            free(w);
-        }
-    }
-    free(a->wishes);
+    table_free_items(&a->wishes);
     pthread_mutex_destroy(&a->lock);
     free(a);
 }
@@ -176,18 +154,14 @@ static bool same_owner(const struct told_key *a, const struct told_key *b)
     return a->account == b->account && slice_eq(a->subject, b->subject);
 }
 
-static const struct wish *first_wish(const struct leaf_account *a, uint64_t hash)
-{
-    return a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-}
-
 /* Returns how many members other servers have, as the connection sees it; for plain interest 0 or 1. Walks
  * the wishes for the subject. */
 static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    for (const struct wish *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0); w = w->next) {
-        if (w->hash != hash || !hears(to, (enum wish_kind)w->kind) || !is_about(w, hash, subject, queue))
+    for (const struct wish *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0);
+         w = next_wish(w)) {
+        if (!hears(to, (enum wish_kind)w->kind) || !is_about(w, subject, queue))
             continue;
         const struct told_key owner = owner_of(w->sub),
                               own = owner_key((enum wish_kind)w->kind, &to->link.peer, to->link.peer.cluster);
@@ -210,13 +184,13 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue), before;
     size_t few = 0;
-    *t = (struct tally){.by_owner = {.seed = a->seed}};
-    for (const struct wish *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = w->next)
+    *t = (struct tally){.by_owner.table.seed = a->wishes.seed};
+    for (const struct wish *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = next_wish(w))
         few++;
     if (few < TALLY_FROM)
         return false;
-    for (const struct wish *w = first_wish(a, hash); w != NULL; w = w->next) {
-        if (!is_about(w, hash, subject, queue))
+    for (const struct wish *w = first_wish(a, hash); w != NULL; w = next_wish(w)) {
+        if (!is_about(w, subject, queue))
             continue;
         const struct told_key owner = owner_of(w->sub);
         uint64_t members = queue.len > 0 ? w->sub->weight : 1;
@@ -248,8 +222,8 @@ static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
     bool seen = false;
     if (a->leafs == NULL || (kind >= WISH_REMOTE && a->not_isolated == 0))
         return false;
-    for (const struct wish *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub); w = w->next) {
-        if (w->sub == sub || w->kind != kind || !is_about(w, hash, sub_subject(sub), SLICE_EMPTY))
+    for (const struct wish *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub); w = next_wish(w)) {
+        if (w->sub == sub || w->kind != kind || !is_about(w, sub_subject(sub), SLICE_EMPTY))
             continue;
         const struct told_key owner = owner_of(w->sub);
         if (seen && !same_owner(&first, &owner))
@@ -264,9 +238,9 @@ static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
 static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue);
-    const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    while (w != NULL && !(w->kind == WISH_IMPORT && is_about(w, hash, subject, queue)))
-        w = w->next;
+    const struct wish *w = first_wish(a, hash);
+    while (w != NULL && !(w->kind == WISH_IMPORT && is_about(w, subject, queue)))
+        w = next_wish(w);
     return w != NULL;
 }
 
@@ -348,10 +322,9 @@ static bool is_ours(const struct sub *sub)
 static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    for (; w != NULL && (n == 0 || queue.len > 0); w = w->next) {
-        if (w->kind == WISH_LEAF && slice_eq(cluster_of(w->sub), cluster) &&
-            is_about(w, hash, subject, queue))
+    const struct wish *w = first_wish(a, hash);
+    for (; w != NULL && (n == 0 || queue.len > 0); w = next_wish(w)) {
+        if (w->kind == WISH_LEAF && slice_eq(cluster_of(w->sub), cluster) && is_about(w, subject, queue))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
     return n;
@@ -377,9 +350,9 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue);
     pthread_mutex_lock(&a->lock);
-    const struct wish *w = a->wishes == NULL ? NULL : a->wishes[hash & a->mask];
-    for (; w != NULL; w = w->next) { /* a cluster may come twice, with the same number */
-        if (is_about(w, hash, subject, queue) && is_ours(w->sub))
+    const struct wish *w = first_wish(a, hash);
+    for (; w != NULL; w = next_wish(w)) { /* a cluster may come twice, with the same number */
+        if (is_about(w, subject, queue) && is_ours(w->sub))
             fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
                queue.len == 0 ? 1 : count_of(a, cluster_of(w->sub), subject, queue));
     }
@@ -557,7 +530,7 @@ void leaf_follow_streams(struct leaf *f)
 {
     const struct share *share = account_share(f->principal.account);
     size_t at = 0;
-    if (f->shadows.count == 0 && (share == NULL || share->stream_count == 0))
+    if (f->shadows.table.count == 0 && (share == NULL || share->stream_count == 0))
         return;
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
         if (!is_own_affair(sub_subject(sub)) &&

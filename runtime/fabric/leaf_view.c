@@ -172,14 +172,14 @@ static struct leaf_view *whose(struct views *v, size_t first, const struct sub *
 /* The account's lock is held: what its leaf nodes want stands in one table. */
 static void add_subjects(const struct leaf_account *a, struct views *v, size_t first)
 {
-    for (size_t i = 0; a->wishes != NULL && i <= a->mask; i++) {
-        for (const struct wish *w = a->wishes[i]; w != NULL; w = w->next) {
-            struct leaf_view *of = whose(v, first, w->sub);
-            if (of == NULL)
-                continue;
-            codec_out_put(&of->subjects, sub_subject(w->sub));
-            codec_out_byte(&of->subjects, '\0');
-        }
+    for (struct table_link *at = table_after(&a->wishes, NULL); at != NULL;
+         at = table_after(&a->wishes, at)) {
+        const struct wish *w = CONTAINER_OF(at, struct wish, link);
+        struct leaf_view *of = whose(v, first, w->sub);
+        if (of == NULL)
+            continue;
+        codec_out_put(&of->subjects, sub_subject(w->sub));
+        codec_out_byte(&of->subjects, '\0');
     }
 }
 

@@ -14,7 +14,7 @@ static void init(struct link *l)
     r->rights_number = rights_of(f)->number;
     pthread_mutex_init(&r->lock, NULL);
     env_random(env, &r->seed, sizeof r->seed);
-    env_random(env, &r->told.seed, sizeof r->told.seed);
+    env_random(env, &r->told.table.seed, sizeof r->told.table.seed);
     codec_route_init(&l->parser);
     l->patient = l->dial != NULL || !route_must_log_in(fabric_of(r));
 }

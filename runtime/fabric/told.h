@@ -6,14 +6,12 @@
 #ifndef FABRIC_TOLD_H
 #define FABRIC_TOLD_H
 
+#include "base/table.h"
+
 #include <midge/slice.h>
 
-struct told_entry;
-
 struct told {
-    struct told_entry **buckets;
-    size_t mask, count;
-    uint64_t seed;
+    struct table table;
 };
 
 struct told_key {

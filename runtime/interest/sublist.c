@@ -134,7 +134,7 @@ static void tell(struct sublist *sl, struct epoch_reader *r, const struct sub *s
         sl->edge(sl->edge_ctx, r, sub_subject(s), sub_queue(s), change->before, change->after);
     if (s->link.at.local == 0 && sl->remote != NULL)
         sl->remote(sl->edge_ctx, r, s, came, change->after);
-    if (sl->watch_count > 0)
+    if (sl->watches.count > 0)
         sublist_watches_tell(sl, s, came);
 }
 

@@ -2,7 +2,7 @@
 #ifndef INTEREST_SUBLIST_IMPL_H
 #define INTEREST_SUBLIST_IMPL_H
 
-#include "base/hash.h"
+#include "base/table.h"
 #include "base/latch.h"
 #include "interest/dirhash.h"
 #include "interest/set.h"
@@ -22,9 +22,8 @@ struct sublist_cell {
 };
 
 struct sublist_watch {
-    struct sublist_watch *next; /* of the slot */
-    uint64_t hash;              /* of the subject */
-    uint64_t matching;          /* subs that count */
+    struct table_link link; /* first; hashed by the subject */
+    uint64_t matching;      /* subs that count */
     sublist_watch_fn fn;
     void *ctx;
     uint32_t subject_len;
@@ -51,9 +50,7 @@ struct sublist {
     _Atomic uint64_t count;
     uint64_t inserts;
     uint64_t removes;
-    size_t watch_count;
-    size_t watch_slots; /* a power of two, or 0 */
-    struct sublist_watch **watches;
+    struct table watches; /* hashed by sublist_hash */
 
     unsigned slots;
     struct sublist_cell cells[];

@@ -5,6 +5,8 @@
 #ifndef NET_TIMERS_H
 #define NET_TIMERS_H
 
+#include "base/heap.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,9 +18,10 @@ struct net_timer {
     size_t slot; /* 1 + index in the heap; 0 when not armed */
 };
 
+HEAP_STRUCT(net_timer_heap, struct net_timer *);
+
 struct net_timers {
-    struct net_timer **heap;
-    size_t count, cap;
+    struct net_timer_heap heap;
 };
 
 void net_timers_free(struct net_timers *t);

@@ -1,30 +1,28 @@
 #include "store/schedule_table.h"
 
-#include "base/hash.h"
+#include "base/heap.h"
+#include "base/table.h"
 
 #include <stdlib.h>
 
-#define TABLE_LEAST 16u
 #define NOT_WAITING SIZE_MAX
 
 struct entry {
+    struct table_link link; /* first */
     uint64_t seq;
     int64_t next;
     size_t place; /* in the heap; NOT_WAITING while in flight */
-    uint32_t hash;
     uint16_t len;
     uint8_t subject[];
 };
 
-/* Every entry is in a table by subject (open addressing); those that wait are in a heap by time, too, which
- * has room for all. */
+HEAP_STRUCT(waiting, struct entry *);
+
+/* Every entry is in a table by subject; those that wait are in a heap by time, too, which has room for all.
+ */
 struct schedule_table {
-    struct entry **slot;
-    struct entry **heap;
-    size_t cap; /* of both; 0 or a power of two */
-    size_t count;
-    size_t waiting;
-    uint64_t seed;
+    struct table entries;
+    struct waiting waiting;
     uint64_t at; /* the first message that it does not know of */
 };
 
@@ -35,116 +33,74 @@ static slice subject_of(const struct entry *e)
 
 /* ---- the heap ---- */
 
-static bool before(const struct entry *a, const struct entry *b)
+static bool before(struct entry *const *a, struct entry *const *b)
 {
-    return a->next != b->next ? a->next < b->next : a->seq < b->seq;
+    return (*a)->next != (*b)->next ? (*a)->next < (*b)->next : (*a)->seq < (*b)->seq;
 }
 
-static void place(struct schedule_table *t, size_t i, struct entry *e)
+static void note_place(struct entry *const *e, size_t index)
 {
-    t->heap[i] = e;
-    e->place = i;
+    (*e)->place = index;
 }
 
-/* Put e at i or where it belongs from there. */
-static void settle(struct schedule_table *t, size_t i, struct entry *e)
-{
-    while (i > 0 && before(e, t->heap[(i - 1) / 2])) {
-        place(t, i, t->heap[(i - 1) / 2]);
-        i = (i - 1) / 2;
-    }
-    for (size_t child; (child = 2 * i + 1) < t->waiting; i = child) {
-        if (child + 1 < t->waiting && before(t->heap[child + 1], t->heap[child]))
-            child++;
-        if (!before(t->heap[child], e))
-            break;
-        place(t, i, t->heap[child]);
-    }
-    place(t, i, e);
-}
+HEAP_FUNCTIONS(waiting, before, note_place)
 
 static void wait_for(struct schedule_table *t, struct entry *e, int64_t next)
 {
     e->next = next;
-    settle(t, e->place == NOT_WAITING ? t->waiting++ : e->place, e);
+    if (e->place == NOT_WAITING)
+        (void)waiting_push(&t->waiting, e);
+    else
+        waiting_fix(&t->waiting, e->place);
 }
 
 static void stop_waiting(struct schedule_table *t, struct entry *e)
 {
-    if (e->place == NOT_WAITING)
-        return;
-    struct entry *last = t->heap[--t->waiting];
-    if (last != e)
-        settle(t, e->place, last);
+    if (e->place != NOT_WAITING)
+        waiting_remove(&t->waiting, e->place);
     e->place = NOT_WAITING;
 }
 
 /* ---- the table ---- */
 
-static size_t slot_of(const struct schedule_table *t, slice subject, uint32_t hash)
+static struct entry *entry_of(struct table_link *link)
 {
-    size_t i = hash & (t->cap - 1);
-    while (t->slot[i] != NULL && !(t->slot[i]->hash == hash && slice_eq(subject_of(t->slot[i]), subject)))
-        i = (i + 1) & (t->cap - 1);
-    return i;
+    return CONTAINER_OF(link, struct entry, link);
+}
+
+static struct entry *entry_after(const struct schedule_table *t, const struct entry *e)
+{
+    return entry_of(table_after(&t->entries, e == NULL ? NULL : &e->link));
 }
 
 static struct entry *find(const struct schedule_table *t, slice subject)
 {
-    return t->count == 0 ? NULL : t->slot[slot_of(t, subject, (uint32_t)hash_bytes(subject, t->seed))];
-}
-
-static bool grow(struct schedule_table *t)
-{
-    size_t cap = t->cap == 0 ? TABLE_LEAST : 2 * t->cap;
-    struct entry **slot = calloc(cap, sizeof(struct entry *));
-    struct entry **heap = realloc(t->heap, cap * sizeof(struct entry *));
-    if (heap != NULL)
-        t->heap = heap;
-    if (slot == NULL || heap == NULL) {
-        free(slot);
-        return false;
-    }
-    struct entry **old = t->slot;
-    size_t old_cap = t->cap;
-    t->slot = slot;
-    t->cap = cap;
-    for (size_t i = 0; i < old_cap; i++) {
-        if (old[i] != NULL)
-            slot[slot_of(t, subject_of(old[i]), old[i]->hash)] = old[i];
-    }
-    free(old);
-    return true;
+    if (t->entries.count == 0)
+        return NULL;
+    struct table_link *link = table_first(&t->entries, table_hash(&t->entries, subject));
+    while (link != NULL && !slice_eq(subject_of(entry_of(link)), subject))
+        link = table_next(link);
+    return entry_of(link);
 }
 
 static struct entry *insert(struct schedule_table *t, slice subject)
 {
-    if (subject.len > UINT16_MAX || (t->count + 1 > t->cap / 2 && !grow(t)))
+    if (subject.len > UINT16_MAX || !waiting_reserve(&t->waiting, t->entries.count + 1))
         return NULL;
     struct entry *e = malloc(sizeof *e + subject.len);
     if (e == NULL)
         return NULL;
-    *e = (struct entry){
-        .place = NOT_WAITING, .hash = (uint32_t)hash_bytes(subject, t->seed), .len = (uint16_t)subject.len};
+    *e = (struct entry){.place = NOT_WAITING, .len = (uint16_t)subject.len};
     if (subject.len > 0)
         memcpy(e->subject, subject.ptr, subject.len);
-    t->slot[slot_of(t, subject, e->hash)] = e;
-    t->count++;
+    table_add(&t->entries, &e->link, table_hash(&t->entries, subject));
     return e;
 }
 
 static void erase(struct schedule_table *t, struct entry *e)
 {
-    size_t mask = t->cap - 1, hole = slot_of(t, subject_of(e), e->hash);
     stop_waiting(t, e);
-    for (size_t i = (hole + 1) & mask; t->slot[i] != NULL; i = (i + 1) & mask) {
-        if (((i - t->slot[i]->hash) & mask) < ((i - hole) & mask))
-            continue; /* it may not go before its home */
-        t->slot[hole] = t->slot[i];
-        hole = i;
-    }
-    t->slot[hole] = NULL;
-    t->count--;
+    table_remove(&t->entries, &e->link);
     free(e);
 }
 
@@ -154,18 +110,14 @@ struct schedule_table *schedule_table_new(const uint8_t seed[16])
 {
     struct schedule_table *t = calloc(1, sizeof *t);
     if (t != NULL)
-        t->seed = hash_fold(hash_load64(seed), hash_load64(seed + 8) | 1);
+        t->entries.seed = hash_fold(hash_load64(seed), hash_load64(seed + 8) | 1);
     return t;
 }
 
 static void clear(struct schedule_table *t)
 {
-    for (size_t i = 0; i < t->cap; i++)
-        free(t->slot[i]);
-    free(t->slot);
-    free(t->heap);
-    t->slot = t->heap = NULL;
-    t->cap = t->count = t->waiting = 0;
+    table_free_items(&t->entries);
+    waiting_free(&t->waiting);
 }
 
 void schedule_table_free(struct schedule_table *t)
@@ -178,7 +130,7 @@ void schedule_table_free(struct schedule_table *t)
 
 size_t schedule_table_count(const struct schedule_table *t)
 {
-    return t->count;
+    return t->entries.count;
 }
 
 bool schedule_table_find(const struct schedule_table *t, slice subject, uint64_t *seq, int64_t *next)
@@ -236,31 +188,42 @@ static bool is_held(struct store *s, const struct entry *e)
     return rc == STORE_OK ? slice_eq(subject, subject_of(e)) : rc != STORE_NOT_FOUND;
 }
 
+struct review {
+    struct schedule_table *table;
+    struct store *store;
+};
+
+static bool keep_if_held(void *ctx, struct table_link *link)
+{
+    const struct review *r = ctx;
+    struct entry *e = entry_of(link);
+    if (is_held(r->store, e))
+        return true;
+    stop_waiting(r->table, e);
+    free(e);
+    return false;
+}
+
 void schedule_table_removed_many(struct schedule_table *t, struct store *s)
 {
-    for (size_t i = 0; i < t->cap;) {
-        if (t->slot[i] == NULL || is_held(s, t->slot[i]))
-            i++;
-        else
-            erase(t, t->slot[i]); /* another may have come into this slot */
-    }
+    table_sweep(&t->entries, keep_if_held, &(struct review){t, s});
 }
 
 /* ---- time ---- */
 
 bool schedule_table_due(const struct schedule_table *t, int64_t *at)
 {
-    if (t->waiting == 0)
+    if (t->waiting.count == 0)
         return false;
-    *at = t->heap[0]->next;
+    *at = t->waiting.items[0]->next;
     return true;
 }
 
 bool schedule_table_fire(struct schedule_table *t, int64_t now, slice *subject, uint64_t *seq)
 {
-    if (t->waiting == 0 || t->heap[0]->next > now)
+    if (t->waiting.count == 0 || t->waiting.items[0]->next > now)
         return false;
-    struct entry *e = t->heap[0];
+    struct entry *e = t->waiting.items[0];
     stop_waiting(t, e);
     *subject = subject_of(e);
     *seq = e->seq;
@@ -269,9 +232,9 @@ bool schedule_table_fire(struct schedule_table *t, int64_t now, slice *subject, 
 
 void schedule_table_reset(struct schedule_table *t)
 {
-    for (size_t i = 0; i < t->cap; i++) {
-        if (t->slot[i] != NULL && t->slot[i]->place == NOT_WAITING)
-            wait_for(t, t->slot[i], t->slot[i]->next);
+    for (struct entry *e = entry_after(t, NULL); e != NULL; e = entry_after(t, e)) {
+        if (e->place == NOT_WAITING)
+            wait_for(t, e, e->next);
     }
 }
 
@@ -279,10 +242,9 @@ void schedule_table_reset(struct schedule_table *t)
 
 void schedule_table_encode(const struct schedule_table *t, uint64_t last, struct byte_buf *out)
 {
-    side_put_head(out, t->count, last + 1);
-    for (size_t i = 0; i < t->cap; i++) {
-        if (t->slot[i] != NULL)
-            side_put_schedule(out, subject_of(t->slot[i]), t->slot[i]->next, t->slot[i]->seq);
+    side_put_head(out, t->entries.count, last + 1);
+    for (struct entry *e = entry_after(t, NULL); e != NULL; e = entry_after(t, e)) {
+        side_put_schedule(out, subject_of(e), e->next, e->seq);
     }
 }
 

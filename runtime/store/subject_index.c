@@ -1,78 +1,26 @@
 #include "store/subject_index.h"
-#include "base/hash.h"
+#include "base/heap.h"
 #include "store/subject_filter.h"
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
 
 #include <stdlib.h>
 
-/* Each subject is one item. A table of hashes (open addressing, linear probing) finds literal subjects, a
+/* Each subject is one item. A hash table finds literal subjects, a
  * tree in byte order (subject_tree.h) serves everything with wildcards. */
 struct subject_index {
     struct subject_tree tree;
-    struct subject_item **slot; /* cap is 0 or a power of two; NULL: free */
-    size_t cap;
-    size_t count;
+    struct table items;
     size_t item_memory;
-    uint64_t seed;
+    uint64_t freed; /* the cursor of subject_index_free_some */
 };
-
-#define TABLE_LEAST 16
-
-/* ---- table ---- */
-
-static uint32_t hash_of(const struct subject_index *x, slice subject)
-{
-    return (uint32_t)hash_bytes(subject, x->seed);
-}
-
-/* The slot of a subject, or the free one where it belongs. The table has a free slot. */
-static size_t slot_of(const struct subject_index *x, slice subject, uint32_t hash)
-{
-    size_t i = hash & (x->cap - 1);
-    for (; x->slot[i] != NULL; i = (i + 1) & (x->cap - 1)) {
-        if (x->slot[i]->hash == hash && slice_eq(subject_of(x->slot[i]), subject))
-            break;
-    }
-    return i;
-}
 
 static struct subject_item *find(const struct subject_index *x, slice subject)
 {
-    return x->count == 0 ? NULL : x->slot[slot_of(x, subject, hash_of(x, subject))];
-}
-
-static bool resize_table(struct subject_index *x, size_t cap)
-{
-    struct subject_item **slot = calloc(cap, sizeof(struct subject_item *));
-    if (slot == NULL)
-        return false;
-    for (size_t i = 0; i < x->cap; i++) {
-        if (x->slot[i] == NULL)
-            continue;
-        size_t k = x->slot[i]->hash & (cap - 1);
-        while (slot[k] != NULL)
-            k = (k + 1) & (cap - 1);
-        slot[k] = x->slot[i];
-    }
-    free(x->slot);
-    x->slot = slot;
-    x->cap = cap;
-    return true;
-}
-
-/* Free a slot and move up what was displaced by it. */
-static void clear_slot(struct subject_index *x, size_t hole)
-{
-    size_t mask = x->cap - 1;
-    for (size_t i = (hole + 1) & mask; x->slot[i] != NULL; i = (i + 1) & mask) {
-        size_t home = x->slot[i]->hash & mask;
-        if (((i - home) & mask) < ((i - hole) & mask))
-            continue; /* it may not go before its home */
-        x->slot[hole] = x->slot[i];
-        hole = i;
-    }
-    x->slot[hole] = NULL;
+    struct table_link *link = table_first(&x->items, table_hash(&x->items, subject));
+    while (link != NULL && !slice_eq(subject_of(CONTAINER_OF(link, struct subject_item, link)), subject))
+        link = table_next(link);
+    return CONTAINER_OF(link, struct subject_item, link);
 }
 
 /* ---- life ---- */
@@ -81,17 +29,14 @@ struct subject_index *subject_index_new(const uint8_t seed[16])
 {
     struct subject_index *x = calloc(1, sizeof *x);
     if (x != NULL)
-        x->seed = hash_load64(seed) ^ hash_fold(hash_load64(seed + 8), 0x9e3779b97f4a7c15U);
+        x->items.seed = hash_load64(seed) ^ hash_fold(hash_load64(seed + 8), 0x9e3779b97f4a7c15U);
     return x;
 }
 
 void subject_index_clear(struct subject_index *x)
 {
-    for (size_t i = 0; i < x->cap; i++)
-        free(x->slot[i]);
-    free(x->slot);
-    x->slot = NULL;
-    x->cap = x->count = x->item_memory = 0;
+    table_free_items(&x->items);
+    x->item_memory = 0;
     subject_tree_clear(&x->tree);
 }
 
@@ -103,29 +48,32 @@ void subject_index_free(struct subject_index *x)
     free(x);
 }
 
+static bool free_item(void *ctx, struct table_link *link)
+{
+    (void)ctx;
+    free(link);
+    return false;
+}
+
 bool subject_index_free_some(struct subject_index *x, size_t *budget)
 {
     if (x == NULL)
         return true;
     subject_tree_clear(&x->tree);
-    for (; x->cap > 0 && *budget > 0; --*budget)
-        free(x->slot[--x->cap]);
-    if (x->cap > 0)
+    if (x->items.count > 0 && !table_sweep_some(&x->items, &x->freed, budget, free_item, NULL))
         return false;
-    free(x->slot);
     free(x);
     return true;
 }
 
 uint64_t subject_index_count(const struct subject_index *x)
 {
-    return x->count;
+    return x->items.count;
 }
 
 size_t subject_index_memory(const struct subject_index *x)
 {
-    return subject_chunk(sizeof *x) + x->tree.memory + x->item_memory +
-           (x->cap == 0 ? 0 : subject_chunk(x->cap * sizeof(struct subject_item *)));
+    return subject_chunk(sizeof *x) + x->tree.memory + x->item_memory + table_memory(&x->items);
 }
 
 /* ---- changes ---- */
@@ -135,13 +83,10 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
 {
     if (subject.len > UINT16_MAX)
         return NULL;
-    if (x->count + 1 > x->cap - x->cap / 4 && !resize_table(x, x->cap == 0 ? TABLE_LEAST : 2 * x->cap))
-        return NULL;
-    struct subject_item *it = malloc(sizeof *it + subject.len);
+    struct subject_item *it = malloc(subject_item_size(subject.len));
     if (it == NULL)
         return NULL;
     it->entry = *entry;
-    it->hash = hash_of(x, subject);
     it->len = (uint16_t)subject.len;
     it->dots = (uint16_t)subject_dots(subject);
     if (subject.len > 0)
@@ -150,22 +95,17 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
         free(it);
         return NULL;
     }
-    x->slot[slot_of(x, subject, it->hash)] = it;
-    x->count++;
-    x->item_memory += subject_chunk(sizeof *it + it->len);
+    table_add(&x->items, &it->link, table_hash(&x->items, subject));
+    x->item_memory += subject_chunk(subject_item_size(it->len));
     return it;
 }
 
 static void erase(struct subject_index *x, struct subject_item *it)
 {
-    clear_slot(x, slot_of(x, subject_of(it), it->hash));
+    table_remove(&x->items, &it->link);
     subject_tree_remove(&x->tree, it);
-    x->count--;
-    x->item_memory -= subject_chunk(sizeof *it + it->len);
+    x->item_memory -= subject_chunk(subject_item_size(it->len));
     free(it);
-    /* Give memory back after a purge; not being able to is no harm. */
-    if (x->cap > TABLE_LEAST && x->count < x->cap / 8)
-        (void)resize_table(x, x->cap / 2);
 }
 
 struct subject_entry *subject_index_add(struct subject_index *x, slice subject, uint64_t seq)
@@ -285,40 +225,28 @@ static bool match_one(struct subject_index *x, slice filter, subject_index_fn fn
     return true;
 }
 
-/* Restore a heap (least subject on top) whose entry i may be too great. */
-static void sink(struct cursor *heap, size_t count, size_t i)
+static bool cursor_before(const struct cursor *a, const struct cursor *b)
 {
-    for (;;) {
-        size_t least = i;
-        for (size_t k = 2 * i + 1; k <= 2 * i + 2 && k < count; k++) {
-            if (slice_cmp(subject_of(heap[k].item), subject_of(heap[least].item)) < 0)
-                least = k;
-        }
-        if (least == i)
-            return;
-        struct cursor swap = heap[i];
-        heap[i] = heap[least];
-        heap[least] = swap;
-        i = least;
-    }
+    return slice_cmp(subject_of(a->item), subject_of(b->item)) < 0;
 }
 
+HEAP_STRUCT(cursors, struct cursor);
+HEAP_FUNCTIONS(cursors, cursor_before, HEAP_UNPLACED)
+
 /* The cursors of all filters run side by side; what several stand on is reported once. */
-static bool match_merged(struct subject_index *x, struct cursor *heap, size_t count, subject_index_fn fn,
-                         void *ctx)
+static bool match_merged(struct subject_index *x, struct cursors *heap, subject_index_fn fn, void *ctx)
 {
     const struct subject_item *reported = NULL;
-    for (size_t i = count / 2; i-- > 0;)
-        sink(heap, count, i);
-    while (count > 0) {
-        struct subject_item *it = heap[0].item;
+    for (struct cursor *least; (least = cursors_first(heap)) != NULL;) {
+        struct subject_item *it = least->item;
         if (it != reported && !fn(ctx, subject_of(it), &it->entry))
             return false;
         reported = it;
-        cursor_next(x, &heap[0]);
-        if (heap[0].item == NULL)
-            heap[0] = heap[--count];
-        sink(heap, count, 0);
+        cursor_next(x, least);
+        if (least->item == NULL)
+            cursors_pop(heap);
+        else
+            cursors_fix(heap, 0);
     }
     return true;
 }
@@ -340,16 +268,16 @@ bool subject_index_match(struct subject_index *x, const slice *filters, size_t c
 {
     if (count <= 1)
         return match_one(x, count == 0 ? SLICE_EMPTY : filters[0], fn, ctx);
-    struct cursor *heap = malloc(count * sizeof *heap);
-    if (heap == NULL)
+    struct cursors heap = {0};
+    if (!cursors_reserve(&heap, count))
         return match_slowly(x, filters, count, fn, ctx);
-    size_t live = 0;
     for (size_t i = 0; i < count; i++) {
-        cursor_start(x, &heap[live], filters[i]);
-        live += heap[live].item != NULL;
+        cursor_start(x, &heap.items[heap.count], filters[i]);
+        heap.count += heap.items[heap.count].item != NULL;
     }
-    bool rc = match_merged(x, heap, live, fn, ctx);
-    free(heap);
+    cursors_order(&heap);
+    bool rc = match_merged(x, &heap, fn, ctx);
+    cursors_free(&heap);
     return rc;
 }
 

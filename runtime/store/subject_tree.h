@@ -15,6 +15,7 @@
 #ifndef STORE_SUBJECT_TREE_H
 #define STORE_SUBJECT_TREE_H
 
+#include "base/table.h"
 #include "store/subject_filter.h"
 #include "store/subject_index.h"
 
@@ -24,9 +25,9 @@
 struct subject_node;
 
 struct subject_item {
+    struct table_link link; /* first */
     struct subject_entry entry;
     struct subject_node *leaf;
-    uint32_t hash;
     uint16_t len;
     uint16_t dots;
     uint8_t bytes[];
@@ -36,6 +37,12 @@ struct subject_tree {
     struct subject_node *root; /* NULL when empty */
     size_t memory;             /* bytes of nodes */
 };
+
+static inline size_t subject_item_size(size_t len)
+{
+    size_t size = offsetof(struct subject_item, bytes) + len;
+    return size < sizeof(struct subject_item) ? sizeof(struct subject_item) : size;
+}
 
 /* A place between items; leaf NULL is the end. Valid until the next insert or remove. */
 struct subject_pos {

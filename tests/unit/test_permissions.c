@@ -231,7 +231,7 @@ static void test_responses(void)
 
     p = make("pub.ok", NULL, NULL, NULL, 2, 10);
     request(p, &r, "pub.ok", 0); /* may be published anyway: not recorded */
-    CU_ASSERT_EQUAL(r.count, 0);
+    CU_ASSERT_EQUAL(r.table.count, 0);
     request(p, &r, "two", 0);
     CU_ASSERT(answer(p, &r, "two", 1));
     CU_ASSERT(answer(p, &r, "two", 10));
@@ -249,7 +249,7 @@ static void test_responses(void)
     p = make("a", NULL, NULL, NULL, 0, 0); /* no allow_responses */
     request(p, &r, "x", 0);
     CU_ASSERT_FALSE(answer(p, &r, "x", 0));
-    CU_ASSERT_EQUAL(r.count, 0);
+    CU_ASSERT_EQUAL(r.table.count, 0);
     permissions_unref(p);
 }
 
@@ -262,11 +262,11 @@ static void test_responses_bounded(void)
         snprintf(reply, sizeof(reply), "r.%d", i);
         request(p, &r, reply, 1);
     }
-    CU_ASSERT_EQUAL(r.count, PERMISSIONS_REPLIES_MAX);
+    CU_ASSERT_EQUAL(r.table.count, PERMISSIONS_REPLIES_MAX);
     CU_ASSERT_FALSE(answer(p, &r, "r.0", 1)); /* the oldest went */
     CU_ASSERT(answer(p, &r, "r.1000", 1));
     request(p, &r, "late", 200 * SECOND); /* all others are stale by then */
-    CU_ASSERT_EQUAL(r.count, 1);
+    CU_ASSERT_EQUAL(r.table.count, 1);
     memset(reply, 'x', sizeof(reply));
     for (int i = 0; i < 5000; i++) {
         snprintf(reply, 16, "%d", i);
@@ -274,7 +274,7 @@ static void test_responses_bounded(void)
         permissions_note_reply(p, &r, slice_make(reply, sizeof(reply)), 200 * SECOND);
     }
     CU_ASSERT(r.bytes <= PERMISSIONS_REPLIES_BYTES + sizeof(reply));
-    CU_ASSERT(r.count > 1000);
+    CU_ASSERT(r.table.count > 1000);
     permissions_replies_free(&r);
     permissions_unref(p);
 }

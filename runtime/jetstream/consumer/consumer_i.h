@@ -25,7 +25,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/due_heap.h"
+#include "base/due_heap.h"
 #include "jetstream/consumer/seq_queue.h"
 
 #define MS  INT64_C(1000000)

@@ -1,6 +1,6 @@
 #include "jetstream/consumer/filter_index.h"
 
-#include "base/hash.h"
+#include "base/table.h"
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -12,9 +12,8 @@ struct holder {
 /* A place in the tree: what its filters have said so far. It lives as long as filters end in it or behind it.
  */
 struct node {
+    struct table_link link; /* hashed by the parent and the token */
     struct node *parent;
-    struct node *chain;   /* of the edges' hash */
-    uint64_t hash;        /* of the edge that leads here */
     struct holder *here;  /* filters that end here */
     struct holder *below; /* ... that end here with a > */
     size_t uses;          /* holders and children */
@@ -23,29 +22,23 @@ struct node {
 };
 
 struct filter_index {
-    uint64_t seed;
     struct node *root;
-    struct node **edges;
-    size_t edge_slots; /* a power of two */
-    size_t nodes;
+    struct table edges;
     struct node **now;  /* of a match: the places that the tokens so far lead to, */
     struct node **next; /* and those one token on */
     size_t room;
 };
 
-#define SLOTS_MIN 64
-#define ROOM_MIN  16
+#define ROOM_MIN 16
 
 struct filter_index *filter_index_new(uint64_t seed)
 {
     struct filter_index *x = calloc(1, sizeof(*x));
     if (x == NULL)
         return NULL;
-    x->seed = seed;
-    x->edge_slots = SLOTS_MIN;
-    x->edges = calloc(SLOTS_MIN, sizeof(struct node *));
+    x->edges.seed = seed;
     x->root = calloc(1, sizeof(struct node));
-    if (x->edges == NULL || x->root == NULL) {
+    if (x->root == NULL) {
         filter_index_free(x);
         return NULL;
     }
@@ -74,14 +67,11 @@ void filter_index_free(struct filter_index *x)
 {
     if (x == NULL)
         return;
-    for (size_t i = 0; x->edges != NULL && i < x->edge_slots; i++) {
-        for (struct node *n = x->edges[i], *chain; n != NULL; n = chain) {
-            chain = n->chain;
-            free_node(n);
-        }
+    for (struct table_link *link = table_take_all(&x->edges), *next; link != NULL; link = next) {
+        next = link->next;
+        free_node(CONTAINER_OF(link, struct node, link));
     }
     free_node(x->root);
-    free(x->edges);
     free(x->now);
     free(x->next);
     free(x);
@@ -89,36 +79,18 @@ void filter_index_free(struct filter_index *x)
 
 static uint64_t edge_hash(const struct filter_index *x, const struct node *parent, slice token)
 {
-    return hash_bytes(token, x->seed ^ (uint64_t)(uintptr_t)parent);
+    return hash_bytes(token, x->edges.seed ^ (uint64_t)(uintptr_t)parent);
 }
 
 static struct node *child(const struct filter_index *x, const struct node *parent, slice token)
 {
-    uint64_t hash = edge_hash(x, parent, token);
-    struct node *n = x->edges[hash & (x->edge_slots - 1)];
-    while (n != NULL &&
-           (n->hash != hash || n->parent != parent || !slice_eq(slice_make(n->token, n->len), token)))
-        n = n->chain;
-    return n;
-}
-
-/* Twice the slots; without memory the chains become longer. */
-static void widen(struct filter_index *x)
-{
-    size_t slots = x->edge_slots * 2;
-    struct node **edges = calloc(slots, sizeof(struct node *));
-    if (edges == NULL)
-        return;
-    for (size_t i = 0; i < x->edge_slots; i++) {
-        for (struct node *n = x->edges[i], *chain; n != NULL; n = chain) {
-            chain = n->chain;
-            n->chain = edges[n->hash & (slots - 1)];
-            edges[n->hash & (slots - 1)] = n;
-        }
+    struct table_link *link = table_first(&x->edges, edge_hash(x, parent, token));
+    for (; link != NULL; link = table_next(link)) {
+        struct node *n = CONTAINER_OF(link, struct node, link);
+        if (n->parent == parent && slice_eq(slice_make(n->token, n->len), token))
+            return n;
     }
-    free(x->edges);
-    x->edges = edges;
-    x->edge_slots = slots;
+    return NULL;
 }
 
 static struct node *add_child(struct filter_index *x, struct node *parent, slice token)
@@ -126,17 +98,11 @@ static struct node *add_child(struct filter_index *x, struct node *parent, slice
     struct node *n = calloc(1, sizeof(*n) + token.len);
     if (n == NULL)
         return NULL;
-    if (x->nodes >= x->edge_slots)
-        widen(x);
     n->parent = parent;
-    n->hash = edge_hash(x, parent, token);
     n->len = token.len;
     memcpy(n->token, slice_ptr(token), token.len);
-    struct node **slot = &x->edges[n->hash & (x->edge_slots - 1)];
-    n->chain = *slot;
-    *slot = n;
+    table_add(&x->edges, &n->link, edge_hash(x, parent, token));
     parent->uses++;
-    x->nodes++;
     return n;
 }
 
@@ -144,12 +110,9 @@ static struct node *add_child(struct filter_index *x, struct node *parent, slice
 static void prune(struct filter_index *x, struct node *n)
 {
     while (n != x->root && n->uses == 0) {
-        struct node *parent = n->parent, **at = &x->edges[n->hash & (x->edge_slots - 1)];
-        while (*at != n)
-            at = &(*at)->chain;
-        *at = n->chain;
+        struct node *parent = n->parent;
+        table_remove(&x->edges, &n->link);
         free(n);
-        x->nodes--;
         parent->uses--;
         n = parent;
     }

@@ -1,62 +1,33 @@
 #include "jetstream/stream/inflight.h"
 
-#include "base/hash.h"
 #include <stdlib.h>
 
 struct inflight_id {
-    struct inflight_id *chain;
-    size_t len;
+    struct table_item item; /* first */
     uint8_t id[];
 };
 
-#define SLOTS_MIN 16
+/* Adds an item under a copy of its key, which is made at `room`. */
+static void put(const struct inflight *f, struct table *t, struct table_item *item, uint8_t *room, slice key)
+{
+    t->seed = f->seed;
+    memcpy(room, slice_ptr(key), key.len);
+    table_put(t, item, slice_make(room, key.len));
+}
 
 /* ---- subjects ---- */
 
-static struct inflight_subject **place(const struct inflight *f, slice subject)
-{
-    struct inflight_subject **at = &f->subjects[hash_bytes(subject, f->seed) & (f->subject_slots - 1)];
-    while (*at != NULL && !slice_eq(slice_make((*at)->subject, (*at)->len), subject))
-        at = &(*at)->chain;
-    return at;
-}
-
-static bool widen_subjects(struct inflight *f)
-{
-    size_t old = f->subject_slots;
-    struct inflight_subject **from = f->subjects;
-    struct inflight_subject **to = calloc(old == 0 ? SLOTS_MIN : old * 2, sizeof(*to));
-    if (to == NULL)
-        return old > 0;
-    f->subjects = to;
-    f->subject_slots = old == 0 ? SLOTS_MIN : old * 2;
-    for (size_t i = 0; i < old; i++) {
-        for (struct inflight_subject *s = from[i], *next; s != NULL; s = next) {
-            next = s->chain;
-            s->chain = NULL;
-            *place(f, slice_make(s->subject, s->len)) = s;
-        }
-    }
-    free(from);
-    return true;
-}
-
 const struct inflight_subject *inflight_find(const struct inflight *f, slice subject)
 {
-    return f->subject_slots == 0 ? NULL : *place(f, subject);
+    return f->subjects.count == 0 ? NULL : table_get(&f->subjects, subject);
 }
 
 static struct inflight_subject *get_subject(struct inflight *f, slice subject)
 {
-    if (f->subject_count >= f->subject_slots && !widen_subjects(f))
-        return NULL;
-    struct inflight_subject **at = place(f, subject);
-    if (*at == NULL && (*at = calloc(1, sizeof(**at) + subject.len)) != NULL) {
-        (*at)->len = subject.len;
-        memcpy((*at)->subject, slice_ptr(subject), subject.len);
-        f->subject_count++;
-    }
-    return *at;
+    struct inflight_subject *s = table_get(&f->subjects, subject);
+    if (s == NULL && (s = calloc(1, sizeof *s + subject.len)) != NULL)
+        put(f, &f->subjects, &s->item, s->subject, subject);
+    return s;
 }
 
 static void free_subject(struct inflight_subject *s)
@@ -65,72 +36,32 @@ static void free_subject(struct inflight_subject *s)
     free(s);
 }
 
-static void drop_subject(struct inflight *f, slice subject)
+static void drop_subject(struct inflight *f, struct inflight_subject *s)
 {
-    struct inflight_subject **at = place(f, subject), *s = *at;
-    /* It is there: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
-    *at = s->chain;
-    f->subject_count--;
+    table_remove(&f->subjects, &s->item.link);
     free_subject(s);
 }
 
 /* ---- ids ---- */
 
-static struct inflight_id **id_place(const struct inflight *f, slice id)
-{
-    struct inflight_id **at = &f->ids[hash_bytes(id, f->seed) & (f->id_slots - 1)];
-    while (*at != NULL && !slice_eq(slice_make((*at)->id, (*at)->len), id))
-        at = &(*at)->chain;
-    return at;
-}
-
-static bool widen_ids(struct inflight *f)
-{
-    size_t old = f->id_slots;
-    struct inflight_id **from = f->ids, **to = calloc(old == 0 ? SLOTS_MIN : old * 2, sizeof(*to));
-    if (to == NULL)
-        return old > 0;
-    f->ids = to;
-    f->id_slots = old == 0 ? SLOTS_MIN : old * 2;
-    for (size_t i = 0; i < old; i++) {
-        for (struct inflight_id *n = from[i], *next; n != NULL; n = next) {
-            next = n->chain;
-            n->chain = NULL;
-            *id_place(f, slice_make(n->id, n->len)) = n;
-        }
-    }
-    free(from);
-    return true;
-}
-
 bool inflight_has_id(const struct inflight *f, slice id)
 {
-    return f->id_slots > 0 && *id_place(f, id) != NULL;
+    return f->ids.count > 0 && table_get(&f->ids, id) != NULL;
 }
 
 static bool add_id(struct inflight *f, slice id)
 {
-    if (f->id_count >= f->id_slots && !widen_ids(f))
-        return false;
-    struct inflight_id **at = id_place(f, id);
-    if (*at != NULL)
-        return true;
-    if ((*at = calloc(1, sizeof(**at) + id.len)) == NULL)
-        return false;
-    (*at)->len = id.len;
-    memcpy((*at)->id, id.ptr, id.len);
-    f->id_count++;
-    return true;
+    struct inflight_id *n = table_get(&f->ids, id);
+    if (n == NULL && (n = malloc(sizeof *n + id.len)) != NULL)
+        put(f, &f->ids, &n->item, n->id, id);
+    return n != NULL;
 }
 
 static void drop_id(struct inflight *f, slice id)
 {
-    struct inflight_id **at = f->id_slots == 0 ? NULL : id_place(f, id);
-    if (at == NULL || *at == NULL)
-        return;
-    struct inflight_id *n = *at;
-    *at = n->chain;
-    f->id_count--;
+    struct inflight_id *n = table_get(&f->ids, id);
+    if (n != NULL)
+        table_remove(&f->ids, &n->item.link);
     free(n);
 }
 
@@ -156,7 +87,7 @@ bool inflight_add(struct inflight *f, const struct inflight_message *m)
         return false;
     if ((m->keep && !keep_content(s, m->hdr, m->data)) || (m->id.len > 0 && !add_id(f, m->id))) {
         if (s->msgs == 0)
-            drop_subject(f, m->subject);
+            drop_subject(f, s);
         return false;
     }
     s->msgs++;
@@ -169,7 +100,7 @@ bool inflight_add(struct inflight *f, const struct inflight_message *m)
 
 void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes)
 {
-    struct inflight_subject *s = f->subject_slots == 0 ? NULL : *place(f, subject);
+    struct inflight_subject *s = table_get(&f->subjects, subject);
     if (id.len > 0)
         drop_id(f, id);
     if (s == NULL)
@@ -179,24 +110,15 @@ void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes
     f->msgs--;
     f->bytes -= bytes;
     if (s->msgs == 0)
-        drop_subject(f, subject);
+        drop_subject(f, s);
 }
 
 void inflight_free(struct inflight *f)
 {
-    for (size_t i = 0; i < f->subject_slots; i++) {
-        for (struct inflight_subject *s = f->subjects[i], *next; s != NULL; s = next) {
-            next = s->chain;
-            free_subject(s);
-        }
+    for (struct table_link *link = table_take_all(&f->subjects), *next; link != NULL; link = next) {
+        next = link->next;
+        free_subject(CONTAINER_OF(link, struct inflight_subject, item.link));
     }
-    for (size_t i = 0; i < f->id_slots; i++) {
-        for (struct inflight_id *n = f->ids[i], *next; n != NULL; n = next) {
-            next = n->chain;
-            free(n);
-        }
-    }
-    free(f->subjects);
-    free(f->ids);
+    table_free_items(&f->ids);
     *f = (struct inflight){.seed = f->seed};
 }

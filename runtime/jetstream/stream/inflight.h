@@ -6,26 +6,25 @@
 #ifndef JETSTREAM_INFLIGHT_H
 #define JETSTREAM_INFLIGHT_H
 
+#include "base/table.h"
+
 #include <midge/slice.h>
 
 struct inflight {
     uint64_t seed; /* of the hash: random */
     uint64_t msgs;
-    uint64_t bytes;                     /* as the store counts them */
-    struct inflight_subject **subjects; /* chains; a power of two, or none */
-    struct inflight_id **ids;
-    size_t subject_slots, id_slots;
-    size_t subject_count, id_count;
+    uint64_t bytes; /* as the store counts them */
+    struct table subjects;
+    struct table ids;
 };
 
 struct inflight_subject {
-    struct inflight_subject *chain;
+    struct table_item item; /* first */
     uint64_t msgs;
     uint64_t bytes;
     bool schedule; /* the last one is a schedule */
     slice hdr;     /* of the last one, where that was to be kept */
     slice data;
-    size_t len;
     uint8_t subject[];
 };
 

@@ -118,15 +118,16 @@ static enum store_rc expire_age(struct expire_run *x)
 static enum store_rc expire_ttl(struct expire_run *x)
 {
     struct file_store *fs = x->fs;
-    while (fs->ttl.count > 0 && fs->ttl.item[0].at <= x->now) {
-        struct expiry e = fs->ttl.item[0];
+    while (fs->ttl.count > 0 && fs->ttl.items[0].at <= x->now) {
+        struct due e = fs->ttl.items[0];
         struct block *b = block_of(fs, e.seq);
         struct store_msg m;
         if (x->left == 0) {
             x->resume = x->now;
             return STORE_OK;
         }
-        expiry_heap_pop(&fs->ttl);
+        due_heap_pop(&fs->ttl);
+        due_heap_shrink(&fs->ttl);
         if (b == NULL || !block_is_live(b, e.seq))
             continue;
         unsigned generation = fs->generation;
@@ -136,13 +137,13 @@ static enum store_rc expire_ttl(struct expire_run *x)
         if (rc == STORE_OK && fs->limits.marker_ttl_ns > 0 && !ttl_add(fs, x->now + HAND_AGAIN, e.seq))
             rc = STORE_NO_MEMORY;
         if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
-            if (fs->generation == generation && expiry_heap_reserve(&fs->ttl)) /* else a reload has it anew */
-                expiry_heap_push(&fs->ttl, e.at, e.seq);
+            if (fs->generation == generation)     /* else a reload has it anew */
+                (void)due_heap_push(&fs->ttl, e); /* into the room that it has just left */
             return rc;
         }
     }
     if (fs->ttl.count > 0)
-        due_at(x, fs->ttl.item[0].at);
+        due_at(x, fs->ttl.items[0].at);
     return STORE_OK;
 }
 

@@ -33,7 +33,7 @@
 #include "store/format/hash.h"
 #include "store/format/record.h"
 #include "store/format/seqset.h"
-#include "store/expiry_heap.h"
+#include "base/due_heap.h"
 #include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
@@ -304,7 +304,7 @@ struct file_store {
     int64_t last_ts;
     bool last_ts_set;
 
-    struct expiry_heap ttl; /* by when messages expire */
+    struct due_heap ttl; /* by when messages expire */
     size_t ttl_sweep_at;
     struct store_work *works;
     struct store_work *gaps; /* what interrupted searches have ruled out (gaps.c) */

@@ -228,7 +228,7 @@ static enum store_rc set_limits(struct file_store *fs, const struct store_limits
     if (l->allow_ttl && (!old.allow_ttl || waited))
         rc = fs_recover_ttl(fs, !waited);
     else if (!l->allow_ttl)
-        expiry_heap_free(&fs->ttl);
+        due_heap_free(&fs->ttl);
     fs_changed(fs);
     bool lowered = old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject;
     if (rc == STORE_OK && l->restored)

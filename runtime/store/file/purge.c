@@ -167,7 +167,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
     b->last = last;
     b->tomb_max = 0;
     forget_subjects(fs, rest);
-    expiry_heap_free(&fs->ttl);
+    due_heap_free(&fs->ttl);
     seqmap_free(&fs->handed_up);
     fs->msg_count = fs->byte_count = 0;
     fs->last = last;

@@ -18,7 +18,7 @@ static bool is_live(void *ctx, uint64_t seq)
 /* Drop the entries of messages that are gone. */
 static void sweep(struct file_store *fs)
 {
-    expiry_heap_sweep(&fs->ttl, is_live, fs);
+    due_heap_sweep(&fs->ttl, is_live, fs);
     fs->ttl_sweep_at = fs->ttl.count * 2 < SWEEP_MIN ? SWEEP_MIN : fs->ttl.count * 2;
 }
 
@@ -26,10 +26,7 @@ bool ttl_add(struct file_store *fs, int64_t expires, uint64_t seq)
 {
     if (fs->ttl.count >= fs->ttl_sweep_at && fs->ttl.count > 0)
         sweep(fs);
-    if (!expiry_heap_reserve(&fs->ttl))
-        return false;
-    expiry_heap_push(&fs->ttl, expires, seq);
-    return true;
+    return due_heap_push(&fs->ttl, (struct due){expires, seq});
 }
 
 /* ---- the file ---- */
@@ -42,7 +39,7 @@ static enum store_rc write_ttls(struct file_store *fs)
     struct byte_buf b = {0};
     side_put_head(&b, fs->ttl.count, fs->last + 1);
     for (size_t i = 0; i < fs->ttl.count; i++)
-        side_put_ttl(&b, fs->ttl.item[i].at, fs->ttl.item[i].seq);
+        side_put_ttl(&b, fs->ttl.items[i].at, fs->ttl.items[i].seq);
     enum store_rc rc = b.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&b), fs->msgs);
     buf_free(&b);
     return rc;
@@ -134,7 +131,7 @@ enum store_rc fs_recover_ttl(struct file_store *fs, bool trusted)
     if (complete && trusted)
         return STORE_OK;
     if (!trusted) { /* messages that a limit had removed may be back: all is read again */
-        expiry_heap_free(&fs->ttl);
+        due_heap_free(&fs->ttl);
         stamp = 0;
     }
     if (stamp < fs->first)

@@ -10,7 +10,7 @@
 #define STORE_MEM_H
 
 #include "store/consumer/seqmap.h"
-#include "store/expiry_heap.h"
+#include "base/due_heap.h"
 #include "store/mem/mem_pages.h"
 #include "store/mem_store.h"
 #include "store/subject_index.h"
@@ -30,7 +30,7 @@ struct mem_store {
     uint64_t last;
     int64_t last_ts;
     bool last_ts_set;
-    struct expiry_heap ttl;
+    struct due_heap ttl;
     size_t ttl_sweep_at;
     struct store_work *works;
     struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */

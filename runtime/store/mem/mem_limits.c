@@ -98,7 +98,7 @@ static bool is_live(void *ctx, uint64_t seq)
 
 void mem_ttl_sweep(struct mem_store *ms)
 {
-    expiry_heap_sweep(&ms->ttl, is_live, ms);
+    due_heap_sweep(&ms->ttl, is_live, ms);
     ms->ttl_sweep_at = 2 * ms->ttl.count < SWEEP_MIN ? SWEEP_MIN : 2 * ms->ttl.count;
 }
 
@@ -106,7 +106,7 @@ bool mem_ttl_reserve(struct mem_store *ms)
 {
     if (ms->ttl.count >= ms->ttl_sweep_at)
         mem_ttl_sweep(ms);
-    return expiry_heap_reserve(&ms->ttl);
+    return due_heap_reserve(&ms->ttl, ms->ttl.count + 1);
 }
 
 /* Enter the TTLs of all messages, by their headers. */
@@ -119,7 +119,7 @@ static enum store_rc collect_ttls(struct mem_store *ms)
             continue;
         if (!mem_ttl_reserve(ms))
             return STORE_NO_MEMORY;
-        expiry_heap_push(&ms->ttl, msg_expires(m->ts, ttl), seq);
+        (void)due_heap_push(&ms->ttl, (struct due){msg_expires(m->ts, ttl), seq});
     }
     return STORE_OK;
 }
@@ -205,23 +205,25 @@ static enum store_rc expire_age(struct check *c)
 static enum store_rc expire_ttl(struct check *c)
 {
     struct mem_store *ms = c->ms;
-    while (ms->ttl.count > 0 && ms->ttl.item[0].at <= c->now) {
-        uint64_t seq = ms->ttl.item[0].seq;
+    while (ms->ttl.count > 0 && ms->ttl.items[0].at <= c->now) {
+        uint64_t seq = ms->ttl.items[0].seq;
         if (c->left == 0) {
             c->resume = c->now;
             return STORE_OK;
         }
-        expiry_heap_pop(&ms->ttl);
+        due_heap_pop(&ms->ttl);
+        due_heap_shrink(&ms->ttl);
         if (!is_live(ms, seq))
             continue;
         enum store_rc rc = handed_lately(c, seq) ? STORE_OK : let_go(c, seq, STORE_EXPIRED_TTL);
         if (rc != STORE_OK)
             return rc;
         if (ms->limits.marker_ttl_ns > 0)
-            expiry_heap_push(&ms->ttl, c->now + HAND_AGAIN, seq); /* in the room of the one just taken */
+            (void)due_heap_push(
+                &ms->ttl, (struct due){c->now + HAND_AGAIN, seq}); /* in the room of the one just taken */
     }
     if (ms->ttl.count > 0)
-        due_at(c, ms->ttl.item[0].at);
+        due_at(c, ms->ttl.items[0].at);
     return STORE_OK;
 }
 
@@ -261,7 +263,7 @@ static enum store_rc set_limits(struct mem_store *ms, const struct store_limits 
     if (waited)
         seqmap_free(&ms->handed_up);
     if (!l->allow_ttl || waited)
-        expiry_heap_free(&ms->ttl);
+        due_heap_free(&ms->ttl);
     return l->allow_ttl && (!old.allow_ttl || waited) ? collect_ttls(ms) : STORE_OK;
 }
 

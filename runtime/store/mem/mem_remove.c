@@ -101,7 +101,7 @@ static uint64_t drop_all(struct mem_store *ms, uint64_t last)
     pages_free(&ms->pages);
     if (ms->subjects != NULL)
         subject_index_clear(ms->subjects);
-    expiry_heap_free(&ms->ttl);
+    due_heap_free(&ms->ttl);
     seqmap_free(&ms->handed_up);
     ms->msgs = ms->bytes = 0;
     ms->last = last;

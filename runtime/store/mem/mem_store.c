@@ -59,7 +59,7 @@ static enum store_rc insert(struct mem_store *ms, const struct store_append *a, 
         return STORE_NO_MEMORY;
     }
     if (ms->limits.allow_ttl && a->ttl_s > 0)
-        expiry_heap_push(&ms->ttl, msg_expires(a->ts, a->ttl_s), seq);
+        (void)due_heap_push(&ms->ttl, (struct due){msg_expires(a->ts, a->ttl_s), seq});
     pages_put(&ms->pages, seq, m);
     return STORE_OK;
 }
@@ -193,7 +193,7 @@ static enum store_rc mem_close(struct store *s, int64_t now)
     work_end_all(&ms->works);
     pages_free(&ms->pages);
     subject_index_free(ms->subjects);
-    expiry_heap_free(&ms->ttl);
+    due_heap_free(&ms->ttl);
     seqmap_free(&ms->handed_up);
     free(ms);
     return STORE_OK;
