@@ -14,7 +14,7 @@
  * calls read synchronously. A memory store never returns STORE_AGAIN.
  *
  * Long work. An operation that can take long on a large stream has a second form with a cursor and a budget
- * (see "long work in pieces").
+ * (see "long work in pieces", and listing.h).
  *
  * Time. The store never reads a clock. Times are arguments, in nanoseconds since the Unix epoch.
  *
@@ -228,6 +228,7 @@ struct store_cursor {
 #define STORE_AT_ONCE SIZE_MAX /* the budget for everything in one piece, which never returns STORE_AGAIN */
 
 struct store;
+struct subject_index;
 
 struct store_ops {
     enum store_rc (*append)(struct store *, const struct store_append *, int64_t now, uint64_t *seq);
@@ -255,11 +256,15 @@ struct store_ops {
                            size_t *count, uint64_t *next);
     enum store_rc (*subject_at)(struct store *, uint64_t seq, slice *subject);
     void (*state)(struct store *, struct store_state *);
-    enum store_rc (*deleted)(struct store *, store_range_fn, void *ctx);
+    enum store_rc (*deleted)(struct store *, uint64_t from, store_range_fn, void *ctx);
     enum store_rc (*filtered_state)(struct store *, slice filter, uint64_t from,
                                     struct store_subject_state *);
     enum store_rc (*subject_state)(struct store *, slice subject, struct store_subject_state *);
     enum store_rc (*subjects)(struct store *, slice filter, store_subject_fn, void *ctx);
+    /* For listing.c. `index` may return NULL. `learn_ends` makes the bounds of subjects in the block of `seq`
+     * exact, and returns STORE_MORE if that was work; a store whose index is always exact has none. */
+    struct subject_index *(*index)(struct store *);
+    enum store_rc (*learn_ends)(struct store *, uint64_t seq);
     enum store_rc (*last_seqs)(struct store *, struct store_filter, uint64_t max_seq, size_t allowed,
                                store_range_fn, void *ctx);
     enum store_rc (*last_msgs)(struct store *, struct store_filter, uint64_t min_seq, uint64_t max_seq,
@@ -420,7 +425,12 @@ static inline void store_state(struct store *s, struct store_state *st)
 /* Every deleted range between first and last, ascending, adjacent ones merged. */
 static inline enum store_rc store_deleted(struct store *s, store_range_fn fn, void *ctx)
 {
-    return s->ops->deleted(s, fn, ctx);
+    return s->ops->deleted(s, 0, fn, ctx);
+}
+/* The same for the sequences from `from` on. */
+static inline enum store_rc store_deleted_from(struct store *s, uint64_t from, store_range_fn fn, void *ctx)
+{
+    return s->ops->deleted(s, from, fn, ctx);
 }
 /* Count, first and last of the matches with sequence >= from. From above last, or of an emptied stream: file
  * store count 0 with the stream's first and last, memory store all 0. */

@@ -33,6 +33,14 @@ struct subject_index *subject_index_new(const uint8_t seed[16])
     return x;
 }
 
+struct subject_index *subject_index_new_like(const struct subject_index *other)
+{
+    struct subject_index *x = calloc(1, sizeof *x);
+    if (x != NULL)
+        x->items.seed = other->items.seed;
+    return x;
+}
+
 void subject_index_clear(struct subject_index *x)
 {
     table_free_items(&x->items);
@@ -279,6 +287,62 @@ bool subject_index_match(struct subject_index *x, const slice *filters, size_t c
     bool rc = match_merged(x, &heap, fn, ctx);
     cursors_free(&heap);
     return rc;
+}
+
+/* ---- walking in steps ---- */
+
+#define SEEK_COST 4 /* of jumping over subjects, in looks at one */
+
+/* Returns how many of the next matches are not reported. */
+static uint64_t unreported(const struct subject_walk *w)
+{
+    return w->seen < w->offset ? w->offset - w->seen : w->seen - w->offset < w->limit ? 0 : UINT64_MAX;
+}
+
+static bool pause_at(struct subject_walk *w, const struct subject_item *it)
+{
+    w->at.len = 0;
+    buf_slice(&w->at, subject_of(it));
+    return false;
+}
+
+static bool walk_literal(struct subject_item *it, struct subject_walk *w, subject_index_fn fn, void *ctx)
+{
+    if (it != NULL && unreported(w) == 0 && !fn(ctx, subject_of(it), &it->entry))
+        return false;
+    w->seen += it != NULL;
+    return true;
+}
+
+bool subject_index_walk(struct subject_index *x, slice filter, struct subject_walk *w, size_t *budget,
+                        subject_index_fn fn, void *ctx)
+{
+    const struct subject_filter f = subject_filter_make(filter);
+    struct subject_key key = {{w->at.len > 0 ? buf_view(&w->at) : f.prefix, SLICE_EMPTY, SLICE_EMPTY}};
+    if (f.literal)
+        return walk_literal(find(x, filter), w, fn, ctx);
+    struct subject_pos pos = subject_tree_seek(&x->tree, &key);
+    for (struct subject_item *it; (it = subject_tree_at(pos)) != NULL;) {
+        if (!slice_starts(subject_of(it), f.prefix))
+            break;
+        if (*budget == 0)
+            return pause_at(w, it);
+        uint64_t skipped = subject_tree_skip_leaf(&pos, &f, unreported(w));
+        size_t cost = SEEK_COST;
+        if (skipped > 0) {
+            w->seen += skipped;
+        } else if (!subject_filter_test(&f, subject_of(it), it->dots, &key)) {
+            pos = subject_tree_seek_on(&x->tree, pos, &key);
+        } else if (unreported(w) > 0 || fn(ctx, subject_of(it), &it->entry)) {
+            w->seen++;
+            pos = subject_tree_next(pos);
+            cost = 1;
+        } else {
+            return pause_at(w, it);
+        }
+        *budget -= cost < *budget ? cost : *budget;
+    }
+    return true;
 }
 
 /* ---- totals ---- */

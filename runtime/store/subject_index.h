@@ -13,6 +13,8 @@
 #ifndef STORE_SUBJECT_INDEX_H
 #define STORE_SUBJECT_INDEX_H
 
+#include "store/format/bytes.h"
+
 #include <midge/slice.h>
 
 struct subject_index;
@@ -27,6 +29,8 @@ struct subject_entry {
 
 /* NULL when out of memory. `seed` keys the hash. */
 struct subject_index *subject_index_new(const uint8_t seed[16]);
+/* The same, with the seed of another index. */
+struct subject_index *subject_index_new_like(const struct subject_index *);
 void subject_index_free(struct subject_index *);
 void subject_index_clear(struct subject_index *);
 /* As subject_index_free, in pieces: frees up to *budget subjects, takes them off it, and returns true when
@@ -58,6 +62,19 @@ typedef bool (*subject_index_fn)(void *ctx, slice subject, struct subject_entry 
  * ">" match all. false when stopped. */
 bool subject_index_match(struct subject_index *, const slice *filters, size_t count, subject_index_fn fn,
                          void *ctx);
+
+/* Where a walk over the matches of one filter stands. Free `at` with buf_free. */
+struct subject_walk {
+    uint64_t offset, limit; /* the matches that are reported; the others are only counted, mostly by leaves */
+    uint64_t seen;          /* matches so far */
+    struct byte_buf at;     /* the next subject to look at; `failed` after an allocation failure */
+};
+/* Continues the walk in byte order, and takes each subject that it looks at off *budget. Returns true at the
+ * end. If `fn` returns false, the walk pauses and reports that subject again. The index may change between
+ * calls: a subject that stays in it is seen exactly once. */
+bool subject_index_walk(struct subject_index *, slice filter, struct subject_walk *, size_t *budget,
+                        subject_index_fn fn, void *ctx);
+
 /* Sum of messages and number of subjects over the matches, by aggregates where possible. */
 void subject_index_totals(struct subject_index *, const slice *filters, size_t count, uint64_t *msgs,
                           uint64_t *subjects);

@@ -478,6 +478,16 @@ static bool dots_match(const struct subject_filter *f, uint32_t dots)
     return f->tail ? dots >= f->dots : dots == f->dots;
 }
 
+uint64_t subject_tree_skip_leaf(struct subject_pos *p, const struct subject_filter *f, uint64_t most)
+{
+    const struct subject_node *n = p->leaf;
+    if (p->i > 0 || n->count > most || !f->simple || f->literal || !dots_match(f, n->min_dots) ||
+        !dots_match(f, n->max_dots) || side_of(f, n->item[0]) != 0 || side_of(f, n->item[n->count - 1]) != 0)
+        return 0;
+    *p = (struct subject_pos){next_leaf(n), 0};
+    return n->count;
+}
+
 static void sum_leaf(struct sum *s, const struct subject_node *n, bool inside)
 {
     for (uint32_t i = 0; i < n->count; i++) {

@@ -418,15 +418,24 @@ static inline void rig_hide_times(char *json)
     }
 }
 
-static inline void rig_state(struct stream_rig *r)
+static inline void rig_listed(void *ctx, const struct js_failure *failure, const struct stream_lists *lists)
 {
+    struct stream_rig *r = ctx;
     struct codec_out out = codec_out_on(r->answer, sizeof(r->answer) - 1);
     struct codec_json_writer w = codec_json_writer_on(&out);
-    const struct stream_info_options o = {.deleted = true, .subjects = SLICE_LIT(">"), .limit = 100};
-    uint64_t subjects;
-    stream_state_write(r->stream, &w, &o, &subjects);
+    CU_ASSERT_PTR_NULL(failure);
+    stream_state_write(r->stream, &w, &(struct stream_info_options){.lists = lists});
     r->answer[out.len] = 0;
     rig_hide_times(r->answer);
+}
+
+/* The lists must be short enough for one step. */
+static inline void rig_state(struct stream_rig *r)
+{
+    const struct stream_list_options o = {.deleted = true, .subjects = SLICE_LIT(">"), .limit = 100};
+    r->answer[0] = 0;
+    stream_list(r->stream, &o, rig_listed, r, r->now);
+    CU_ASSERT(r->answer[0] != 0);
 }
 
 static inline const char *rig_ask(struct stream_rig *r, const struct step *s)

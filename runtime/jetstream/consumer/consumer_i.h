@@ -25,8 +25,10 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/consumer/consumer.h"
+#include "store/listing.h"
 #include "base/due_heap.h"
 #include "jetstream/consumer/seq_queue.h"
+#include "store/listing.h"
 
 #define MS  INT64_C(1000000)
 #define SEC INT64_C(1000000000)
@@ -86,12 +88,11 @@ struct waiting {
 /* The last message of each subject up to consumer_state.lasts_through, by rising sequence. The list exists
  * while the consumer has not passed that sequence. */
 struct last_list {
-    uint64_t *seqs; /* LAST_GONE marks those that were removed since */
-    size_t at, count, cap;
-    size_t left; /* unmarked entries from `at` on */
-    bool stale;  /* the list must be read from the store again before it is used */
+    struct store_lasts list;
+    uint64_t left; /* the number of its sequences */
+    bool loading;  /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
+    bool stale;    /* the list must be read from the store again before it is used */
 };
-#define LAST_GONE (UINT64_C(1) << 63)
 
 struct flow {
     int64_t bytes;  /* delivered and not accounted for */
@@ -238,6 +239,8 @@ enum store_rc choose_start(struct consumer *, int64_t now);
 /* ---- lasts.c */
 /* Reads the list from the store, without the entries below c->next. After a failure the list is stale. */
 enum store_rc lasts_load(struct consumer *, uint64_t through);
+/* Takes the next step of a list that lasts_load could not complete. Returns false while it is incomplete. */
+bool lasts_continue(struct consumer *, int64_t now);
 void lasts_free(struct consumer *);
 /* The consumer has not yet passed lasts_through. */
 bool in_lasts(const struct consumer *);

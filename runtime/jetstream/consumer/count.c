@@ -40,6 +40,8 @@ bool count_on(struct consumer *c)
 {
     if (!c->counting)
         return true;
+    if (c->lasts.loading)
+        return false;
     enum store_rc rc =
         store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, PIECE, &c->cursor);
     if (rc == STORE_MORE)

@@ -98,6 +98,8 @@ static enum found find_last(struct consumer *c, struct candidate *m, int64_t now
     }
     if (rc != STORE_OK)
         return not_read(c, rc, now);
+    if (c->lasts.loading)
+        return FOUND_WAIT;
     uint64_t seq = lasts_next(c);
     if (seq == 0) {
         leave_lasts(c, now);

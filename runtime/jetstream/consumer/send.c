@@ -122,7 +122,7 @@ static void release(struct consumer *c, uint64_t seq)
 enum sent send_next(struct consumer *c, int64_t now)
 {
     struct candidate m;
-    if (!count_on(c))
+    if (!lasts_continue(c, now) || !count_on(c))
         return SENT_WAIT;
     if (!may_deliver(c, now))
         return SENT_NONE;

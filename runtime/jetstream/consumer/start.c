@@ -17,7 +17,7 @@ static enum store_rc last_of_each(struct consumer *c, const struct store_state *
         return STORE_OK;
     }
     enum store_rc rc = lasts_load(c, st->last);
-    *start = c->lasts.left > 0 ? lasts_next(c) : st->last;
+    *start = c->lasts.loading ? st->first : c->lasts.left > 0 ? lasts_next(c) : st->last;
     return rc;
 }
 
@@ -83,7 +83,8 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     if (start < st.first)
         start = st.first;
     c->next = start > 0 ? start : 1;
-    const struct consumer_entry e = {
-        .kind = CONSUMER_ENTRY_RESET, .stream = c->next, .count = c->lasts.left > 0 ? st.last : 0};
+    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET,
+                                     .stream = c->next,
+                                     .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
     return consumer_apply(c->store, &e, now);
 }

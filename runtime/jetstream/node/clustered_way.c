@@ -101,7 +101,6 @@ static void run_question(struct net_task *task, struct net_loop *l)
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct stream_info_options plain = {0};
-    uint64_t subjects;
     char self[9];
     (void)l;
     if (!h->shard->stopped && h->open && stream_ready(h->engine) && system != NULL) {
@@ -109,7 +108,7 @@ static void run_question(struct net_task *task, struct net_loop *l)
         codec_json_object(&w);
         codec_json_put_string(&w, "peer", slice_str(self));
         codec_json_key(&w, SLICE_LIT("state"));
-        stream_state_write(h->engine, &w, &plain, &subjects);
+        stream_state_write(h->engine, &w, &plain);
         codec_json_object_end(&w);
         const struct js_outgoing to = {.to = slice_make(q->reply, q->len), .data = codec_out_slice(&out)};
         if (codec_out_ok(&out))

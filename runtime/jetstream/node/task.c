@@ -197,7 +197,7 @@ static int64_t now_of(const struct work *w)
 static void write_state(struct work *w, const struct stream_info_options *o)
 {
     struct codec_json_writer json = codec_json_writer_on(&w->state);
-    stream_state_write(w->stream->engine, &json, o, &w->count);
+    stream_state_write(w->stream->engine, &json, o);
     hosted_source_write(w->stream, &w->mirror, &w->sources);
     if (w->stream->replica != NULL)
         replica_write(w->stream, &w->cluster);
@@ -318,12 +318,19 @@ static void delete_stream(struct work *w)
     finish_as(w, rc == STORE_OK || js_fail_text(&w->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc)));
 }
 
+static void stream_listed(void *ctx, const struct js_failure *failure, const struct stream_lists *lists)
+{
+    struct work *w = ctx;
+    if (failure == NULL)
+        write_state(w, &(struct stream_info_options){.lists = lists, .consumers = w->known});
+    when_done(w, failure, failure == NULL ? lists->matches : 0);
+}
+
 static void tell_stream(struct work *w)
 {
     const struct js_info_request *r = &w->task->info;
-    const struct stream_info_options o = {r->deleted, r->subjects, r->offset, r->limit, w->known};
-    write_state(w, &o);
-    finish(w);
+    const struct stream_list_options o = {r->deleted, r->subjects, r->offset, r->limit};
+    stream_list(w->stream->engine, &o, stream_listed, w, now_of(w));
 }
 
 static void snapshot_stream(struct work *w)

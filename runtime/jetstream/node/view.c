@@ -305,7 +305,6 @@ void js_view_groups(const struct hosted_stream *h,
 
 void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int parts)
 {
-    uint64_t subjects;
     codec_json_object(w);
     codec_json_put_string(w, "name", slice_str(h->name));
     js_time_put(w, "created", stream_created(h->engine));
@@ -315,7 +314,7 @@ void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int par
         stream_config_write(w, stream_config(h->engine));
     }
     codec_json_key(w, SLICE_LIT("state"));
-    stream_state_write(h->engine, w, &(struct stream_info_options){.limit = 0}, &subjects);
+    stream_state_write(h->engine, w, &(struct stream_info_options){.lists = NULL});
     if (parts & JS_VIEW_CONSUMERS)
         write_consumers(h, w, "consumer_detail", false, parts);
     if (parts & JS_VIEW_DIRECT)

@@ -1,7 +1,7 @@
 /* Direct gets: a request comes in, messages go out (docs/spec/jetstream-semantics.md 15).
  *
  * A get goes through its steps until it is done, until the store has to fetch something, or until its piece
- * of the turn is over; then it waits in a list. */
+ * of the turn is over; then it waits as a task of the stream's long work. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/config/fields.h"
@@ -15,7 +15,6 @@
 
 #define PIECE       64          /* messages that one turn sends for one get */
 #define PIECE_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
-#define COUNT_PIECE 10000       /* messages that one turn counts */
 #define MULTI_MAX   1024        /* subjects of one request */
 #define BYTES_MAX   (64 << 20)  /* of one answer, unless the request says less or the server more */
 
@@ -78,7 +77,8 @@ static const char *check_subject(const struct request *r, slice subject)
 enum step { STEP_COUNT, STEP_SEND, STEP_COUNT_AGAIN, STEP_END };
 
 struct direct_get {
-    struct direct_get *next;
+    struct long_task task;
+    struct stream *stream;
     struct request request;
     enum step step;
     bool queued; /* something undurable was told: what comes after it must not overtake */
@@ -182,17 +182,18 @@ static bool on_multi(void *ctx, const struct store_msg *m, uint64_t remaining)
 }
 
 /* Gives the filters of multi_last, as literal subjects when they would cost too much for one store call. */
-static enum store_rc filters_of(struct stream *s, struct direct_get *g, struct store_filter *out)
+static enum store_rc filters_of(struct stream *s, struct direct_get *g, size_t budget, uint64_t up_to,
+                                struct store_filter *out)
 {
     const struct store_filter asked = {.subjects = g->request.multi_last.items,
                                        .count = g->request.multi_last.count};
     *out = asked;
-    if (g->expansion.next == 0 && !expansion_is_needed(s->store, asked))
+    if (!g->expansion.begun && !expansion_is_needed(s->store, asked))
         return STORE_OK;
-    return expansion_step(&g->expansion, s->store, asked, out);
+    return expansion_step(&g->expansion, s->store, asked, up_to, budget, out);
 }
 
-static enum store_rc get_multi(struct stream *s, struct direct_get *g)
+static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t budget)
 {
     const struct request *r = &g->request;
     struct store_state st;
@@ -210,7 +211,7 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g)
     }
     up_to = up_to == 0 ? st.last : up_to;
     struct store_filter filter;
-    enum store_rc rc = filters_of(s, g, &filter);
+    enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
     if (rc == STORE_OK)
         rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
     else if (rc == STORE_NOT_FOUND)
@@ -250,13 +251,13 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
     return rc;
 }
 
-static enum store_rc count_pending(struct stream *s, struct direct_get *g)
+static enum store_rc count_pending(struct stream *s, struct direct_get *g, size_t budget)
 {
     struct store_state st;
     const struct request *r = &g->request;
     const struct store_filter filter =
         r->next_by_subj.len > 0 ? (struct store_filter){.subjects = &r->next_by_subj, .count = 1} : STORE_ALL;
-    enum store_rc rc = store_pending_piece(s->store, filter, g->seq, false, COUNT_PIECE, &g->cursor);
+    enum store_rc rc = store_pending_piece(s->store, filter, g->seq, false, budget, &g->cursor);
     if (rc == STORE_OK) {
         store_state(s->store, &st);
         g->valid_through = st.last;
@@ -290,16 +291,16 @@ static enum store_rc send_piece(struct stream *s, struct direct_get *g)
 }
 
 /* Whatever can be done now. STORE_OK: all of it; else STORE_MORE or STORE_AGAIN. */
-static enum store_rc advance(struct stream *s, struct direct_get *g)
+static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budget)
 {
     struct store_state st;
     enum store_rc rc = STORE_OK;
     if (g->request.multi_last.count > 0)
-        return get_multi(s, g);
+        return get_multi(s, g, budget);
     while (rc == STORE_OK) {
         switch (g->step) {
         case STEP_COUNT:
-            rc = g->request.batch > 0 ? count_pending(s, g) : STORE_OK;
+            rc = g->request.batch > 0 ? count_pending(s, g, budget) : STORE_OK;
             break;
         case STEP_SEND:
             rc = send_piece(s, g);
@@ -308,7 +309,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g)
             if (g->request.batch <= 0 || g->sent == 0)
                 return STORE_OK;
             store_state(s->store, &st);
-            rc = st.last > g->valid_through ? count_pending(s, g) : STORE_OK;
+            rc = st.last > g->valid_through ? count_pending(s, g, budget) : STORE_OK;
             break;
         case STEP_END:
             send_end(s, g, 0);
@@ -319,49 +320,23 @@ static enum store_rc advance(struct stream *s, struct direct_get *g)
     return rc == STORE_MORE || rc == STORE_AGAIN ? rc : STORE_OK;
 }
 
-static void free_get(struct stream *s, struct direct_get *g)
+static void free_get(struct long_task *task)
 {
-    store_abandon(s->store, &g->cursor);
+    struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
+    store_abandon(g->stream->store, &g->cursor);
     expansion_free(&g->expansion);
     js_document_free(&request_table, &g->request);
     free(g);
 }
 
-/* Goes on later when it is not done. */
-static void work_on(struct stream *s, struct direct_get *g)
+static enum long_step get_step(struct long_task *task, size_t budget, int64_t now)
 {
-    enum store_rc rc = advance(s, g);
-    if (rc == STORE_OK) {
-        free_get(s, g);
-        return;
-    }
-    g->next = s->gets;
-    s->gets = g;
-    s->gets_ready |= rc == STORE_MORE;
-    if (rc == STORE_MORE && !s->in_turn) /* a replica begins its gets after the turn */
-        stream_wake(s, STREAM_NOW);
-}
-
-bool gets_piece(struct stream *s)
-{
-    struct direct_get *list = s->gets;
-    if (!s->gets_ready && !s->fetched)
-        return false;
-    s->gets = NULL;
-    s->gets_ready = false;
-    for (struct direct_get *g = list, *next; g != NULL; g = next) {
-        next = g->next;
-        work_on(s, g);
-    }
-    return s->gets_ready;
-}
-
-void gets_free(struct stream *s)
-{
-    for (struct direct_get *g = s->gets, *next; g != NULL; g = next) {
-        next = g->next;
-        free_get(s, g);
-    }
+    struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
+    enum long_step result = step_result(advance(g->stream, g, budget));
+    (void)now;
+    if (result == LONG_DONE)
+        free_get(task);
+    return result;
 }
 
 /* ---- */
@@ -400,6 +375,8 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
     if (g == NULL)
         return;
     stream_mend(s, now);
+    g->task = (struct long_task){.step = get_step, .cancel = free_get};
+    g->stream = s;
     g->reply_len = m->reply.len;
     memcpy(g->reply, m->reply.ptr, m->reply.len);
     const char *refused = read_request(&g->request, m, subject);
@@ -408,7 +385,7 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
     g->stale = refused == NULL && freshness == GET_STALE;
     if (refused != NULL) {
         send_status(s, g, refused);
-        free_get(s, g);
+        free_get(&g->task);
         return;
     }
     if (subject != NULL) {
@@ -419,5 +396,5 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
     if (g->request.has_start_time &&
         store_seq_from_time(s->store, js_time_ns(g->request.start_time), &g->seq) != STORE_OK)
         g->seq = 0;
-    work_on(s, g);
+    stream_start_task(s, &g->task, now);
 }

@@ -1,36 +1,24 @@
 #include "jetstream/stream/expansion.h"
 
-#include <midge/subject.h>
 #include <stdlib.h>
 
-#define STEP_SUBJECTS 100000 /* that one step may look at; it takes at least one filter */
-#define FEW_WILDCARDS 16
-
-static uint64_t cost_of(slice filter, const struct store_state *st)
-{
-    return codec_subject_has_wildcard(filter) ? st->num_subjects + 1 : 1;
-}
+#define AT_ONCE_MAX 50000 /* subjects that one store call may look at */
 
 bool expansion_is_needed(struct store *store, struct store_filter f)
 {
-    struct store_state st;
-    uint64_t wildcards = 0;
-    store_state(store, &st);
-    for (size_t i = 0; i < f.count; i++)
-        wildcards += codec_subject_has_wildcard(f.subjects[i]);
-    return wildcards > FEW_WILDCARDS && wildcards * st.num_subjects > STEP_SUBJECTS;
+    return store_list_cost(store, f) > AT_ONCE_MAX + f.count;
 }
 
 struct collecting {
     struct names *found;
+    uint64_t up_to;
     enum store_rc rc;
 };
 
-static bool collect(void *ctx, slice subject, const struct store_subject_state *state)
+static bool collect(void *ctx, slice subject, struct subject_entry *entry)
 {
     struct collecting *c = ctx;
-    (void)state;
-    if (names_get(c->found, subject) != NULL)
+    if (entry->first > c->up_to || names_get(c->found, subject) != NULL)
         return true;
     if (c->found->count == EXPANSION_SUBJECTS_MAX) {
         c->rc = STORE_TOO_MANY;
@@ -59,19 +47,18 @@ static enum store_rc list_found(struct expansion *x, struct store_filter *litera
     return STORE_OK;
 }
 
-enum store_rc expansion_step(struct expansion *x, struct store *store, struct store_filter f,
-                             struct store_filter *literals)
+enum store_rc expansion_step(struct expansion *x, struct store *store, struct store_filter f, uint64_t up_to,
+                             size_t budget, struct store_filter *literals)
 {
-    struct store_state st;
-    store_state(store, &st);
-    for (uint64_t cost = 0; x->next < f.count; x->next++) {
-        struct collecting c = {.found = &x->found, .rc = STORE_OK};
-        if (cost >= STEP_SUBJECTS)
+    x->begun = true;
+    x->walk.limit = UINT64_MAX;
+    for (; x->next < f.count; x->next++, x->walk.at.len = 0) {
+        struct collecting c = {.found = &x->found, .up_to = up_to, .rc = STORE_OK};
+        if (budget == 0)
             return STORE_MORE;
-        enum store_rc rc = store_subjects(store, f.subjects[x->next], collect, &c);
+        enum store_rc rc = store_list_subjects(store, f.subjects[x->next], &x->walk, &budget, collect, &c);
         if (rc != STORE_OK || c.rc != STORE_OK)
-            return rc != STORE_OK ? rc : c.rc;
-        cost += cost_of(f.subjects[x->next], &st);
+            return c.rc != STORE_OK ? c.rc : rc;
     }
     return list_found(x, literals);
 }
@@ -82,5 +69,6 @@ void expansion_free(struct expansion *x)
         free(x->found.items[i].value);
     free(x->found.items);
     free(x->subjects);
+    buf_free(&x->walk.at);
     *x = (struct expansion){0};
 }

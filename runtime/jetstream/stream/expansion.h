@@ -1,7 +1,6 @@
 /* expansion.h: turns many wildcard filters into the literal subjects that a store has for them, in steps.
  *
- * A filter such as "a.*.b" may have to look at every subject of the stream. Thousands of them in one store
- * call would hold the loop for seconds. Here each step takes as many filters as cost a bounded time at worst.
+ * A filter such as "a.*.b" may have to look at every subject of the stream, and a request may have thousands.
  * A subject that first appears during the expansion may be missed.
  *
  * Owner: the store's thread. A zeroed struct is ready. */
@@ -9,23 +8,26 @@
 #define JETSTREAM_EXPANSION_H
 
 #include "base/names.h"
-#include "store/store.h"
+#include "store/listing.h"
 
 #define EXPANSION_SUBJECTS_MAX 16384
 
 struct expansion {
-    size_t next;        /* the first filter that is not expanded yet */
-    struct names found; /* each value is the memory of its name */
-    slice *subjects;    /* the same names as a list, once complete */
+    bool begun;
+    struct subject_walk walk; /* of the filter `next` */
+    size_t next;              /* the first filter that is not expanded yet */
+    struct names found;       /* each value is the memory of its name */
+    slice *subjects;          /* the same names as a list, once complete */
 };
 
 /* Could one store call with these filters take longer than a step? */
 bool expansion_is_needed(struct store *, struct store_filter);
-/* Takes the next step; call it again with the same filters after STORE_MORE and STORE_AGAIN. With STORE_OK,
+/* Takes the next step; call it again with the same filters after STORE_MORE. Subjects whose messages all
+ * come after `up_to` are left out. With STORE_OK,
  * *literals is valid until expansion_free. STORE_NOT_FOUND: nothing matches. STORE_TOO_MANY: more than
  * EXPANSION_SUBJECTS_MAX subjects do. */
-enum store_rc expansion_step(struct expansion *, struct store *, struct store_filter,
-                             struct store_filter *literals);
+enum store_rc expansion_step(struct expansion *, struct store *, struct store_filter, uint64_t up_to,
+                             size_t budget, struct store_filter *literals);
 void expansion_free(struct expansion *);
 
 #endif

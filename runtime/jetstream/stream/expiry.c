@@ -7,7 +7,7 @@
 #include <midge/headers.h>
 
 #define NS_PER_S     1000000000LL
-#define EXPIRE_PIECE 1000 /* messages that one turn lets go */
+#define EXPIRE_COST  10 /* of one message, in the units of a budget */
 #define EXPIRE_APART (250 * (NS_PER_S / 1000))
 
 /* Says already that its subject is gone. */
@@ -70,14 +70,15 @@ static void handle_expired(struct stream *s, int64_t now)
     buf_free(&expired);
 }
 
-void expire(struct stream *s, int64_t now)
+bool expire(struct stream *s, size_t budget, int64_t now)
 {
     if (s->expire_at == STORE_TIME_NONE || s->expire_at > now || !policy_expires_by_clock(s))
-        return;
-    if (store_expire(s->store, now, EXPIRE_PIECE, &s->expire_at) != STORE_OK)
+        return false;
+    if (store_expire(s->store, now, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
         s->expire_at = now + NS_PER_S;
     if (s->expired.len > 0)
         handle_expired(s, now);
+    return s->expire_at != STORE_TIME_NONE && s->expire_at <= now;
 }
 
 void expiry_stored(struct stream *s, int64_t ttl_s, int64_t now)

@@ -5,34 +5,12 @@
 
 #define LOST_MAX 256 /* ranges that are told */
 
-struct listing {
-    struct codec_json_writer *w;
-    const struct stream_info_options *o;
-    uint64_t seen;
-    bool begun; /* it has members */
-};
-
-static bool write_deleted(void *ctx, uint64_t first, uint64_t last)
+static void write_list(struct codec_json_writer *w, const char *key, slice json)
 {
-    struct listing *l = ctx;
-    for (uint64_t seq = first; seq <= last; seq++)
-        codec_json_uint(l->w, seq);
-    return true;
-}
-
-static bool write_subject(void *ctx, slice subject, const struct store_subject_state *st)
-{
-    struct listing *l = ctx;
-    if (l->seen++ >= l->o->offset && l->seen <= l->o->offset + l->o->limit) {
-        if (!l->begun) {
-            codec_json_key(l->w, SLICE_LIT("subjects"));
-            codec_json_object(l->w);
-        }
-        l->begun = true;
-        codec_json_key(l->w, subject);
-        codec_json_uint(l->w, st->msgs);
-    }
-    return true;
+    if (json.len == 0)
+        return;
+    codec_json_key(w, slice_str(key));
+    codec_json_raw(w, json);
 }
 
 static void write_lost(struct stream *s, struct codec_json_writer *w)
@@ -46,21 +24,18 @@ static void write_lost(struct stream *s, struct codec_json_writer *w)
     codec_json_object(w);
     codec_json_key(w, SLICE_LIT("msgs"));
     codec_json_array(w);
-    struct listing l = {.w = w};
     for (size_t i = 0; i < count && i < LOST_MAX; i++) {
-        if (lost[i].first > 0)
-            write_deleted(&l, lost[i].first, lost[i].last);
+        for (uint64_t seq = lost[i].first; seq > 0 && seq <= lost[i].last; seq++)
+            codec_json_uint(w, seq);
     }
     codec_json_array_end(w);
     codec_json_put_uint(w, "bytes", bytes);
     codec_json_object_end(w);
 }
 
-void stream_state_write(struct stream *s, struct codec_json_writer *w, const struct stream_info_options *o,
-                        uint64_t *subjects)
+void stream_state_write(struct stream *s, struct codec_json_writer *w, const struct stream_info_options *o)
 {
     struct store_state st;
-    struct listing l = {.w = w, .o = o};
     store_state(s->store, &st);
     codec_json_object(w);
     codec_json_put_uint(w, "messages", st.msgs);
@@ -71,21 +46,13 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     js_time_put(w, "last_ts", st.last_ts);
     if (st.num_subjects > 0)
         codec_json_put_uint(w, "num_subjects", st.num_subjects);
-    if (o->subjects.len > 0 && st.num_subjects > 0) {
-        store_subjects(s->store, o->subjects, write_subject, &l);
-        if (l.begun)
-            codec_json_object_end(w);
-    }
+    if (o->lists != NULL)
+        write_list(w, "subjects", o->lists->subjects);
     if (st.num_deleted > 0)
         codec_json_put_uint(w, "num_deleted", st.num_deleted);
-    if (o->deleted && st.num_deleted > 0) {
-        codec_json_key(w, SLICE_LIT("deleted"));
-        codec_json_array(w);
-        store_deleted(s->store, write_deleted, &l);
-        codec_json_array_end(w);
-    }
+    if (o->lists != NULL)
+        write_list(w, "deleted", o->lists->deleted);
     write_lost(s, w);
     codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : stream_consumer_count(s));
     codec_json_object_end(w);
-    *subjects = l.seen;
 }

@@ -1,8 +1,8 @@
 /* Which limits a stream enforces, and when. */
 #include "jetstream/stream/stream_impl.h"
 
-#define EXPIRE_STEP 1000 /* messages in one call */
-#define CHANGE_STEP 4096 /* messages that new limits remove in one turn */
+#define EXPIRE_STEP  1000 /* messages in one call */
+#define REMOVAL_COST 3    /* of a message that new limits remove, in the units of a budget */
 /* For calls to the store that must not expire anything. */
 #define BEFORE_ALL_MESSAGES 0
 
@@ -143,9 +143,10 @@ static bool continue_change(struct stream *s, size_t budget)
     return false;
 }
 
-bool policy_change_piece(struct stream *s)
+bool policy_change_piece(struct stream *s, size_t budget, int64_t now)
 {
-    return continue_change(s, CHANGE_STEP);
+    (void)now;
+    return continue_change(s, budget / REMOVAL_COST);
 }
 
 void policy_after_change(struct stream *s, stream_done_fn done, void *ctx)
@@ -165,7 +166,7 @@ static enum store_rc begin_change(struct stream *s, const struct store_limits *l
                                   int64_t now)
 {
     struct limit_change *c = &s->policy.change;
-    size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : CHANGE_STEP;
+    size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : LONG_STEP_BUDGET / REMOVAL_COST;
     continue_change(s, STORE_AT_ONCE);
     *c = (struct limit_change){.began = now};
     enum store_rc rc = store_update_piece(s->store, limits, meta, now, budget, &c->cursor);

@@ -5,8 +5,6 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define PURGE_PIECE 10000 /* messages that one turn looks at */
-
 /* A purge under way; the oldest is worked on. */
 struct purge {
     struct purge *next;
@@ -54,14 +52,14 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
     free(p);
 }
 
-bool purge_piece(struct stream *s, int64_t now)
+bool purge_piece(struct stream *s, size_t budget, int64_t now)
 {
     struct purge *p = s->purges;
     if (p == NULL)
         return false;
     s->purging = true;
     enum store_rc rc = store_purge_piece(s->store, slice_make(p->filter, p->filter_len), p->below, p->keep,
-                                         PURGE_PIECE, &p->cursor);
+                                         budget, &p->cursor);
     s->purging = false;
     if (rc == STORE_MORE || rc == STORE_AGAIN)
         return rc == STORE_MORE;
@@ -109,7 +107,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     while (*end != NULL)
         end = &(*end)->next;
     *end = p;
-    purge_piece(s, now);
+    purge_piece(s, LONG_STEP_BUDGET, now);
 }
 
 enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_failure *why, bool *removed)

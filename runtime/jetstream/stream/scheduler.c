@@ -17,7 +17,7 @@
 #define REFUSED    (5 * NS_PER_S)    /* until a schedule whose message was refused fires again */
 #define UNREADABLE (60 * NS_PER_S)   /* until an unreadable schedule is read again */
 #define WARN_APART (60 * NS_PER_S)
-#define FIRE_PIECE 256
+#define FIRE_COST  40   /* of one schedule, in the units of a budget */
 #define SCAN_PIECE 4096 /* messages that one turn reads */
 /* A leader pauses while so many messages are proposed and not yet applied. */
 #define PROPOSED_MAX   8192
@@ -467,10 +467,10 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
 }
 
 /* Fires a bounded number of due schedules. Returns true when more may be due now. */
-static bool fire_piece(struct stream *s, int64_t now)
+static bool fire_piece(struct stream *s, size_t budget, int64_t now)
 {
     enum store_rc rc = STORE_OK;
-    for (int i = 0; i < FIRE_PIECE && rc == STORE_OK && !s->rewound; i++)
+    for (size_t i = 0; i < budget / FIRE_COST && rc == STORE_OK && !s->rewound; i++)
         rc = fire_next(s, now);
     s->schedule_at = rc == STORE_OK ? now : rc == STORE_EOF ? STORE_TIME_NONE : now + TRY_AGAIN;
     if (rc == STORE_EOF)
@@ -480,7 +480,7 @@ static bool fire_piece(struct stream *s, int64_t now)
     return rc == STORE_OK;
 }
 
-bool schedules_fire(struct stream *s, int64_t now)
+bool schedules_fire(struct stream *s, size_t budget, int64_t now)
 {
     if (s->rewound)
         return false;
@@ -498,7 +498,7 @@ bool schedules_fire(struct stream *s, int64_t now)
         return false;
     }
     if (s->inflight.msgs < PROPOSED_MAX)
-        return fire_piece(s, now);
+        return fire_piece(s, budget, now);
     s->schedule_at = now + PROPOSED_PAUSE;
     return false;
 }

@@ -12,6 +12,7 @@
 #define FORGET_PIECE  1000 /* ids that one turn forgets */
 #define FORGET_APART  (50 * NS_PER_MS)
 #define MAINTAIN_MOST (60 * NS_PER_S)
+#define TURN_STEPS    4 /* of long work */
 #define NOT_TOLD      INT64_MAX
 
 void stream_log(struct stream *s, int level, const char *fmt, ...)
@@ -119,6 +120,37 @@ struct store_limits stream_replica_store_limits(const struct stream_config *c)
     return limits;
 }
 
+/* ---- long work ---- */
+
+static enum long_step chore_step(struct long_task *task, size_t budget, int64_t now)
+{
+    const struct chore *c = CONTAINER_OF(task, struct chore, task);
+    return c->step(c->stream, budget, now) ? LONG_MORE : LONG_DONE;
+}
+
+static void make_chores(struct stream *s)
+{
+    static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {expire, schedules_fire,
+                                                                            policy_change_piece, purge_piece};
+    for (size_t i = 0; i < CHORES; i++)
+        s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
+}
+
+void stream_start_task(struct stream *s, struct long_task *task, int64_t now)
+{
+    if (long_work_start(&s->work, task, now)) /* a replica begins its gets after the turn */
+        stream_wake(s, STREAM_NOW);
+}
+
+/* Each chore finds out in its step whether it has anything to do. Returns true if work is ready to continue.
+ */
+static bool run_long_work(struct stream *s, int64_t now)
+{
+    for (size_t i = 0; i < CHORES; i++)
+        long_work_add(&s->work, &s->chores[i].task);
+    return long_work_run(&s->work, TURN_STEPS, now);
+}
+
 /* ---- life ---- */
 
 /* The front of each PubAck, which is no JSON encoder's work in Go either. */
@@ -184,6 +216,7 @@ struct stream *stream_new(const struct stream_options *o)
         return NULL;
     }
     policy_start(s);
+    make_chores(s);
     s->view = (struct consumer_stream){.config = &s->config,
                                        .created = o->created,
                                        .account = codec_out_slice(&s->account),
@@ -200,7 +233,7 @@ struct store *stream_end(struct stream *s)
     struct store *store = s->store;
     s->ended = true;
     purges_free(s);
-    gets_free(s);
+    long_work_cancel(&s->work);
     return store;
 }
 
@@ -425,6 +458,7 @@ static void tell_fetched(struct stream *s)
     if (!s->fetched)
         return;
     s->fetched = false;
+    long_work_resume(&s->work);
     s->fetchers = NULL;
     s->fetcher_count = 0;
     for (size_t i = 0; i < count; i++)
@@ -440,15 +474,11 @@ void stream_turn(struct stream *s, int64_t now)
     stream_mend(s, now);
     if (!s->ready)
         recover_piece(s, now);
-    bool more = gets_piece(s);
     tell_fetched(s);
-    expire(s, now);
     forget_ids(s, now);
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
-    more |= schedules_fire(s, now);
-    more |= policy_change_piece(s);
-    more |= purge_piece(s, now);
+    bool more = run_long_work(s, now);
     more |= members_retain(s);
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */

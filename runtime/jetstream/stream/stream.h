@@ -388,18 +388,32 @@ void stream_direct_get(struct stream *, const struct stream_message *request, co
 const struct stream_config *stream_config(const struct stream *);
 int64_t stream_created(const struct stream *);
 
-/* Details of an info that can be long: 0 and empty for none. */
-struct stream_info_options {
+/* The lists of a stream's info, which can be long: false and empty for none. */
+struct stream_list_options {
     bool deleted;   /* list deleted sequences */
     slice subjects; /* list subjects that match, from `offset` on, at most `limit` */
     uint64_t offset;
     uint64_t limit;
-    uint64_t consumers; /* it has so many, though perhaps not here; 0: those here */
 };
-/* The member values of an info document: state, and how mirror or sources are doing is the source engine's to
- * add. *subjects gets the number of subjects that match (the `total` of the answer). */
-void stream_state_write(struct stream *, struct codec_json_writer *, const struct stream_info_options *,
-                        uint64_t *subjects);
+#define STREAM_LISTED_DELETES_MAX 10000000
+struct stream_lists {
+    slice subjects;   /* a JSON object, or empty */
+    slice deleted;    /* a JSON array, or empty */
+    uint64_t matches; /* the number of subjects that match (the `total` of the reply) */
+};
+/* Gets either a failure or the lists, which are valid during the call. */
+typedef void (*stream_listed_fn)(void *ctx, const struct js_failure *, const struct stream_lists *);
+/* Makes the lists and calls `done`: at once if they are short, else in a later turn, and never if the stream
+ * ends before. A long list may or may not show the changes that are made meanwhile. */
+void stream_list(struct stream *, const struct stream_list_options *, stream_listed_fn done, void *ctx,
+                 int64_t now);
+
+struct stream_info_options {
+    const struct stream_lists *lists; /* NULL: none */
+    uint64_t consumers;               /* it has so many, though perhaps not here; 0: those here */
+};
+/* Writes the `state` of an info document. */
+void stream_state_write(struct stream *, struct codec_json_writer *, const struct stream_info_options *);
 
 /* Remember how far these sources were read, by their names in the sense of store/source_table.h; from now on
  * instead of those before. Their positions are known when stream_track_more says STORE_OK: it reads the

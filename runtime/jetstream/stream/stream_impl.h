@@ -16,6 +16,7 @@
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/policy.h"
 #include "base/hash.h"
+#include "base/long_work.h"
 #include "interest/transform.h"
 #include "store/schedule_table.h"
 #include "store/source_table.h"
@@ -52,6 +53,14 @@ struct policy_state {
     bool expiry_due;
     bool sweep_owed; /* policy_may_release has refused a removal */
 };
+
+/* Long work of which a stream has at most one of a kind. Its cursor is part of the stream. */
+struct chore {
+    struct long_task task;
+    struct stream *stream;
+    bool (*step)(struct stream *, size_t budget, int64_t now); /* returns true if more is to do at once */
+};
+enum { CHORES = 4 };
 
 struct stream {
     struct stream_config config;
@@ -94,11 +103,11 @@ struct stream {
     struct fast_batch *fast;
     size_t fast_open;
     int64_t fast_at;
-    int64_t atomic_at;       /* when the first one may time out */
-    struct byte_buf hidden;  /* first and last sequence of each batch that is not safe yet */
-    struct byte_buf after;   /* what is to go when the batch that is being stored is complete */
-    struct direct_get *gets; /* under way */
-    bool gets_ready;
+    int64_t atomic_at;      /* when the first one may time out */
+    struct byte_buf hidden; /* first and last sequence of each batch that is not safe yet */
+    struct byte_buf after;  /* what is to go when the batch that is being stored is complete */
+    struct long_work work;  /* the chores, direct gets and listings that are under way */
+    struct chore chores[CHORES];
     struct purge *purges; /* under way, oldest first */
     bool purging;         /* the store reports what a purge removes: consumers hear of that as a whole */
     struct fetcher *fetchers;
@@ -328,7 +337,7 @@ static inline int64_t sooner(int64_t a, int64_t b)
 /* ---- expiry.c ---- */
 
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
-void expire(struct stream *, int64_t now);
+bool expire(struct stream *, size_t budget, int64_t now);
 /* A message was stored: when may it expire? */
 void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
 
@@ -340,7 +349,7 @@ enum store_rc policy_configure(struct stream *, const struct stream_config *, sl
 /* Calls `done` when the limits of the last policy_configure are enforced and that is durable. */
 void policy_after_change(struct stream *, stream_done_fn done, void *ctx);
 /* Enforces new limits for a turn. Returns true if more remains. */
-bool policy_change_piece(struct stream *);
+bool policy_change_piece(struct stream *, size_t budget, int64_t now);
 /* Call when `expire_at` has come. Returns false, and clears `expire_at`, if expiry is left to the log. */
 bool policy_expires_by_clock(struct stream *);
 /* In local mode, removes what had expired when the leader took a message at `ts`. */
@@ -368,23 +377,24 @@ void header_put_number(struct codec_out *, const char *name, uint64_t value);
 /* ---- life and time ---- */
 
 void stream_wake(struct stream *, int64_t at);
+/* Takes the task's first step, and the others in the next turns. The stream's end cancels it. */
+void stream_start_task(struct stream *, struct long_task *, int64_t now);
+/* Translates the result of a store call that takes a cursor. */
+static inline enum long_step step_result(enum store_rc rc)
+{
+    return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
+}
 /* Those that the configuration means. */
 struct store_limits stream_limits(const struct stream_config *);
 /* Replace the content. false without memory. */
 bool out_set(struct codec_out *, slice bytes);
-
-/* ---- direct.c ---- */
-
-/* The next piece of the gets under way. true: there is more to do now. */
-bool gets_piece(struct stream *);
-void gets_free(struct stream *);
 
 /* ---- requests.c ---- */
 
 /* `why` (may be NULL) gets what the client is told when nothing was there. */
 enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
 /* The next piece of the purges under way. true: there is more to do now. */
-bool purge_piece(struct stream *, int64_t now);
+bool purge_piece(struct stream *, size_t budget, int64_t now);
 void purges_free(struct stream *);
 
 /* ---- scheduler.c ---- */
@@ -397,8 +407,8 @@ void schedules_stored(struct stream *, const struct store_msg *, int64_t now);
 /* Begin anew, from a picture of the table (may be empty) and the messages behind it. */
 /* Find them in the messages, a piece with each call: STORE_MORE or STORE_AGAIN until all are known. */
 enum store_rc schedules_recover(struct stream *, int64_t now);
-bool schedules_fire(struct stream *, int64_t now); /* true: there is more to do at once */
-void schedules_plan(struct stream *, int64_t now); /* when to look next */
+bool schedules_fire(struct stream *, size_t budget, int64_t now); /* true: there is more to do at once */
+void schedules_plan(struct stream *, int64_t now);                /* when to look next */
 
 /* ---- positions.c ---- */
 

@@ -4,15 +4,16 @@
 #include "store/format/stream_state.h"
 
 /* What lies between two runs of live messages is one range, whether in a block or between two. */
-enum store_rc fs_deleted(struct store *s, store_range_fn fn, void *ctx)
+enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void *ctx)
 {
     const struct file_store *fs = fs_of(s);
     if (fs->closed)
         return STORE_CLOSED;
-    uint64_t next = fs->first, first, last; /* what comes before `next` has been looked at */
-    for (size_t i = 0; i < fs->block_count && fs->msg_count > 0; i++) {
+    /* The sequences below `next` have been looked at. */
+    uint64_t next = from > fs->first ? from : fs->first, first, last;
+    for (size_t i = block_position(fs, next); i < fs->block_count && fs->msg_count > 0; i++) {
         const struct block *b = fs->blocks[i];
-        for (uint64_t from = b->first; block_live_run(b, from, &first, &last); from = last + 1) {
+        while (block_live_run(b, next > b->first ? next : b->first, &first, &last)) {
             if (first > next && !fn(ctx, next, first - 1))
                 return STORE_OK;
             next = last + 1;

@@ -627,7 +627,9 @@ enum store_rc fs_last_msgs(struct store *, struct store_filter, uint64_t min_seq
 enum store_rc fs_seq_from_time(struct store *, int64_t ts, uint64_t *seq);
 enum store_rc fs_pending(struct store *, struct store_filter, uint64_t from, bool last_per_subject,
                          size_t budget, struct store_cursor *);
-enum store_rc fs_deleted(struct store *, store_range_fn, void *ctx);
+struct subject_index *fs_index(struct store *);
+enum store_rc fs_learn_ends_at(struct store *, uint64_t seq);
+enum store_rc fs_deleted(struct store *, uint64_t from, store_range_fn, void *ctx);
 enum store_rc fs_encode_state(struct store *, uint64_t failed, uint8_t **buf, size_t *len);
 /* Make the bounds of an entry exact. */
 enum store_rc fs_exact_first(struct file_store *, slice subject, struct subject_entry *);

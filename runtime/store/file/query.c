@@ -40,6 +40,23 @@ enum store_rc fs_learn_ends(struct file_store *fs, struct block *b)
     return STORE_OK;
 }
 
+struct subject_index *fs_index(struct store *s)
+{
+    return fs_of(s)->closed ? NULL : fs_of(s)->subjects;
+}
+
+enum store_rc fs_learn_ends_at(struct store *s, uint64_t seq)
+{
+    struct file_store *fs = fs_of(s);
+    struct block *b = fs->closed ? NULL : block_of(fs, seq);
+    if (b == NULL || !b->ends_unknown)
+        return STORE_OK;
+    fs_may_ask(fs, true);
+    enum store_rc rc = fs_learn_ends(fs, b);
+    fs_may_ask(fs, false);
+    return rc == STORE_OK ? STORE_MORE : rc;
+}
+
 enum store_rc fs_exact_first(struct file_store *fs, slice subject, struct subject_entry *e)
 {
     enum store_rc rc = e->first_bound ? fs_learn_ends(fs, block_of(fs, e->first)) : STORE_OK;
@@ -247,11 +264,10 @@ static bool push_last(struct last_list *l, uint64_t seq)
 /* Its last message up to max_seq, if it has one, is to be found by walk_late. */
 static bool note_late(struct last_list *l, slice subject, const struct subject_entry *e)
 {
-    static const uint8_t seed[16] = {0}; /* the subjects are chosen already */
     if (e->first > l->max_seq)
         return true;
     if (l->late == NULL)
-        l->late = subject_index_new(seed);
+        l->late = subject_index_new_like(l->fs->subjects);
     if (l->late == NULL || !subject_index_put(l->late, subject, &(struct subject_entry){.msgs = 1}))
         l->rc = STORE_NO_MEMORY;
     l->late_first = e->first < l->late_first ? e->first : l->late_first;

@@ -200,6 +200,26 @@ void seqset_remove_above(struct seqset *s, uint64_t seq)
         clear_bits(s, i, seq % NODE_BITS + 1, NODE_BITS - 1);
 }
 
+void seqset_remove_range(struct seqset *s, uint64_t first, uint64_t last)
+{
+    size_t from = lower_bound(s, base_of(first)), kept = from, i = from;
+    for (; i < s->node_count && s->nodes[i]->base <= last; i++) {
+        struct seqset_node *n = s->nodes[i];
+        uint64_t lo = first > n->base ? first - n->base : 0, hi = last - n->base, left = 0;
+        for (size_t w = 0; w < NODE_WORDS; w++) {
+            uint64_t gone = n->words[w] & word_mask(w, lo, hi);
+            n->words[w] &= ~gone;
+            left |= n->words[w];
+            s->count -= gone == 0 ? 0 : (uint64_t)__builtin_popcountll(gone);
+        }
+        if (left != 0) { /* the empty nodes gather after the kept ones */
+            s->nodes[i] = s->nodes[kept];
+            s->nodes[kept++] = n;
+        }
+    }
+    drop_nodes(s, kept, i - kept);
+}
+
 bool seqset_has(const struct seqset *s, uint64_t seq)
 {
     const struct seqset_node *n = find(s, seq);
@@ -208,8 +228,13 @@ bool seqset_has(const struct seqset *s, uint64_t seq)
 
 uint64_t seqset_min(const struct seqset *s)
 {
-    uint64_t first, last;
-    return seqset_next_run(s, 0, &first, &last) ? first : 0;
+    if (s->node_count == 0)
+        return 0;
+    const struct seqset_node *n = s->nodes[0];
+    size_t w = 0;
+    while (n->words[w] == 0)
+        w++;
+    return n->base + w * 64 + (uint64_t)__builtin_ctzll(n->words[w]);
 }
 
 uint64_t seqset_max(const struct seqset *s)

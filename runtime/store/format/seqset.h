@@ -27,6 +27,7 @@ bool seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
 bool seqset_remove(struct seqset *, uint64_t seq);
 void seqset_remove_below(struct seqset *, uint64_t seq);
 void seqset_remove_above(struct seqset *, uint64_t seq);
+void seqset_remove_range(struct seqset *, uint64_t first, uint64_t last);
 bool seqset_has(const struct seqset *, uint64_t seq);
 /* 0 when empty. */
 uint64_t seqset_min(const struct seqset *);

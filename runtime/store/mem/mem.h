@@ -126,7 +126,8 @@ enum store_rc mem_seq_from_time(struct store *, int64_t ts, uint64_t *seq);
 
 /* mem_query.c */
 void mem_state(struct store *, struct store_state *);
-enum store_rc mem_deleted(struct store *, store_range_fn, void *ctx);
+struct subject_index *mem_index(struct store *);
+enum store_rc mem_deleted(struct store *, uint64_t from, store_range_fn, void *ctx);
 enum store_rc mem_filtered_state(struct store *, slice filter, uint64_t from, struct store_subject_state *);
 enum store_rc mem_subject_state(struct store *, slice subject, struct store_subject_state *);
 enum store_rc mem_subjects(struct store *, slice filter, store_subject_fn, void *ctx);

@@ -16,10 +16,10 @@ void mem_state(struct store *s, struct store_state *st)
     st->num_deleted = ms->msgs > 0 ? ms->last - ms->first + 1 - ms->msgs : 0;
 }
 
-enum store_rc mem_deleted(struct store *s, store_range_fn fn, void *ctx)
+enum store_rc mem_deleted(struct store *s, uint64_t from, store_range_fn fn, void *ctx)
 {
     struct mem_store *ms = mem_of(s);
-    uint64_t next = ms->first, seq = ms->first;
+    uint64_t next = from > ms->first ? from : ms->first, seq = next;
     if (ms->msgs == 0)
         return STORE_OK;
     for (; pages_next(&ms->pages, seq, &seq); next = ++seq) {
@@ -32,6 +32,11 @@ enum store_rc mem_deleted(struct store *s, store_range_fn fn, void *ctx)
 }
 
 /* ---- subjects ---- */
+
+struct subject_index *mem_index(struct store *s)
+{
+    return mem_of(s)->subjects;
+}
 
 struct visit {
     store_subject_fn fn;
@@ -319,7 +324,7 @@ enum store_rc mem_encode_state(struct store *s, uint64_t failed, uint8_t **buf, 
     struct byte_buf out = {0};
     struct deletes d = {.out = &out};
     stream_state_put_head(&out, &h);
-    (void)mem_deleted(s, put_range, &d);
+    (void)mem_deleted(s, 0, put_range, &d);
     if (d.set.count > 0 && !d.failed)
         stream_state_put_set(&out, &d.set);
     seqset_free(&d.set);

@@ -250,6 +250,7 @@ static const struct store_ops mem_ops = {
     .filtered_state = mem_filtered_state,
     .subject_state = mem_subject_state,
     .subjects = mem_subjects,
+    .index = mem_index,
     .last_seqs = mem_last_seqs,
     .last_msgs = mem_last_msgs,
     .seq_from_time = mem_seq_from_time,
