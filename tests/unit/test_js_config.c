@@ -3,6 +3,8 @@
  * covers: JA-62 JA-63 JA-64 JA-65 JA-66 JA-67 JA-68 JA-69 JA-70 JA-71 JA-72 JA-73 JA-75 JA-76 JA-77 JA-78
  * JA-79 JA-80 JA-81 JA-82 JA-84 JA-85 JA-86 JA-87 JA-88 JA-90 JA-91 JA-92 JA-93 JA-100 JA-101 JA-104 JA-105
  * JA-106 JA-107 JA-108 JA-109 JA-110 JA-111 JA-112 JA-113 JA-114 JA-115 JA-116 JA-120 */
+#include "jetstream/config/overlap_shapes.h"
+#include <midge/subject.h>
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "js_config_cases.h"
@@ -304,41 +306,73 @@ static void test_limits(void)
     stream_config_free(&c);
 }
 
-/* Many subjects are compared quickly through an index, and refused when each wildcard faces all the others.
- */
+/* Many subjects are compared quickly, also if their wildcards cross, unless they have many shapes as well. */
 static void test_many_subjects(void)
 {
-    enum { MANY = 20000, ROOM = 24 };
+    enum { MANY = 20000, ROOM = 64, PLAIN = 0, CROSSED, CROSSED_AND_VARIED };
     const struct stream_rules rules = {.account = JS_ACCOUNT_UNLIMITED};
     char *text = malloc((size_t)MANY * ROOM);
     slice *subjects = malloc(MANY * sizeof(slice));
     CU_ASSERT_FATAL(text != NULL && subjects != NULL);
-    for (int crossed = 0; crossed <= 1; crossed++) {
+    for (int kind = PLAIN; kind <= CROSSED_AND_VARIED; kind++) {
         for (size_t i = 0; i < MANY; i++) {
             char *s = text + i * ROOM;
-            int n = !crossed ? snprintf(s, ROOM, "s%zu.*", i)
-                             : snprintf(s, ROOM, i % 2 ? "s%zu.*.x" : "*.s%zu.y", i);
+            int n = kind == PLAIN ? snprintf(s, ROOM, "s%zu.*", i)
+                                  : snprintf(s, ROOM, i % 2 ? "s%zu.*.x" : "*.s%zu.y", i);
+            for (size_t more = 0; kind == CROSSED_AND_VARIED && i < 20 && more <= i; more++)
+                n += snprintf(s + n, (size_t)(ROOM - n), ".z");
             subjects[i] = slice_make(s, (size_t)n);
         }
         struct stream_config c = {.name = SLICE_LIT("A"), .subjects = {subjects, MANY}, .no_ack = true};
-        CU_ASSERT_EQUAL(stream_config_check(&c, &rules, &failure), !crossed);
-        if (!crossed)
+        CU_ASSERT_EQUAL(stream_config_check(&c, &rules, &failure), kind != CROSSED_AND_VARIED);
+        if (kind != CROSSED_AND_VARIED)
             stream_config_free(&c);
         else
-            CU_ASSERT_STRING_EQUAL(failure.text, "too many subjects to compare");
+            CU_ASSERT_STRING_EQUAL(failure.text,
+                                   "too many subjects to compare (the limit is 20971520 comparisons)");
     }
     free(text);
     free(subjects);
 }
 
+/* The suspects are exactly the subjects that a comparison of each with each finds. */
+static void test_suspects(void)
+{
+    enum { COUNT = 12 };
+    static const subject_relation relations[] = {codec_subject_collide, codec_subject_subset};
+    unsigned related = 0, unrelated = 0;
+    srand(5);
+    for (int round = 0; round < 2000; round++) {
+        subject_relation relation = relations[round % 2];
+        char text[COUNT][8];
+        slice subjects[COUNT];
+        for (size_t i = 0; i < COUNT; i++) {
+            size_t tokens = 2 + (size_t)rand() % 3;
+            for (size_t k = 0; k < tokens; k++) {
+                text[i][2 * k] = "abcdefg*>"[rand() % (k + 1 == tokens ? 9 : 8)];
+                text[i][2 * k + 1] = '.';
+            }
+            subjects[i] = slice_make(text[i], 2 * tokens - 1);
+        }
+        bool *suspects = overlap_suspects(subjects, COUNT, relation);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(suspects);
+        for (size_t i = 0; i < COUNT; i++) {
+            bool is = false;
+            for (size_t k = 0; k < COUNT; k++)
+                is |= k != i && relation(subjects[i], subjects[k]);
+            CU_ASSERT_EQUAL(suspects[i], is);
+            *(is ? &related : &unrelated) += 1;
+        }
+        free(suspects);
+    }
+    CU_ASSERT(related > 1000 && unrelated > 1000);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_streams),
-    UNIT_TEST(test_consumers),
-    UNIT_TEST(test_stream_updates),
-    UNIT_TEST(test_consumer_updates),
-    UNIT_TEST(test_bound_and_paused_consumers),
-    UNIT_TEST(test_lengths),
-    UNIT_TEST(test_limits),
+    UNIT_TEST(test_streams),          UNIT_TEST(test_suspects),
+    UNIT_TEST(test_consumers),        UNIT_TEST(test_stream_updates),
+    UNIT_TEST(test_consumer_updates), UNIT_TEST(test_bound_and_paused_consumers),
+    UNIT_TEST(test_lengths),          UNIT_TEST(test_limits),
     UNIT_TEST(test_many_subjects),
 };
 UNIT_MAIN("jetstream configurations", tests)

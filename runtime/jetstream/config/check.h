@@ -32,7 +32,7 @@ static inline bool object(struct stream_check *k, const char *text)
 static inline bool spend(struct stream_check *k, size_t comparisons)
 {
     k->work += comparisons;
-    return k->work <= JS_WORK_MAX || refuse(k, "too many subjects, sources or transforms");
+    return k->work <= JS_WORK_MAX || refuse(k, "too many subjects, sources or transforms" JS_WORK_TEXT);
 }
 
 /* May be the name of a stream or consumer: not empty, no blanks, none of . * > \ / */

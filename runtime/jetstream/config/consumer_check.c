@@ -285,7 +285,7 @@ static bool check_filters(struct consumer_check *k)
     }
     enum overlap found = overlap_find(list->items, list->count, codec_subject_subset, &work, &first);
     if (found == OVERLAP_TOO_MUCH)
-        return deny_config(k, "too many subjects to compare");
+        return deny_config(k, "too many subjects to compare" JS_WORK_TEXT);
     for (size_t i = 0; i < list->count; i++) {
         if (!codec_subject_is_valid(list->items[i]))
             return deny_config(k, "invalid subject");

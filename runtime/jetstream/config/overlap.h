@@ -1,6 +1,6 @@
 /* overlap.h: which of many subjects have something to do with one another?
  *
- * Uses an overlap_index. Pure; any thread. */
+ * Uses an overlap_index, and overlap_shapes.h where wildcards cross. Pure; any thread. */
 #ifndef JETSTREAM_OVERLAP_H
 #define JETSTREAM_OVERLAP_H
 
@@ -8,7 +8,8 @@
 
 /* Comparisons that one check of a configuration may take, about a second's worth. Thousands of subjects,
  * sources or transforms need far fewer; without a bound a single request could keep a thread for hours. */
-#define JS_WORK_MAX ((size_t)20 << 20)
+#define JS_WORK_MAX  ((size_t)20 << 20)
+#define JS_WORK_TEXT " (the limit is 20971520 comparisons)"
 
 enum overlap {
     OVERLAP_NONE,

@@ -46,7 +46,7 @@ static bool find_overlap(struct stream_check *k, const struct stream_source *s, 
     free(sources);
     if (found != OVERLAP_FOUND)
         *first = count;
-    return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms");
+    return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms" JS_WORK_TEXT);
 }
 
 /* A consumer that was made for it says itself where to begin and what to take. */

@@ -59,7 +59,7 @@ static bool check_list(struct stream_check *k)
     size_t clash = 0;
     enum overlap found = overlap_find(list->items, list->count, codec_subject_collide, &k->work, &clash);
     if (found == OVERLAP_TOO_MUCH)
-        return refuse(k, "too many subjects to compare");
+        return refuse(k, "too many subjects to compare" JS_WORK_TEXT);
     for (size_t i = 0; i < list->count; i++) {
         if (!check_subject(k, list->items[i]))
             return false;

@@ -1,0 +1,19 @@
+/* overlap_shapes.h: rules out overlaps in a list whose wildcards cross, such as "a1.*.x" beside "*.b1.y".
+ *
+ * An overlap_index compares each such subject with all that cross it. But a list has few shapes, a shape
+ * being the number of tokens and the places of the wildcards. Two subjects can be related only if they agree
+ * wherever both shapes have literal tokens, so hashes of those tokens find the candidates in
+ * O(shapes * n log n). Pure; any thread. */
+#ifndef JETSTREAM_OVERLAP_SHAPES_H
+#define JETSTREAM_OVERLAP_SHAPES_H
+
+#include "jetstream/config/overlap_index.h"
+
+#define OVERLAP_SHAPES_MAX 16
+
+/* Returns a flag for each subject, which is false if the subject has the relation to no other one. The caller
+ * frees the array. Returns NULL for more than OVERLAP_SHAPES_MAX shapes, for a subject that is invalid or has
+ * more than 32 tokens, and on allocation failure. */
+bool *overlap_suspects(const slice *subjects, size_t count, subject_relation);
+
+#endif
