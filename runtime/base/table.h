@@ -113,6 +113,11 @@ static inline void table_put(struct table *t, struct table_item *item, slice key
     table_add(t, &item->link, table_hash(t, key));
 }
 
+static inline void table_drop(struct table *t, struct table_item *item)
+{
+    table_remove(t, &item->link);
+}
+
 /* Returns the table_item with this key, or NULL. A struct that begins with it needs no cast. */
 void *table_get(const struct table *, slice key);
 

@@ -91,7 +91,7 @@ static bool begin_leaving(struct client *c)
     }
     *set = (struct leaving){
         .client = c, .account = account_ref(c->principal.account), .subs = c->subs, .shadows = c->shadows};
-    c->shadows = (struct shadows){.count = 0};
+    c->shadows = (struct shadows){.peer = NULL};
     c->subs = (struct sid_map){.seed = set->subs.seed};
     net_conn_hold(&c->conn);
     if (cl->leaving == NULL)

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct mqtt_call {
-    struct mqtt_link link; /* first */
+    struct table_item link; /* first */
     uint64_t id;
     struct net_loop *loop;
     struct mqtt_host *host;
@@ -32,9 +32,9 @@ struct came {
 
 static struct mqtt_call *take_out(struct mqtt_call_list *list, uint64_t id)
 {
-    struct mqtt_call *call = mqtt_table_find(&list->open, slice_make(&id, sizeof id));
+    struct mqtt_call *call = table_get(&list->open, slice_make(&id, sizeof id));
     if (call != NULL)
-        mqtt_table_remove(&list->open, &call->link);
+        table_drop(&list->open, &call->link);
     return call;
 }
 
@@ -65,9 +65,9 @@ void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l)
     struct mqtt_call_list *list = &h->calls[l->index];
     const struct mqtt_reply none = {.failed = "server shutdown"};
     list->stopped = true;
-    for (struct mqtt_link *item = mqtt_table_take_all(&list->open), *next; item != NULL; item = next) {
+    for (struct table_link *item = table_take_all(&list->open), *next; item != NULL; item = next) {
         next = item->next;
-        answer(MQTT_OWNER(item, struct mqtt_call, link), &none);
+        answer(CONTAINER_OF(item, struct mqtt_call, link), &none);
     }
 }
 
@@ -297,7 +297,7 @@ bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_ques
     call->answer = fn;
     call->ctx = ctx;
     call->asked = env_mono_ns(l->env); /* the turn may have begun long ago */
-    mqtt_table_add(&list->open, &call->link, slice_make(&call->id, sizeof call->id));
+    table_put(&list->open, &call->link, slice_make(&call->id, sizeof call->id));
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct message m = {.subject = subject,
                         .reply = reply,

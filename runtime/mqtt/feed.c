@@ -314,7 +314,7 @@ static void arrive(struct mqtt_feed *f, const struct arrival *a)
 
 static void run_arrival(struct net_task *task, struct net_loop *l)
 {
-    struct arrival *a = MQTT_OWNER(task, struct arrival, task);
+    struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     (void)l;
     arrive(a->feed, a);
     drop(a->feed);
@@ -345,7 +345,7 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
 static enum delivery_verdict take(struct delivery_service *service, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
-    struct mqtt_feed *f = MQTT_OWNER(service, struct mqtt_listener, service)->feed;
+    struct mqtt_feed *f = CONTAINER_OF(service, struct mqtt_listener, service)->feed;
     struct codec_ack_reply ack = {.delivered = 0};
     (void)d;
     (void)from;
@@ -388,7 +388,7 @@ void mqtt_feed_listen(struct mqtt_feed *f)
 
 static void free_listener(struct epoch_node *node)
 {
-    struct mqtt_listener *l = MQTT_OWNER(node, struct mqtt_listener, dead);
+    struct mqtt_listener *l = CONTAINER_OF(node, struct mqtt_listener, dead);
     drop(l->feed);
     free(l);
 }

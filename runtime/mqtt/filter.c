@@ -74,7 +74,7 @@ struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key)
         return NULL;
     memcpy(f->bytes, slice_ptr(key), key.len);
     f->subject = slice_make(f->bytes, key.len);
-    mqtt_table_add(&s->filters, &f->link, f->subject);
+    table_put(&s->filters, &f->link, f->subject);
     f->group = mqtt_take_group(&f->subject);
     s->filter_bytes += key.len + FILTER_BYTES;
     return f;
@@ -95,7 +95,7 @@ void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)
 {
     mqtt_unlisten(s->client, f->link.key);
     mqtt_queue_forget_filter(s, f);
-    mqtt_table_remove(&s->filters, &f->link);
+    table_drop(&s->filters, &f->link);
     free_filter(s, f, mqtt_feed_delete);
     s->changes++;
 }
@@ -103,9 +103,9 @@ void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)
 void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers)
 {
     void (*end)(struct mqtt_feed *) = delete_consumers ? mqtt_feed_delete : mqtt_feed_close;
-    for (struct mqtt_link *item = mqtt_table_take_all(&s->filters), *next; item != NULL; item = next) {
+    for (struct table_link *item = table_take_all(&s->filters), *next; item != NULL; item = next) {
         next = item->next;
-        free_filter(s, MQTT_OWNER(item, struct mqtt_filter, link), end);
+        free_filter(s, CONTAINER_OF(item, struct mqtt_filter, link), end);
     }
     if (s->pubrel != NULL)
         end(s->pubrel);
@@ -133,8 +133,8 @@ void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))
 {
     if (s->pubrel != NULL)
         fn(s->pubrel);
-    for (struct mqtt_filter *f = mqtt_table_after(&s->filters, NULL); f != NULL;
-         f = mqtt_table_after(&s->filters, &f->link)) {
+    for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL;
+         f = table_item_after(&s->filters, &f->link)) {
         for (size_t i = 0; i < 2; i++) {
             if (f->feeds[i] != NULL)
                 fn(f->feeds[i]);

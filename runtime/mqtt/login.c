@@ -119,8 +119,8 @@ static void refuse_record(struct mqtt_session *s, uint8_t reason, const char *wh
 /* A filter that is not allowed any more is logged, and stays in the record with its messages. */
 static void resume_filters(struct mqtt_session *s)
 {
-    for (struct mqtt_filter *f = mqtt_table_after(&s->filters, NULL); f != NULL && !s->closed;
-         f = mqtt_table_after(&s->filters, &f->link)) {
+    for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL && !s->closed;
+         f = table_item_after(&s->filters, &f->link)) {
         if (!mqtt_listen(s->client, f->link.key, f->qos, f->options) || f->retained_from == NULL)
             continue;
         char *from = f->retained_from;
@@ -198,8 +198,8 @@ static void save_record(struct mqtt_session *s)
                                  .expiry = m->expiry,
                                  .created = s->present && s->life.created != 0 ? s->life.created : now,
                                  .connected = now};
-    for (struct mqtt_filter *f = mqtt_table_after(&s->filters, NULL); ok && f != NULL;
-         f = mqtt_table_after(&s->filters, &f->link))
+    for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); ok && f != NULL;
+         f = table_item_after(&s->filters, &f->link))
         ok = mqtt_filter_adjust_feeds(s, f);
     if (!ok) {
         refuse_record(s, MQTT_UNAVAILABLE,

@@ -10,7 +10,7 @@
 #include "mqtt/fault.h"
 #include "mqtt/mqtt.h"
 #include "mqtt/properties.h"
-#include "mqtt/table.h"
+#include "base/table.h"
 #include "mqtt/topic.h"
 #include <midge/mqtt.h>
 
@@ -167,7 +167,7 @@ struct mqtt_account {
     } building;                 /* of who makes them */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
     struct mqtt_waiter *waiters;
-    struct mqtt_table sessions;     /* those that this server has open, by hash; under the lock */
+    struct table sessions;          /* those that this server has open, by hash; under the lock */
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
     atomic_uint subscribing;        /* connections whose `subscribing` is set */
@@ -204,7 +204,7 @@ void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice inf
 /* ---- the host ---- */
 
 struct mqtt_call_list {
-    struct mqtt_table open; /* by id */
+    struct table open; /* by id */
     uint64_t last_id;
     bool stopped;
 };

@@ -41,34 +41,12 @@ void mqtt_entries_sent(struct mqtt_entries *list, int64_t now)
     list->unsent_count--;
 }
 
-static void sift_down(struct mqtt_queue *q, size_t at)
+static bool is_older(struct mqtt_entry *const *a, struct mqtt_entry *const *b)
 {
-    struct mqtt_entry *e = q->heap[at];
-    for (size_t child; (child = 2 * at + 1) < q->heap_count; at = child) {
-        child += child + 1 < q->heap_count && q->heap[child + 1]->source.seq < q->heap[child]->source.seq;
-        if (e->source.seq <= q->heap[child]->source.seq)
-            break;
-        q->heap[at] = q->heap[child];
-    }
-    q->heap[at] = e;
+    return (*a)->source.seq < (*b)->source.seq;
 }
 
-static bool heap_push(struct mqtt_queue *q, struct mqtt_entry *e)
-{
-    if (q->heap_count == q->heap_cap) {
-        size_t cap = q->heap_cap == 0 ? 8 : 2 * q->heap_cap;
-        struct mqtt_entry **heap = realloc(q->heap, cap * sizeof(struct mqtt_entry *));
-        if (heap == NULL)
-            return false;
-        q->heap = heap;
-        q->heap_cap = cap;
-    }
-    size_t at = q->heap_count++;
-    for (; at > 0 && q->heap[(at - 1) / 2]->source.seq > e->source.seq; at = (at - 1) / 2)
-        q->heap[at] = q->heap[(at - 1) / 2];
-    q->heap[at] = e;
-    return true;
-}
+HEAP_FUNCTIONS(mqtt_heap, is_older, HEAP_UNPLACED)
 
 static void count_behind(struct mqtt_feed *f)
 {
@@ -107,10 +85,8 @@ static void take_out(struct mqtt_queue *q, struct mqtt_entry *e)
         unlink_entry(list_of(q, e), e);
         return;
     }
-    assert(q->heap[0] == e && e->source.feed != NULL);
-    q->heap[0] = q->heap[--q->heap_count];
-    if (q->heap_count > 0)
-        sift_down(q, 0);
+    assert(q->heap.items[0] == e && e->source.feed != NULL);
+    mqtt_heap_pop(&q->heap);
     e->source.feed->cursor = e->source.seq;
     e->source.feed->waiting--;
     count_behind(e->source.feed);
@@ -128,13 +104,13 @@ static void move(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_entry_s
 
 static struct mqtt_entry *find_id(const struct mqtt_queue *q, uint16_t id)
 {
-    return mqtt_table_find(&q->by_id, slice_make(&id, sizeof id));
+    return table_get(&q->by_id, slice_make(&id, sizeof id));
 }
 
 static void set_id(struct mqtt_queue *q, struct mqtt_entry *e, uint16_t id)
 {
     e->id = id;
-    mqtt_table_add(&q->by_id, &e->by_id, slice_make(&e->id, sizeof e->id));
+    table_put(&q->by_id, &e->by_id, slice_make(&e->id, sizeof e->id));
 }
 
 uint16_t mqtt_queue_next_id(struct mqtt_queue *q)
@@ -150,7 +126,7 @@ uint16_t mqtt_queue_next_id(struct mqtt_queue *q)
 static void clear_source(struct mqtt_queue *q, struct mqtt_entry *e)
 {
     if (e->source.feed != NULL)
-        mqtt_table_remove(&q->by_source, &e->by_source);
+        table_drop(&q->by_source, &e->by_source);
     e->source.feed = NULL;
 }
 
@@ -183,7 +159,7 @@ static void destroy(struct mqtt_session *s, struct mqtt_entry *e)
 {
     clear_source(&s->queue, e);
     if (e->id != 0)
-        mqtt_table_remove(&s->queue.by_id, &e->by_id);
+        table_drop(&s->queue.by_id, &e->by_id);
     mqtt_entry_free(s, e);
 }
 
@@ -411,9 +387,9 @@ static void on_hold_timer(void *ctx)
     struct mqtt_session *s = ctx;
     struct mqtt_queue *q = &s->queue;
     int64_t wait = 0;
-    for (struct mqtt_link *item = mqtt_table_after(&q->by_source, NULL); item != NULL && !s->closed;
-         item = mqtt_table_after(&q->by_source, item)) {
-        const struct mqtt_entry *e = MQTT_OWNER(item, struct mqtt_entry, by_source);
+    for (struct table_item *item = table_item_after(&q->by_source, NULL); item != NULL && !s->closed;
+         item = table_item_after(&q->by_source, item)) {
+        const struct mqtt_entry *e = CONTAINER_OF(item, struct mqtt_entry, by_source);
         if (!mqtt_entry_is_shared(e))
             continue;
         tell_consumer(s, e, SLICE_LIT("+WPI"));
@@ -427,12 +403,12 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 {
     struct mqtt_queue *q = &s->queue;
     struct mqtt_feed *f = e->source.feed;
-    if (!heap_push(q, e)) {
+    if (!mqtt_heap_push(&q->heap, e)) {
         mqtt_entry_free(s, e);
         mqtt_fail(s->client, "out of memory");
         return;
     }
-    mqtt_table_add(&q->by_source, &e->by_source, source_key(e));
+    table_put(&q->by_source, &e->by_source, source_key(e));
     e->filter = f->filter;
     e->dup = f->shared ? delivered > 1 : e->source.seq <= f->maybe_sent;
     f->accepted = e->source.seq;
@@ -445,7 +421,7 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
 {
     const struct mqtt_feed *f = e->source.feed;
-    struct mqtt_link *known = mqtt_table_find(&s->queue.by_source, source_key(e));
+    struct table_item *known = table_get(&s->queue.by_source, source_key(e));
     mqtt_session_wake(s);
     if (f->kind == MQTT_FEED_PUBREL) {
         accept_pubrel(s, e, delivered);
@@ -453,7 +429,7 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
         accept_new(s, e, delivered);
     } else {
         if (known != NULL)
-            accept_again(s, MQTT_OWNER(known, struct mqtt_entry, by_source), e, delivered);
+            accept_again(s, CONTAINER_OF(known, struct mqtt_entry, by_source), e, delivered);
         acknowledge(s, e); /* if it is not known, it is complete */
         mqtt_entry_free(s, e);
     }
@@ -478,7 +454,7 @@ bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, stru
 bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, slice subject)
 {
     struct mqtt_queue *q = &s->queue;
-    bool taken = find_id(q, saved->id) != NULL || mqtt_table_find(&q->by_source, source_key(saved)) != NULL;
+    bool taken = find_id(q, saved->id) != NULL || table_get(&q->by_source, source_key(saved)) != NULL;
     struct mqtt_entry *e = saved->id == 0 || taken ? NULL : malloc(sizeof *e);
     if (e == NULL)
         return false;
@@ -493,7 +469,7 @@ bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, 
     set_id(q, e, e->id);
     append(list_of(q, e), e);
     if (e->source.feed != NULL)
-        mqtt_table_add(&q->by_source, &e->by_source, source_key(e));
+        table_put(&q->by_source, &e->by_source, source_key(e));
     return true;
 }
 
@@ -510,10 +486,10 @@ static void drop_waiting(struct mqtt_feed *f)
     mqtt_queue_set_backlog(f, false);
     if (f->waiting == 0)
         return;
-    for (size_t i = 0; i < q->heap_count; i++) {
-        struct mqtt_entry *e = q->heap[i];
+    for (size_t i = 0; i < q->heap.count; i++) {
+        struct mqtt_entry *e = q->heap.items[i];
         if (e->source.feed != f) {
-            q->heap[kept++] = e;
+            q->heap.items[kept++] = e;
             continue;
         }
         if (f->shared)
@@ -521,9 +497,8 @@ static void drop_waiting(struct mqtt_feed *f)
         destroy(s, e);
     }
     f->waiting = 0;
-    q->heap_count = kept;
-    for (size_t i = kept / 2; i > 0; i--)
-        sift_down(q, i - 1);
+    q->heap.count = kept;
+    mqtt_heap_order(&q->heap);
 }
 
 /* Calls `fn` for the entries of a list that come from the feed. `fn` may take the entry out. */
@@ -633,13 +608,11 @@ void mqtt_queue_clear(struct mqtt_session *s)
         }
         *lists[i] = (struct mqtt_entries){.first = NULL};
     }
-    for (size_t i = 0; i < q->heap_count; i++) {
-        q->heap[i]->source.feed->waiting = 0;
-        destroy(s, q->heap[i]);
+    for (size_t i = 0; i < q->heap.count; i++) {
+        q->heap.items[i]->source.feed->waiting = 0;
+        destroy(s, q->heap.items[i]);
     }
-    free(q->heap);
-    q->heap = NULL;
-    q->heap_count = q->heap_cap = 0;
+    mqtt_heap_free(&q->heap);
     q->last_id = 0;
     net_disarm(s->loop, &q->wake_timer);
     net_disarm(s->loop, &q->save_timer);

@@ -23,7 +23,7 @@ struct delayed_will {
 
 /* A session whose record must be read at a certain time. */
 struct watch {
-    struct mqtt_link link; /* first */
+    struct table_item link; /* first */
     struct mqtt_reaper *reaper;
     struct net_timer timer;
     struct delayed_will delayed;
@@ -33,7 +33,7 @@ struct watch {
 
 /* Another server that has had connections whose sessions can end. */
 struct peer {
-    struct mqtt_link link; /* first */
+    struct table_item link; /* first */
     struct mqtt_reaper *reaper;
     int64_t heard_at;
     bool probing, dead;
@@ -45,7 +45,7 @@ struct mqtt_reaper {
     struct net_loop *loop;
     struct net_task start;
     struct net_timer tick;
-    struct mqtt_table watches, peers;
+    struct table watches, peers;
     atomic_uint wills;   /* that wait */
     atomic_bool changed; /* there may be records after `scanned` */
     uint64_t scanned;    /* the sequence of the last record that the scan has read */
@@ -112,12 +112,12 @@ static void inspect(void *ctx);
 
 static struct watch *watch_of(struct mqtt_reaper *r, slice hash)
 {
-    struct watch *w = mqtt_table_find(&r->watches, hash);
+    struct watch *w = table_get(&r->watches, hash);
     if (w != NULL || r->stopped || hash.len != MQTT_HASH || (w = calloc(1, sizeof *w)) == NULL)
         return w;
     w->reaper = r;
     memcpy(w->hash, hash.ptr, MQTT_HASH);
-    mqtt_table_add(&r->watches, &w->link, slice_str(w->hash));
+    table_put(&r->watches, &w->link, slice_str(w->hash));
     return w;
 }
 
@@ -141,19 +141,19 @@ static void end_inspection(struct watch *w)
         schedule(w, w->delayed.due - r->loop->now);
     if (w->timer.slot != 0 || w->delayed.will != NULL)
         return;
-    mqtt_table_remove(&r->watches, &w->link);
+    table_drop(&r->watches, &w->link);
     free(w);
 }
 
 static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
 {
-    struct peer *p = mqtt_table_find(&r->peers, slice_str(node));
+    struct peer *p = table_get(&r->peers, slice_str(node));
     if (p != NULL || r->peers.count >= PEERS_MAX || (p = calloc(1, sizeof *p)) == NULL)
         return p;
     p->reaper = r;
     p->heard_at = r->loop->now;
     snprintf(p->node, sizeof p->node, "%s", node);
-    mqtt_table_add(&r->peers, &p->link, slice_str(p->node));
+    table_put(&r->peers, &p->link, slice_str(p->node));
     return p;
 }
 
@@ -234,7 +234,7 @@ static void inspect(void *ctx)
     if (w->reading)
         return;
     if (w->delayed.will == NULL && r->busy + atomic_load(&r->account->reaping) >= BUSY_MAX) {
-        schedule(w, BUSY_DELAY + (int64_t)(w->link.hash % (uint64_t)MQTT_SECOND));
+        schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)MQTT_SECOND));
         return;
     }
     const struct mqtt_question q = {
@@ -304,7 +304,7 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
     } else if (!p->dead && r->loop->now - p->heard_at >= PEER_DEAD) {
         p->dead = r->rescan = true;
     } else if (r->loop->now - p->heard_at >= PEER_FORGET) {
-        mqtt_table_remove(&r->peers, &p->link);
+        table_drop(&r->peers, &p->link);
         free(p);
     }
 }
@@ -314,8 +314,8 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
 static void probe_peers(struct mqtt_reaper *r)
 {
     char subject[MQTT_NAME];
-    for (struct peer *p = mqtt_table_after(&r->peers, NULL); p != NULL;
-         p = mqtt_table_after(&r->peers, &p->link)) {
+    for (struct peer *p = table_item_after(&r->peers, NULL); p != NULL;
+         p = table_item_after(&r->peers, &p->link)) {
         const struct mqtt_question q = {
             .kind = "HR", .subject = mqtt_probe_subject(p->node, p->dead, subject), .timeout = TICK};
         p->probing = p->probing || mqtt_ask(r->account, r->loop, &q, on_probed, p);
@@ -348,10 +348,10 @@ struct note {
 
 static void run_note(struct net_task *task, struct net_loop *l)
 {
-    struct note *n = MQTT_OWNER(task, struct note, task);
+    struct note *n = CONTAINER_OF(task, struct note, task);
     struct mqtt_reaper *r = n->reaper;
     slice hash = slice_str(n->hash);
-    struct watch *w = n->only_with_will ? mqtt_table_find(&r->watches, hash) : watch_of(r, hash);
+    struct watch *w = n->only_with_will ? table_get(&r->watches, hash) : watch_of(r, hash);
     (void)l;
     if (w != NULL && !r->stopped && n->delayed.will != NULL) {
         decide_will(w, &n->delayed.life); /* an earlier will of this client id */
@@ -427,7 +427,7 @@ struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a)
 
 static void run_start(struct net_task *task, struct net_loop *l)
 {
-    struct mqtt_reaper *r = MQTT_OWNER(task, struct mqtt_reaper, start);
+    struct mqtt_reaper *r = CONTAINER_OF(task, struct mqtt_reaper, start);
     r->stopped = r->stopped || l->stopping;
     if (r->account->had_records)
         r->changed = true;
@@ -445,18 +445,10 @@ void mqtt_reaper_stop(struct mqtt_reaper *r)
 {
     r->stopped = true;
     net_disarm(r->loop, &r->tick);
-    for (struct watch *w = mqtt_table_after(&r->watches, NULL); w != NULL;
-         w = mqtt_table_after(&r->watches, &w->link)) {
+    for (struct watch *w = table_item_after(&r->watches, NULL); w != NULL;
+         w = table_item_after(&r->watches, &w->link)) {
         net_disarm(r->loop, &w->timer);
         publish_will(w);
-    }
-}
-
-static void free_items(struct mqtt_table *t)
-{
-    for (struct mqtt_link *item = mqtt_table_take_all(t), *next; item != NULL; item = next) {
-        next = item->next;
-        free(item);
     }
 }
 
@@ -464,7 +456,7 @@ void mqtt_reaper_free(struct mqtt_reaper *r)
 {
     if (r == NULL)
         return;
-    free_items(&r->watches);
-    free_items(&r->peers);
+    table_free_items(&r->watches);
+    table_free_items(&r->peers);
     free(r);
 }

@@ -29,8 +29,8 @@ enum {
 };
 
 #define EACH_FILTER(s, f)                                                               \
-    for (struct mqtt_filter * (f) = mqtt_table_after(&(s)->filters, NULL); (f) != NULL; \
-         (f) = mqtt_table_after(&(s)->filters, &(f)->link))
+    for (struct mqtt_filter * (f) = table_item_after(&(s)->filters, NULL); (f) != NULL; \
+         (f) = table_item_after(&(s)->filters, &(f)->link))
 
 /* ---- writing ---- */
 
@@ -365,7 +365,7 @@ static bool read_sub(struct record *r, uint8_t *key, size_t len, slice value)
 {
     int64_t qos;
     if (len == 0 || !read_number(value, 2, &qos) ||
-        mqtt_table_find(&r->session->filters, slice_make(key, len)) != NULL)
+        table_get(&r->session->filters, slice_make(key, len)) != NULL)
         return false;
     struct mqtt_filter *f = mqtt_filter_add(r->session, slice_make(key, len));
     if (f == NULL)
@@ -378,7 +378,7 @@ static bool read_sub(struct record *r, uint8_t *key, size_t len, slice value)
 static bool read_options(struct record *r, uint8_t *key, size_t len, slice value)
 {
     int64_t options;
-    struct mqtt_filter *f = mqtt_table_find(&r->session->filters, slice_make(key, len));
+    struct mqtt_filter *f = table_get(&r->session->filters, slice_make(key, len));
     if (!read_number(value, MQTT_OPTIONS_ALL, &options))
         return false;
     if (f != NULL)
@@ -394,7 +394,7 @@ static bool read_cons(struct record *r, uint8_t *key, size_t len, slice value)
         key[len - 2] = '.';
         key[len - 1] = '>';
     }
-    struct mqtt_filter *f = mqtt_table_find(&r->session->filters, slice_make(key, len));
+    struct mqtt_filter *f = table_get(&r->session->filters, slice_make(key, len));
     if (f == NULL || f->group.len > 0 || f->feeds[parent] != NULL)
         return read_consumer(r, value, MQTT_FEED_STRAY, NULL);
     return read_consumer(r, value, parent ? MQTT_FEED_PARENT : MQTT_FEED_FILTER, f);

@@ -277,7 +277,7 @@ struct marker {
 
 static void delete_marker(struct net_task *task, struct net_loop *l)
 {
-    struct marker *k = MQTT_OWNER(task, struct marker, task);
+    struct marker *k = CONTAINER_OF(task, struct marker, task);
     delete_seq(k->account, l, k->seq);
     free(k);
 }
@@ -303,7 +303,7 @@ static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const 
 static enum delivery_verdict take(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
-    struct mqtt_retained *r = MQTT_OWNER(s, struct mqtt_retained, service);
+    struct mqtt_retained *r = CONTAINER_OF(s, struct mqtt_retained, service);
     struct codec_ack_reply ack;
     (void)from;
     if (!codec_ack_reply_read(m->reply, &ack) || message_shown(m).len < sizeof MQTT_RETAINED_PREFIX ||

@@ -21,7 +21,7 @@ static struct mqtt_node *add_child(struct mqtt_node *parent, slice token)
     n->children.seed = parent->children.seed;
     n->parent = parent;
     n->depth = parent->depth + 1;
-    mqtt_table_add(&parent->children, &n->link, slice_make(n->token, token.len));
+    table_put(&parent->children, &n->link, slice_make(n->token, token.len));
     return n;
 }
 
@@ -30,7 +30,7 @@ struct mqtt_node *mqtt_tree_make(struct mqtt_node *root, slice subject)
     struct mqtt_node *n = root;
     while (subject.len > 0) {
         slice token = take_token(&subject, n->depth);
-        struct mqtt_node *child = mqtt_table_find(&n->children, token);
+        struct mqtt_node *child = table_get(&n->children, token);
         if (child == NULL && (child = add_child(n, token)) == NULL) {
             mqtt_tree_prune(n);
             return NULL;
@@ -44,7 +44,7 @@ void mqtt_tree_prune(struct mqtt_node *n)
 {
     while (n->parent != NULL && n->message == NULL && !n->in_use && n->children.count == 0) {
         struct mqtt_node *parent = n->parent;
-        mqtt_table_remove(&parent->children, &n->link);
+        table_drop(&parent->children, &n->link);
         mqtt_message_drop(n->deferred);
         free(n);
         n = parent;
@@ -74,11 +74,11 @@ static struct mqtt_node *next_in(const struct pattern *p, struct mqtt_node *n)
 {
     struct mqtt_node *next = NULL;
     if (n->depth < p->depth)
-        next = p->tokens[n->depth].len > 0 ? mqtt_table_find(&n->children, p->tokens[n->depth])
-                                           : mqtt_table_after(&n->children, NULL);
+        next = p->tokens[n->depth].len > 0 ? table_get(&n->children, p->tokens[n->depth])
+                                           : table_item_after(&n->children, NULL);
     for (; next == NULL && n->parent != NULL; n = n->parent) {
         if (p->tokens[n->depth - 1].len == 0)
-            next = mqtt_table_after(&n->parent->children, &n->link);
+            next = table_item_after(&n->parent->children, &n->link);
     }
     return next;
 }
@@ -104,12 +104,11 @@ struct mqtt_node *mqtt_tree_next(struct mqtt_node *n)
 
 void mqtt_tree_clear(struct mqtt_node *root)
 {
-    struct mqtt_link *todo = mqtt_table_take_all(&root->children);
+    struct table_link *todo = table_take_all(&root->children);
     while (todo != NULL) {
-        struct mqtt_node *n = MQTT_OWNER(todo, struct mqtt_node, link);
+        struct mqtt_node *n = CONTAINER_OF(todo, struct mqtt_node, link);
         todo = todo->next;
-        for (struct mqtt_link *child = mqtt_table_take_all(&n->children), *next; child != NULL;
-             child = next) {
+        for (struct table_link *child = table_take_all(&n->children), *next; child != NULL; child = next) {
             next = child->next;
             child->next = todo;
             todo = child;

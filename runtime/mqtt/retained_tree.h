@@ -7,14 +7,14 @@
 #define MQTT_RETAINED_TREE_H
 
 #include "mqtt/message.h"
-#include "mqtt/table.h"
+#include "base/table.h"
 
 enum { MQTT_TREE_DEPTH = 32 };
 
 /* The root is a node that starts as {.children = {.seed = random}}. */
 struct mqtt_node {
-    struct mqtt_link link; /* first; among its parent's children */
-    struct mqtt_table children;
+    struct table_item link; /* first; among its parent's children */
+    struct table children;
     struct mqtt_node *parent;
     uint32_t depth;
     /* The rest belongs to retained.c. A node stays while it has a message or `in_use` is set. */

@@ -303,7 +303,7 @@ static bool admit_next(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
     struct mqtt_entry *e = q->retained.first != NULL ? q->retained.first
-                           : q->heap_count > 0       ? q->heap[0]
+                           : q->heap.count > 0       ? q->heap.items[0]
                                                      : NULL;
     bool has_room = room_for(s, q->publishes.count) > 0;
     /* While the PUBRELs of a Go server's session arrive, their packet ids are not known. */
@@ -331,7 +331,7 @@ static bool admit_next(struct mqtt_session *s)
 
 static bool has_work(const struct mqtt_queue *q)
 {
-    return q->publishes.unsent != NULL || q->retained.first != NULL || q->heap_count > 0;
+    return q->publishes.unsent != NULL || q->retained.first != NULL || q->heap.count > 0;
 }
 
 void mqtt_queue_pump(struct mqtt_session *s)
@@ -350,5 +350,5 @@ void mqtt_queue_pump(struct mqtt_session *s)
         return;
     if (!s->life.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);
-    mqtt_feeds_pull(s, room_for(s, q->publishes.count + q->heap_count));
+    mqtt_feeds_pull(s, room_for(s, q->publishes.count + q->heap.count));
 }

@@ -62,11 +62,11 @@ enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict)
 {
     struct mqtt_account *a = s->account;
     pthread_mutex_lock(&a->lock);
-    const struct mqtt_session *open = mqtt_table_find(&a->sessions, slice_str(s->hash));
+    const struct mqtt_session *open = table_get(&a->sessions, slice_str(s->hash));
     bool other_id = open != NULL && strcmp(open->id, s->id) != 0;
     s->claimed = open == NULL;
     if (s->claimed)
-        mqtt_table_add(&a->sessions, &s->link, slice_str(s->hash));
+        table_put(&a->sessions, &s->link, slice_str(s->hash));
     pthread_mutex_unlock(&a->lock);
     if (s->claimed || other_id)
         return s->claimed ? MQTT_CLAIMED : MQTT_CLAIM_OTHER_ID;
@@ -79,7 +79,7 @@ enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict)
 static void release_claim(struct mqtt_session *s)
 {
     pthread_mutex_lock(&s->account->lock);
-    mqtt_table_remove(&s->account->sessions, &s->link);
+    table_drop(&s->account->sessions, &s->link);
     struct mqtt_waiter *w = s->waiters;
     s->waiters = NULL;
     pthread_mutex_unlock(&s->account->lock);
@@ -111,7 +111,7 @@ void mqtt_session_finish(struct mqtt_session *s)
 
 static void run(struct net_task *task, struct net_loop *l)
 {
-    struct mqtt_session *s = MQTT_OWNER(task, struct mqtt_session, task);
+    struct mqtt_session *s = CONTAINER_OF(task, struct mqtt_session, task);
     (void)l;
     /* Steps that await nothing follow each other at once, so that a stopping loop can finish the session. */
     while (s->awaited == 0 && s->next != NULL && s->timer.slot == 0) {

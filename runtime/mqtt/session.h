@@ -22,6 +22,7 @@
 #ifndef MQTT_SESSION_H
 #define MQTT_SESSION_H
 
+#include "base/heap.h"
 #include "mqtt/message.h"
 #include "mqtt/mqtt_i.h"
 
@@ -104,7 +105,7 @@ void mqtt_feed_requested(struct mqtt_feed *f, bool ok);
 /* ---- filters: filter.c ---- */
 
 struct mqtt_filter {
-    struct mqtt_link link;      /* first; its key is the subject, with "$share.GROUP." if it is shared */
+    struct table_item link;     /* first; its key is the subject, with "$share.GROUP." if it is shared */
     slice subject, group;       /* the two parts of the key */
     struct mqtt_feed *feeds[2]; /* its own and its parent's; NULL: none */
     uint8_t qos;
@@ -148,7 +149,7 @@ enum mqtt_entry_state {
 };
 
 struct mqtt_entry {
-    struct mqtt_link by_id, by_source;
+    struct table_item by_id, by_source;
     struct mqtt_entry *prev, *next;
     struct mqtt_source {
         struct mqtt_feed *feed; /* NULL: retained, or the filter is gone */
@@ -174,12 +175,13 @@ struct mqtt_entries {
     uint32_t count, unsent_count;
 };
 
+HEAP_STRUCT(mqtt_heap, struct mqtt_entry *);
+
 struct mqtt_queue {
     struct mqtt_entries retained; /* waiting; they go before the others */
-    struct mqtt_entry **heap;     /* the other waiting ones, by stream sequence */
-    size_t heap_count, heap_cap;
+    struct mqtt_heap heap;        /* the other waiting ones, by stream sequence */
     struct mqtt_entries publishes, releases, parked;
-    struct mqtt_table by_id, by_source;
+    struct table by_id, by_source;
     atomic_size_t bytes; /* of the stored messages that entries hold; deliveries on other loops add to it */
     uint32_t behind;     /* feeds whose next message may be older than all that are waiting */
     uint16_t last_id;
@@ -239,7 +241,7 @@ struct mqtt_life {
 typedef void mqtt_step(struct mqtt_session *s);
 
 struct mqtt_session {
-    struct mqtt_link link; /* first; in the account's table while it is claimed */
+    struct table_item link; /* first; in the account's table while it is claimed */
     atomic_uint refs;
     struct mqtt_account *account;
     struct net_loop *loop;
@@ -269,7 +271,7 @@ struct mqtt_session {
     uint64_t rival_seq; /* of the newest record that another server is known to have written */
     uint64_t changes, saving_changes,
         saved; /* counts changes; the count that is being saved, and that is saved */
-    struct mqtt_table filters;
+    struct table filters;
     size_t filter_bytes; /* an estimate of their size in the record */
     size_t feed_count;
     struct mqtt_feed *pubrel, *shared, *strays;

@@ -123,7 +123,7 @@ static bool is_intact(struct mqtt_session *s)
 
 static struct mqtt_filter *filter_of(const struct mqtt_session *s, const struct item *item)
 {
-    return item->code > 2 ? NULL : mqtt_table_find(&s->filters, item->key);
+    return item->code > 2 ? NULL : table_get(&s->filters, item->key);
 }
 
 static void start_feed(struct mqtt_feed *f)
@@ -254,7 +254,7 @@ static bool has_room(struct mqtt_session *s, const struct item *item, bool is_ne
 /* Returns the code for SUBACK. */
 static uint8_t add_filter(struct mqtt_session *s, struct item *item)
 {
-    struct mqtt_filter *f = mqtt_table_find(&s->filters, item->key);
+    struct mqtt_filter *f = table_get(&s->filters, item->key);
     slice subject = item->key;
     mqtt_take_group(&subject);
     item->is_new = f == NULL;
@@ -319,7 +319,7 @@ void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p)
     struct mqtt_batch *b = begin(c, p, false);
     for (size_t i = 0; b != NULL && i < b->count; i++) {
         struct item *item = &b->items[i];
-        struct mqtt_filter *f = mqtt_table_find(&s->filters, item->key);
+        struct mqtt_filter *f = table_get(&s->filters, item->key);
         item->code = f != NULL ? MQTT_OK : item->key.len > 0 ? MQTT_NO_SUBSCRIPTION : MQTT_BAD_FILTER;
         if (f == NULL)
             continue;

@@ -48,7 +48,7 @@ void mqtt_session_check_rival(struct mqtt_session *s)
 
 static void run_signal(struct net_task *task, struct net_loop *l)
 {
-    struct signal *signal = MQTT_OWNER(task, struct signal, task);
+    struct signal *signal = CONTAINER_OF(task, struct signal, task);
     struct mqtt_session *s = signal->session;
     (void)l;
     switch (signal->kind) {
@@ -89,7 +89,7 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
                  struct mqtt_waiter *w)
 {
     pthread_mutex_lock(&a->lock);
-    struct mqtt_session *s = mqtt_table_find(&a->sessions, hash);
+    struct mqtt_session *s = table_get(&a->sessions, hash);
     bool posted = s != NULL && post_signal(s, signal, seq);
     if (posted && w != NULL) { /* woken in the order of arrival, so that the newest connection wins */
         struct mqtt_waiter **end = &s->waiters;
@@ -105,8 +105,8 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
 void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal)
 {
     pthread_mutex_lock(&a->lock);
-    for (struct mqtt_session *s = mqtt_table_after(&a->sessions, NULL); s != NULL;
-         s = mqtt_table_after(&a->sessions, &s->link))
+    for (struct mqtt_session *s = table_item_after(&a->sessions, NULL); s != NULL;
+         s = table_item_after(&a->sessions, &s->link))
         post_signal(s, signal, 0);
     pthread_mutex_unlock(&a->lock);
 }
@@ -185,7 +185,7 @@ static bool is_our_domain(const struct mqtt_account *a, slice domain)
 static enum delivery_verdict take_ack(struct delivery_service *s, struct delivery *d, struct origin *from,
                                       struct message *m)
 {
-    struct mqtt_account *a = MQTT_OWNER(s, struct mqtt_account, rivals);
+    struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, rivals);
     const struct mqtt_reply reply = {.data = m->data};
     struct mqtt_js_answer answer;
     (void)d;
