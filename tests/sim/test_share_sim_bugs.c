@@ -57,7 +57,7 @@ bool __real_shadows_follow(struct shadows *t, struct account *a, struct sub *s, 
 bool __wrap_shadows_follow(struct shadows *t, struct account *a, struct sub *s, struct epoch_reader *r);
 bool __wrap_shadows_follow(struct shadows *t, struct account *a, struct sub *s, struct epoch_reader *r)
 {
-    return (bug == RELOAD_NOT_FOLLOWED && t->count > 0) || __real_shadows_follow(t, a, s, r);
+    return (bug == RELOAD_NOT_FOLLOWED && t->table.count > 0) || __real_shadows_follow(t, a, s, r);
 }
 
 int __real_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,

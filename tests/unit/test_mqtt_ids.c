@@ -37,7 +37,7 @@ static void test_ids(void)
     mqtt_queue_puback(s, 7777);
     CU_ASSERT_EQUAL(take(s), 7777);
     mqtt_queue_clear(s);
-    CU_ASSERT(s->queue.by_id.count == 0 && s->queue.by_id.buckets == NULL);
+    CU_ASSERT(s->queue.by_id.count == 0 && table_memory(&s->queue.by_id) == 0);
     free(s);
 }
 
