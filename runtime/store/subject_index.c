@@ -11,16 +11,20 @@
 struct subject_index {
     struct subject_tree tree;
     struct table items;
+    struct subject_item *recent; /* the last that was found, or NULL: an overwrite asks for it five times */
     size_t item_memory;
     uint64_t freed; /* the cursor of subject_index_free_some */
 };
 
-static struct subject_item *find(const struct subject_index *x, slice subject)
+static struct subject_item *find(struct subject_index *x, slice subject)
 {
+    if (x->recent != NULL && slice_eq(subject_of(x->recent), subject))
+        return x->recent;
     struct table_link *link = table_first(&x->items, table_hash(&x->items, subject));
     while (link != NULL && !slice_eq(subject_of(CONTAINER_OF(link, struct subject_item, link)), subject))
         link = table_next(link);
-    return CONTAINER_OF(link, struct subject_item, link);
+    x->recent = CONTAINER_OF(link, struct subject_item, link);
+    return x->recent;
 }
 
 /* ---- life ---- */
@@ -44,6 +48,7 @@ struct subject_index *subject_index_new_like(const struct subject_index *other)
 void subject_index_clear(struct subject_index *x)
 {
     table_free_items(&x->items);
+    x->recent = NULL;
     x->item_memory = 0;
     subject_tree_clear(&x->tree);
 }
@@ -111,6 +116,7 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
 static void erase(struct subject_index *x, struct subject_item *it)
 {
     table_remove(&x->items, &it->link);
+    x->recent = NULL;
     subject_tree_remove(&x->tree, it);
     x->item_memory -= subject_chunk(subject_item_size(it->len));
     free(it);
@@ -140,6 +146,7 @@ static void trim(struct subject_entry *e, uint64_t seq)
     if (seq == e->first) {
         e->first = seq + 1;
         e->first_bound = true;
+        e->first_size = 0;
     }
     if (seq == e->last) {
         e->last = seq - 1;
@@ -200,7 +207,7 @@ static void settle(const struct subject_tree *t, struct cursor *c)
     }
 }
 
-static void cursor_start(const struct subject_index *x, struct cursor *c, slice filter)
+static void cursor_start(struct subject_index *x, struct cursor *c, slice filter)
 {
     c->filter = subject_filter_make(filter);
     c->item = NULL;

@@ -25,6 +25,10 @@ struct subject_entry {
     uint64_t last;  /* exact, or an upper bound when last_bound */
     bool first_bound;
     bool last_bound;
+    /* The size of the message `first`, or 0. The store may note it, so that it can remove that message
+     * unread. The index resets it when the message goes; whoever else moves an exact `first` must do the
+     * same. */
+    uint32_t first_size;
 };
 
 /* NULL when out of memory. `seed` keys the hash. */

@@ -182,7 +182,7 @@ static enum store_rc prepare(struct file_store *fs, const struct store_append *a
     if (rc != STORE_OK)
         return rc;
     struct block *b = *out;
-    if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len))
+    if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len, seq))
         return STORE_NO_MEMORY;
     bool ok = fs->subjects == NULL || a->subject.len == 0 ||
               subject_index_add(fs->subjects, a->subject, seq) != NULL;
@@ -243,7 +243,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     work_came(fs->works, a->subject);
     fs_report(fs, 1, (int64_t)size, seq, a->subject);
     if (fs->limits.max_per_subject > 0 && !a->more)
-        rc = fs_enforce_subject(fs, a->subject);
+        rc = fs_enforce_appended(fs, a->subject, seq, (uint32_t)size);
     if (rc == STORE_OK && !a->more)
         rc = fs_enforce(fs);
     if (rc != STORE_OK) { /* the message is stored; what is too many goes another time */

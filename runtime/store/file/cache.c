@@ -235,7 +235,7 @@ bool image_room(struct store_cache *c, struct image *m, size_t n)
     return true;
 }
 
-bool image_add_offset(struct image *m, uint32_t offset)
+bool image_add_offset(struct image *m, uint32_t offset, uint64_t seq)
 {
     if (m->count == m->offset_cap) {
         size_t cap = m->offset_cap == 0 ? 64 : m->offset_cap * 2;
@@ -245,6 +245,8 @@ bool image_add_offset(struct image *m, uint32_t offset)
         m->offsets = grown;
         m->offset_cap = cap;
     }
+    if (m->count == 0)
+        m->first_seq = seq;
     m->offsets[m->count++] = offset;
     return true;
 }
@@ -338,7 +340,7 @@ size_t image_lower_bound(const struct image *m, uint64_t seq)
 {
     if (m->count == 0)
         return 0;
-    uint64_t first = image_seq(m, 0);
+    uint64_t first = m->first_seq;
     if (seq <= first)
         return 0;
     /* Without gaps the place follows from the first sequence; with gaps it lies before that. */

@@ -78,6 +78,7 @@ struct image {
     uint32_t *offsets;
     size_t count;
     size_t offset_cap;
+    uint64_t first_seq; /* of offsets[0]; a look-up need not touch that record */
     struct block *block;
     bool is_window;
     size_t place;   /* of a window: which one, */
@@ -118,7 +119,7 @@ void image_free(struct store_cache *, struct image *);
 /* Room for n more bytes behind len: false when out of memory. Never moves bytes that a write under way uses.
  */
 bool image_room(struct store_cache *, struct image *, size_t n);
-bool image_add_offset(struct image *, uint32_t offset);
+bool image_add_offset(struct image *, uint32_t offset, uint64_t seq);
 /* Charge what it has become, and drop others until the budget holds. */
 void image_grown(struct store_cache *, struct image *);
 /* The same for who reads it: it is wanted. */
@@ -545,6 +546,9 @@ enum removal {
 };
 /* Removes a live message of a block: counts, indexes, block bounds, tombstone, hook. */
 enum store_rc fs_remove_message(struct file_store *, struct block *, uint64_t seq, enum removal);
+/* Removes a live message for its subject's limit without reading it. It is not the first of its block. */
+enum store_rc fs_remove_superseded(struct file_store *, struct block *, uint64_t seq, slice subject,
+                                   uint64_t size);
 /* Drop a block with all that is in it (counts included), its file behind the next commit. */
 enum store_rc fs_drop_block(struct file_store *, struct block *);
 /* The files go behind the next commit that succeeds. When none does (an open that fails, a reload, a close
@@ -585,6 +589,8 @@ enum store_rc fs_sync_deletes(struct store *, slice blocks);
 enum store_rc fs_check_new(struct file_store *, const struct store_append *, uint64_t size);
 enum store_rc fs_enforce(struct file_store *); /* messages and bytes */
 enum store_rc fs_enforce_subject(struct file_store *, slice subject);
+/* The same after an append of `size` bytes, which it notes if the message is then the subject's oldest. */
+enum store_rc fs_enforce_appended(struct file_store *, slice subject, uint64_t seq, uint32_t size);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
 /* After opening: index.db may know of evictions that no floor records. */
 void fs_suspect_front(struct file_store *);

@@ -78,27 +78,44 @@ enum store_rc fs_enforce(struct file_store *fs)
     return enforce_totals(fs, STORE_AT_ONCE);
 }
 
-enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
+static enum store_rc remove_oldest(struct file_store *fs, slice subject, struct subject_entry *e)
+{
+    enum store_rc rc = fs_exact_first(fs, subject, e);
+    if (rc != STORE_OK)
+        return rc;
+    /* The subject's oldest message may be one that cannot be read. A newer one must not go in its place. */
+    uint64_t unreadable = fs_repair_unreadable_below(fs, e->first);
+    if (unreadable != 0)
+        return fs_remove_lost(fs, unreadable);
+    struct block *b = block_of(fs, e->first);
+    if (b == NULL)
+        return STORE_CORRUPT;
+    /* Reading the old value was most of the cost of overwriting a key. The first message of a block needs a
+     * read anyway, for the timestamp of the next. */
+    if (e->first_size > 0 && e->first != b->first && !b->damaged && block_is_live(b, e->first))
+        return fs_remove_superseded(fs, b, e->first, subject, e->first_size);
+    return fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
+}
+
+enum store_rc fs_enforce_appended(struct file_store *fs, slice subject, uint64_t seq, uint32_t size)
 {
     int64_t max = fs->limits.max_per_subject;
     if (fs->subjects == NULL || max <= 0)
         return STORE_OK;
     struct subject_entry *e;
     while ((e = subject_index_find(fs->subjects, subject)) != NULL && over(max, e->msgs)) {
-        enum store_rc rc = fs_exact_first(fs, subject, e);
-        if (rc != STORE_OK)
-            return rc;
-        /* The subject's oldest message may be one that cannot be read. A newer one must not go in its place.
-         */
-        uint64_t unreadable = fs_repair_unreadable_below(fs, e->first);
-        struct block *b = block_of(fs, e->first);
-        rc = unreadable != 0 ? fs_remove_lost(fs, unreadable)
-             : b == NULL     ? STORE_CORRUPT
-                             : fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
+        enum store_rc rc = remove_oldest(fs, subject, e);
         if (rc != STORE_OK)
             return rc;
     }
+    if (e != NULL && e->first == seq && !e->first_bound)
+        e->first_size = size;
     return STORE_OK;
+}
+
+enum store_rc fs_enforce_subject(struct file_store *fs, slice subject)
+{
+    return fs_enforce_appended(fs, subject, 0, 0);
 }
 
 /* The limits hold all the same: maintenance removes the excess. */

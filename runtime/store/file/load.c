@@ -193,7 +193,7 @@ static enum store_rc index_records(struct block *b, struct image *m)
         }
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
-        if (!image_add_offset(m, (uint32_t)at))
+        if (!image_add_offset(m, (uint32_t)at, r.seq))
             return STORE_NO_MEMORY;
         last = r.seq;
         live += block_is_live(b, r.seq);

@@ -34,6 +34,7 @@ static enum store_rc nothing(uint64_t *skip, uint64_t value)
 static void keep_first(struct file_store *fs, slice subject, uint64_t seq)
 {
     struct subject_entry *e = subject_index_find(fs->subjects, subject);
+    e->first_size = e->first == seq ? e->first_size : 0;
     e->first = seq;
     e->first_bound = false;
 }

@@ -1,6 +1,7 @@
 /* One message goes. */
 #include "store/file/fs.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
@@ -304,6 +305,15 @@ enum store_rc fs_remove_message(struct file_store *fs, struct block *b, uint64_t
     if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
         rc = block_erase(b, seq);
     return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
+}
+
+/* The tombstone has no timestamp. Only that of the stream's last sequence is ever needed. */
+enum store_rc fs_remove_superseded(struct file_store *fs, struct block *b, uint64_t seq, slice subject,
+                                   uint64_t size)
+{
+    assert(seq != b->first);
+    enum store_rc rc = record_removal(fs, b, seq, RECORD_TIME_NONE, REMOVAL_SUBJECT);
+    return rc == STORE_OK ? forget_message(fs, b, seq, subject, size, b->first_ts) : rc;
 }
 
 enum store_rc fs_drop_block(struct file_store *fs, struct block *b)

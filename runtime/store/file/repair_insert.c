@@ -184,6 +184,7 @@ static bool note_subject(struct subject_index *x, const struct store_msg *m, boo
     const struct subject_entry before = *e;
     if (!counted && (e = subject_index_add(x, m->subject, m->seq)) == NULL)
         return false;
+    e->first_size = 0;
     e->first = m->seq < before.first ? m->seq : before.first;
     e->first_bound = before.first_bound && m->seq > before.first;
     e->last = m->seq > before.last ? m->seq : before.last;

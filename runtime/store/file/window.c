@@ -36,7 +36,7 @@ static enum store_rc index_window(struct block *b, struct image *m, const struct
             return STORE_CORRUPT;
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
-        if (!image_add_offset(m, (uint32_t)at))
+        if (!image_add_offset(m, (uint32_t)at, r.seq))
             return STORE_NO_MEMORY;
         last = r.seq;
         live += block_is_live(b, r.seq);
@@ -142,7 +142,7 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
 static bool own_image_covers(const struct block *b, uint64_t seq)
 {
     const struct image *m = b->image;
-    return m != NULL && (m->base == 0 || (m->count > 0 && image_seq(m, 0) <= seq));
+    return m != NULL && (m->base == 0 || (m->count > 0 && m->first_seq <= seq));
 }
 
 /* The window that answers for the sequence, if it is in memory. */
