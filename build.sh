@@ -19,7 +19,7 @@ Each command installs the packages that it needs (with apt-get, as root or by su
                           its tools, and "product" adds the libraries
   deps [PART...]          install the missing packages of these parts of cmake/packages.txt (default: all)
   gen                     generate gen/*.c from grammar/
-  bench [jetstream | cluster | mqtt | fabric | identity] [NAME]
+  bench [jetstream | cluster | mqtt | fabric | identity | growth] [NAME]
                           measure a load beside the Go server, or run a named micro-benchmark; --baseline MIDGE as
                           the first argument measures an earlier build, too
   bench chart             redraw docs/performance.svg

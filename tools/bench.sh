@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# bench.sh [--baseline MIDGE] [jetstream | cluster | mqtt | fabric | identity] [NAME...]: midge and the Go server under the same
+# bench.sh [--baseline MIDGE] [jetstream | cluster | mqtt | fabric | identity | growth] [NAME...]: midge and the Go server under the same
 # loads, in turn, several rounds; or a micro-benchmark.
 #
-# NAME is a load of nats-load, or after one of these words of js-load, cluster-load, mqtt-load, fabric-load or
-# identity-load (all without a name), or bench_NAME of build/release/bench. With a baseline, an earlier midge plays, too: git worktree and build.sh
+# NAME is a load of nats-load, or after one of these words of js-load, cluster-load, mqtt-load, fabric-load,
+# identity-load or growth.py (all without a name), or bench_NAME of build/release/bench. With a baseline, an earlier midge plays, too: git worktree and build.sh
 # make one. Under the loads of MQTT that is mosquitto, where it is installed.
 # Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS (midge's default), MIDGE and NATS_SERVER (the two programs);
 # MESSAGES (200000) and STREAMS (1000) that JetStream reads and starts with.
@@ -47,6 +47,10 @@ elif [ "${1:-}" = fabric ]; then
 elif [ "${1:-}" = identity ]; then
     load=build/release/bench/identity-load
     shift
+elif [ "${1:-}" = growth ]; then
+    load=tests/bench/growth.py
+    flags=(--loops "${LOOPS:-0}")
+    shift
 else
     flags+=(--certs build/certs)
 fi
@@ -58,7 +62,8 @@ if [ $# -ge 1 ] && [ -f "tests/bench/bench_$1.c" ]; then
     shift
     exec "$program" "$@"
 fi
-targets=("$(basename "$load")")
+targets=(gen)
+[[ $load == *.py ]] || targets+=("$(basename "$load")")
 [ -n "${MIDGE:-}" ] || targets+=(midge)
 ninja -C build/release "${targets[@]}" >&2
 [ -x "$go" ] || { [ -x tests/prepare.sh ] && tests/prepare.sh; } || true
@@ -140,6 +145,7 @@ awk -F'\t' -v rounds="$rounds" -v seconds="$seconds" -v baseline="$baseline" -v 
         return metric ~ /^all_used_|_mib$/ || (metric == "start_s" && load !~ /-configured$/) ? "<= 0.5x" : ""
     }
     function target(load, metric) {
+        if (load ~ /^growth-/) return metric == "growth" ? "<= 1.5=" : "<= 1x"
         if (load ~ /^(nkey|accounts)-/) return identity_target(load, metric)
         if (load ~ /^r3-/) return cluster_target(load, metric)
         if (load ~ /^route-/) return fabric_target(load, metric)

@@ -83,6 +83,14 @@ foreach(function seqmap_get seqmap_after seqmap_copy store_filter_matches)
     target_link_options(test_consumer_growth PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# The instructions of the whole server at two sizes, counted by valgrind, which cannot run beside a sanitizer.
+midge_warnings_for(test_growth.c)
+if(NOT MIDGE_SANITIZE)
+    midge_test(test_growth test_growth.c)
+    set_tests_properties(test_growth PROPERTIES SKIP_RETURN_CODE 77)
+    add_test(NAME growth_read_cache COMMAND test_growth test_reading_again_hits_the_cache)
+endif()
+
 # A stream with three replicas.
 midge_warnings_for(main_group_sim.c test_group_sim.c test_group_sim_bugs.c)
 add_executable(group-sim main_group_sim.c)
