@@ -298,7 +298,7 @@ bool subject_index_match(struct subject_index *x, const slice *filters, size_t c
 
 /* ---- walking in steps ---- */
 
-#define SEEK_COST 4 /* of jumping over subjects, in looks at one */
+#define LEAF_COST 4 /* of counting a whole leaf, in looks at a subject */
 
 /* Returns how many of the next matches are not reported. */
 static uint64_t unreported(const struct subject_walk *w)
@@ -335,7 +335,7 @@ bool subject_index_walk(struct subject_index *x, slice filter, struct subject_wa
         if (*budget == 0)
             return pause_at(w, it);
         uint64_t skipped = subject_tree_skip_leaf(&pos, &f, unreported(w));
-        size_t cost = SEEK_COST;
+        size_t cost = skipped > 0 ? LEAF_COST : 1;
         if (skipped > 0) {
             w->seen += skipped;
         } else if (!subject_filter_test(&f, subject_of(it), it->dots, &key)) {
@@ -343,7 +343,6 @@ bool subject_index_walk(struct subject_index *x, slice filter, struct subject_wa
         } else if (unreported(w) > 0 || fn(ctx, subject_of(it), &it->entry)) {
             w->seen++;
             pos = subject_tree_next(pos);
-            cost = 1;
         } else {
             return pause_at(w, it);
         }
