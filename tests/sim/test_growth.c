@@ -279,7 +279,7 @@ static uint64_t a_start_with_n_accounts(unsigned loops, unsigned n)
     return count();
 }
 
-static void join_leaf(unsigned i)
+static struct sim_client *join_leaf(unsigned i)
 {
     struct sim_client *leaf = sim_peer_new(server, 7422);
     sim_client_expect(leaf, "\r\n");
@@ -289,14 +289,32 @@ static void join_leaf(unsigned i)
         "\"protocol\":1}\r\nLS+ fleet.a\r\nLS+ fleet.b\r\nLS+ fleet.c\r\nLS+ device.%u\r\n",
         i, i, i, i);
     sim_client_sync(leaf);
+    return leaf;
+}
+
+static struct sim_client *start_fleet(unsigned loops, unsigned n)
+{
+    start(loops, HOST
+          "leafnodes { listen: \"10.0.0.1:7422\", compression: off, isolate_leafnode_interest: true }\n");
+    for (unsigned i = 1; i < n; i++)
+        join_leaf(i);
+    return join_leaf(0);
 }
 
 static uint64_t interest_of_an_isolated_leaf_among_n(unsigned loops, unsigned n)
 {
-    start(loops, HOST
-          "leafnodes { listen: \"10.0.0.1:7422\", compression: off, isolate_leafnode_interest: true }\n");
-    for (unsigned i = 0; i < n; i++)
-        join_leaf(i);
+    struct sim_client *leaf = start_fleet(loops, n);
+    count();
+    for (unsigned i = 0; i < JOB; i++)
+        sim_client_send(leaf, "LS+ jobs.%u\r\nLS- jobs.%u\r\n", i, i);
+    sim_client_sync(leaf);
+    return count();
+}
+
+/* The hub looks once at each subject of the account, and each leaf has one of its own. */
+static uint64_t a_leaf_joins_n_others(unsigned loops, unsigned n)
+{
+    start_fleet(loops, n);
     count();
     join_leaf(n);
     return count();
@@ -332,6 +350,7 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(expiry_of_n_messages_by_ttl, 300, 10)       \
     X(a_stream_with_n_crossing_subjects, 200, 10) \
     X(a_start_with_n_accounts, 30, 10)            \
+    X(a_leaf_joins_n_others, 10, 10)              \
     X(interest_of_an_isolated_leaf_among_n, 10, 1)
 
 #define AS_FUNCTION(shape, n, job_grows)          \
