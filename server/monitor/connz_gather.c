@@ -4,6 +4,8 @@
 #include "net/walk.h"
 #include "server/monitor/pieces.h"
 
+#include "base/heap.h"
+
 #include <stdlib.h>
 
 /* What a step does at most. */
@@ -17,6 +19,8 @@ struct pick {
     struct net_conn *conn;
 };
 
+HEAP_STRUCT(picks, struct pick);
+
 /* One loop's share. */
 struct part {
     struct work work; /* first */
@@ -26,8 +30,7 @@ struct part {
     bool walking;
     uint64_t total;
     size_t want;        /* as many as could be shown */
-    struct pick *picks; /* a heap, the worst on top */
-    size_t count, cap;
+    struct picks picks; /* the worst on top */
     size_t copied;
     struct client_view **views; /* `copied` of them at most */
     size_t view_count;
@@ -50,58 +53,17 @@ static bool worse(const struct pick *a, const struct pick *b)
     return a->rank != b->rank ? a->rank > b->rank : a->cid > b->cid;
 }
 
-static void swap(struct pick *a, struct pick *b)
-{
-    struct pick t = *a;
-    *a = *b;
-    *b = t;
-}
-
-static void sift_up(struct part *p, size_t i)
-{
-    for (; i > 0 && worse(&p->picks[i], &p->picks[(i - 1) / 2]); i = (i - 1) / 2)
-        swap(&p->picks[i], &p->picks[(i - 1) / 2]);
-}
-
-static void sift_down(struct part *p, size_t i)
-{
-    for (;;) {
-        size_t child = 2 * i + 1;
-        if (child >= p->count)
-            return;
-        if (child + 1 < p->count && worse(&p->picks[child + 1], &p->picks[child]))
-            child++;
-        if (!worse(&p->picks[child], &p->picks[i]))
-            return;
-        swap(&p->picks[child], &p->picks[i]);
-        i = child;
-    }
-}
-
-static bool has_room(struct part *p)
-{
-    if (p->count < p->cap)
-        return true;
-    size_t cap = p->cap == 0 ? 64 : 2 * p->cap;
-    struct pick *grown = realloc(p->picks, cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    p->picks = grown;
-    p->cap = cap;
-    return true;
-}
+HEAP_FUNCTIONS(picks, worse, HEAP_UNPLACED)
 
 static void consider(struct part *p, const struct pick *one)
 {
-    if (p->count < p->want && has_room(p)) {
+    if (p->picks.count < p->want && picks_push(&p->picks, *one)) {
         net_conn_hold(one->conn);
-        p->picks[p->count++] = *one;
-        sift_up(p, p->count - 1);
-    } else if (p->count > 0 && worse(&p->picks[0], one)) {
+    } else if (p->picks.count > 0 && worse(&p->picks.items[0], one)) {
         net_conn_hold(one->conn);
-        net_conn_unhold(p->picks[0].conn);
-        p->picks[0] = *one;
-        sift_down(p, 0);
+        net_conn_unhold(p->picks.items[0].conn);
+        p->picks.items[0] = *one;
+        picks_fix(&p->picks, 0);
     }
 }
 
@@ -147,7 +109,7 @@ static void look(struct part *p, struct net_loop *l)
 /* The next block of the subscriptions of the client that was copied last. */
 static void copy_subs(struct part *p)
 {
-    struct net_conn *conn = p->picks[p->copied - 1].conn;
+    struct net_conn *conn = p->picks.items[p->copied - 1].conn;
     struct client *c = client_of_conn(conn);
     p->in_subs = c != NULL && client_view_add_subs(p->views[p->view_count - 1], c, &p->sub_at);
     if (!p->in_subs)
@@ -157,7 +119,7 @@ static void copy_subs(struct part *p)
 static void copy_next(struct part *p)
 {
     const struct connz_options *o = &p->g->z->options;
-    struct net_conn *conn = p->picks[p->copied++].conn;
+    struct net_conn *conn = p->picks.items[p->copied++].conn;
     struct client *c = client_of_conn(conn); /* it may have closed meanwhile */
     struct client_view *v = c == NULL ? NULL : client_view_new(c);
     if (v == NULL) {
@@ -183,7 +145,7 @@ static void copy(struct part *p)
         copy_subs(p); /* a large set: a block is a step */
         return;
     }
-    for (int i = 0; i < COPIES && p->copied < p->count && !p->in_subs; i++)
+    for (int i = 0; i < COPIES && p->copied < p->picks.count && !p->in_subs; i++)
         copy_next(p);
 }
 
@@ -206,7 +168,7 @@ static void collect(struct gathering *g)
                 client_view_drop(p->views[k]);
         }
         free(p->views);
-        free(p->picks);
+        picks_free(&p->picks);
     }
 }
 
@@ -219,11 +181,11 @@ static bool on_step(struct work *w, struct net_loop *l)
         return true;
     }
     if (p->views == NULL)
-        p->views = malloc((p->count + 1) * sizeof(struct client_view *));
+        p->views = malloc((p->picks.count + 1) * sizeof(struct client_view *));
     if (p->views == NULL) { /* nothing can be shown */
-        while (p->copied < p->count)
-            net_conn_unhold(p->picks[p->copied++].conn);
-    } else if (p->copied < p->count || p->in_subs) {
+        while (p->copied < p->picks.count)
+            net_conn_unhold(p->picks.items[p->copied++].conn);
+    } else if (p->copied < p->picks.count || p->in_subs) {
         copy(p);
         return true;
     }

@@ -53,6 +53,7 @@ struct hosted_stream {
     size_t sub_count;
     struct sub *direct[2];
     struct net_task turn;
+    struct long_task upkeep; /* shard.c: queued while the store has a backlog */
     bool turn_queued;
     struct net_timer timer;
     struct names consumers; /* of struct hosted_consumer */

@@ -548,6 +548,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
 
 void hosted_stream_release(struct hosted_stream *h)
 {
+    long_work_remove(&h->shard->upkeep, &h->upkeep);
     list_remove(h);
     letterbox_close(&h->box, box_gone);
 }

@@ -129,23 +129,32 @@ static struct store_status status_of(const struct hosted_stream *h)
     return st;
 }
 
+/* A step compacts or compresses one block, whatever the budget. */
+static enum long_step upkeep_step(struct long_task *task, size_t budget, int64_t now)
+{
+    struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, upkeep);
+    (void)budget;
+    if (!status_of(h).backlog)
+        return LONG_DONE;
+    hosted_stream_maintain(h, now);
+    return LONG_MORE;
+}
+
 /* Does one step for one of the stores that have a backlog, and continues in the next turn. */
 static void on_round(void *ctx)
 {
     struct js_shard *s = ctx;
-    size_t count = 0;
-    for (const struct hosted_stream *h = s->streams; h != NULL; h = h->next)
-        count += status_of(h).backlog;
-    if (count == 0)
-        return;
-    size_t skip = s->rounds++ % count;
+    if (long_work_run(&s->upkeep, 1, js_shard_now(s)))
+        net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
+}
+
+static void queue_backlogs(struct js_shard *s)
+{
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
-        if (status_of(h).backlog && skip-- == 0) {
-            hosted_stream_maintain(h, js_shard_now(s));
-            break;
-        }
+        h->upkeep.step = upkeep_step;
+        if (status_of(h).backlog)
+            long_work_add(&s->upkeep, &h->upkeep);
     }
-    net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
 /* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. */
@@ -174,6 +183,7 @@ static void on_tick(void *ctx)
     s->next_maintained = h;
     retry_failed(s, now);
     net_disarm(s->loop, &s->round);
+    queue_backlogs(s);
     on_round(s);
     store_cache_rest(s->host.cache);
     js_shard_arm(s, &s->tick, now + SECOND, on_tick, s);

@@ -4,6 +4,8 @@
 #ifndef JETSTREAM_SHARD_H
 #define JETSTREAM_SHARD_H
 
+#include "base/container_of.h"
+#include "base/long_work.h"
 #include "base/names.h"
 #include "jetstream/node/node.h"
 #include "store/dir_lock.h"
@@ -27,7 +29,7 @@ struct js_shard {
     struct hosted_stream *streams; /* all of this loop */
     struct hosted_stream *next_maintained;
     struct js_view_walk *walks; /* over the streams, under way: view.h */
-    size_t rounds;              /* counts them, so that the stores with a backlog take turns */
+    struct long_work upkeep;    /* of the stores that have a backlog */
     bool stopped;               /* nothing is opened any more */
     atomic_bool over;           /* the same for the jobs that open stores */
     unsigned leaving;           /* raft groups whose files are about to go */
