@@ -29,9 +29,10 @@ endif()
 # its connections and measurements.
 file(GLOB load_sources CONFIGURE_DEPENDS nats_load*.c)
 file(GLOB js_load_sources CONFIGURE_DEPENDS js_load*.c)
-midge_warnings_for(${load_sources} ${js_load_sources} mqtt_load.c fabric_load.c identity_load.c cluster_load.c load_line.c)
-add_executable(nats-load ${load_sources} ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
-add_executable(js-load ${js_load_sources} nats_load_net.c nats_load_measure.c
+midge_warnings_for(${load_sources} ${js_load_sources} mqtt_load.c fabric_load.c identity_load.c cluster_load.c load_line.c
+    paced.c limit_load.c bare_server.c)
+add_executable(nats-load ${load_sources} paced.c ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
+add_executable(js-load ${js_load_sources} paced.c nats_load_net.c nats_load_measure.c
     ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
 add_executable(mqtt-load mqtt_load.c load_line.c nats_load_net.c nats_load_measure.c
     ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
@@ -42,7 +43,9 @@ add_executable(identity-load identity_load.c load_line.c nats_load_net.c nats_lo
 target_link_libraries(identity-load PRIVATE midge-identity)
 add_executable(cluster-load cluster_load.c js_load_wire.c load_line.c nats_load_net.c nats_load_measure.c
     ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
-foreach(load nats-load js-load mqtt-load fabric-load identity-load cluster-load)
+add_executable(limit-load limit_load.c bare_server.c paced.c load_line.c nats_load_net.c nats_load_measure.c
+    ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
+foreach(load limit-load nats-load js-load mqtt-load fabric-load identity-load cluster-load)
     target_include_directories(${load} PRIVATE ${CMAKE_SOURCE_DIR}/runtime/include)
     target_link_libraries(${load} PRIVATE PkgConfig::OPENSSL)
     set_target_properties(${load} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)

@@ -1,5 +1,6 @@
 /* js_load_loads.c: the loads for JetStream. Each says what it measures and reports it. */
 #include "js_load.h"
+#include "paced.h"
 
 #include <sys/resource.h>
 
@@ -119,13 +120,44 @@ static void play_publish(struct js_run *run, unsigned size, unsigned streams)
     reader_free(r);
 }
 
-static void play_one(struct js_run *run, unsigned size, unsigned unused)
+/* `window` messages are in flight to one stream. */
+static void play_window(struct js_run *run, unsigned size, unsigned window)
 {
     struct reader *r = open_streams(run, size, 1);
     struct clocked clock = start_clock(run);
-    (void)unused;
-    uint64_t sent = publish(run, r, 0, run->run.seconds, 1);
+    uint64_t sent = publish(run, r, 0, run->run.seconds, window);
     stop_clock(run, clock, sent);
+    reader_free(r);
+}
+
+static void publish_in_bulk(struct run *base)
+{
+    struct js_run *run = (struct js_run *)base; /* its first member */
+    struct reader *r = reader_new(&base->net, "_ACK");
+    make_stream(run, r, "BULK", "bulk", "");
+    fill(r->link, "PUB bulk", 1, 128);
+    publish(run, r, 0, base->seconds, 512);
+}
+
+/* Messages are published at a fixed rate, alone or beside a bulk load on another stream. */
+static void play_latency(struct js_run *run, unsigned beside_bulk, unsigned unused)
+{
+    struct reader *r = reader_new(&run->run.net, "_PACED");
+    struct bytes frame = {0};
+    char text[192];
+    (void)unused;
+    make_stream(run, r, "S", "s", "");
+    link_tell(&run->run.net, r->link, "UNSUB 1\r\n",
+              strlen("UNSUB 1\r\n")); /* the API's replies to the bulk load */
+    pid_t bulk = beside_bulk ? bulk_start(&run->run, publish_in_bulk) : 0;
+    snprintf(text, sizeof text, "PUB s _PACED 128\r\n%0128d\r\n", 0);
+    bytes_add_str(&frame, text);
+    r->link->block = frame.ptr;
+    r->link->block_len = r->link->out_frame = frame.len;
+    r->on_frame = reader_check_ack;
+    paced_run(&run->run, r->link, PACED_PUBLISHES_PER_S, &r->count);
+    if (beside_bulk)
+        bulk_stop(bulk);
     reader_free(r);
 }
 
@@ -370,8 +402,11 @@ const struct js_load js_loads[] = {
     {"publish-128", "128 bytes, many in flight", play_publish, 128, 1, ALL},
     {"publish-16k", "16 KiB, many in flight", play_publish, MAX_SIDE, 1, ALL},
     {"publish-1000", "128 bytes, many in flight, into 1,000 streams", play_publish, 128, 1000, FILES},
-    {"one-128", "128 bytes, one in flight", play_one, 128, 0, ALL},
-    {"one-16k", "16 KiB, one in flight", play_one, MAX_SIDE, 0, ALL},
+    {"one-128", "128 bytes, one in flight", play_window, 128, 1, ALL},
+    {"one-16k", "16 KiB, one in flight", play_window, MAX_SIDE, 1, ALL},
+    {"publish-512", "128 bytes, 512 in flight", play_window, 128, 512, ALL},
+    {"latency-publish", "128 bytes at a fixed rate", play_latency, false, 0, FILES},
+    {"latency-publish-bulk", "the same beside 512 in flight to another stream", play_latency, true, 0, FILES},
     {"pull-1", "pull one at a time, each acknowledged", play_pull, 1, 1, LAZY},
     {"pull-100", "... 100", play_pull, 100, 1, LAZY},
     {"pull-1000", "... 1,000", play_pull, 1000, 1, LAZY},

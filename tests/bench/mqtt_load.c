@@ -58,19 +58,6 @@ static void expect(int fd, size_t n)
         fail("no answer");
 }
 
-static struct link *watch(struct net *net, int fd)
-{
-    struct link *link = calloc(1, sizeof *link);
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = link};
-    if (link == NULL)
-        fail("out of memory");
-    link->fd = fd;
-    fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK);
-    if (epoll_ctl(net->epoll, EPOLL_CTL_ADD, fd, &event) != 0)
-        fail("epoll: %s", strerror(errno));
-    return link;
-}
-
 static struct link *open_client(struct net *net, unsigned number, bool subscribes)
 {
     uint8_t packet[64] = {0x82, 0, 0, 1};
@@ -84,7 +71,7 @@ static struct link *open_client(struct net *net, unsigned number, bool subscribe
             fail("send: %s", strerror(errno));
         expect(fd, 5);
     }
-    return watch(net, fd);
+    return link_watch(net, fd);
 }
 
 /* PUBLISH packets with ids from 1 on, if QoS 1. */
@@ -226,7 +213,7 @@ static void play_storm(struct run *run, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         int fd = link_socket(&run->net);
         send_connect(fd, i);
-        links[i] = watch(&run->net, fd);
+        links[i] = link_watch(&run->net, fd);
         links[i]->in_frame = 4; /* CONNACK */
     }
     while (least_received(links, count) == 0) {
@@ -310,7 +297,7 @@ static void play_retained(struct run *run, unsigned count)
     clock = start_clock(run);
     send_subscribe(fd, "site/#", 0);
     expect(fd, 5);
-    struct link *link = watch(&run->net, fd);
+    struct link *link = link_watch(&run->net, fd);
     link->in_frame = frame;
     while (link_received(link) < count) {
         net_turn(&run->net, 10);

@@ -40,6 +40,7 @@ struct net {
     int epoll;
     uint16_t port;
     const char *ca;   /* NULL: plain connections */
+    SSL_CTX *tls;     /* made for the first connection with TLS */
     const char *user; /* of connections from now on, and their password; NULL: none */
     uint8_t *scratch;
 };
@@ -53,6 +54,12 @@ struct link *link_open(struct net *net);
 
 /* TCP alone, nothing is read; the descriptor is not in the loop. */
 int link_socket(struct net *net);
+
+/* Makes a link of a connected socket, without a handshake. */
+struct link *link_watch(struct net *net, int fd);
+
+/* Raises the limit on open files, which servers that are started later inherit. */
+void allow_descriptors(unsigned n);
 
 void link_close(struct link *link);
 

@@ -1,5 +1,5 @@
 /* nats_load_loads.c: the loads. Each says what it measures and reports it. */
-#include "nats_load.h"
+#include "paced.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #define PAYLOAD   "0123456789abcdef"
 #define BLOCK     ((size_t)128 * 1024)
 #define WINDOW    ((uint64_t)64 * 1024) /* messages that may be under way to one receiver */
-#define MAX_LINKS 64u
+#define MAX_LINKS 1000u
 #define PATIENCE  60.0 /* seconds for the last message to arrive */
 
 /* ---- shared parts ---- */
@@ -171,6 +171,7 @@ static void play_publish(struct run *run, unsigned publishers, unsigned unused)
 struct delivery {
     struct link *publishers[MAX_LINKS], *subscribers[MAX_LINKS];
     unsigned publisher_count, subscriber_count;
+    uint64_t window; /* messages in flight to one receiver; 0: WINDOW */
     /* What publisher i has under way: sent, less what arrived where it must (`arrived` says how to count). */
     uint64_t (*arrived)(const struct delivery *d, unsigned publisher);
 };
@@ -216,7 +217,7 @@ static void pump_all(struct delivery *d)
 {
     for (unsigned i = 0; i < d->publisher_count; i++) {
         struct link *link = d->publishers[i];
-        uint64_t allowed = (d->arrived(d, i) + WINDOW) * link->out_frame;
+        uint64_t allowed = (d->arrived(d, i) + (d->window != 0 ? d->window : WINDOW)) * link->out_frame;
         if (allowed > link->allowed)
             link->allowed = allowed;
         link_pump(link);
@@ -254,15 +255,33 @@ static void deliver(struct run *run, struct delivery *d, unsigned copies)
         free_link(d->subscribers[i]);
 }
 
-/* fan-out: one publisher, n subscribers of its subject */
-static void play_fanout(struct run *run, unsigned subscribers, unsigned unused)
+/* fan-out: one publisher, n subscribers of its subject; `window` as in struct delivery */
+static void play_fanout(struct run *run, unsigned subscribers, unsigned window)
 {
-    struct delivery d = {.publisher_count = 1, .subscriber_count = subscribers, .arrived = slowest};
-    (void)unused;
+    struct delivery d = {
+        .publisher_count = 1, .subscriber_count = subscribers, .window = window, .arrived = slowest};
+    allow_descriptors(subscribers);
     for (unsigned i = 0; i < subscribers; i++)
         d.subscribers[i] =
             open_subscriber(run, "SUB foo 1\r\n", length_of("MSG foo 1 16\r\n" PAYLOAD "\r\n", 0));
     d.publishers[0] = open_publisher(run, "PUB foo 16\r\n" PAYLOAD "\r\n", 1);
+    deliver(run, &d, subscribers);
+}
+
+/* The same with messages of `size` bytes. */
+static void play_large_fanout(struct run *run, unsigned subscribers, unsigned size)
+{
+    struct delivery d = {
+        .publisher_count = 1, .subscriber_count = subscribers, .window = 64, .arrived = slowest};
+    char *frame;
+    int len = asprintf(&frame, "PUB foo %u\r\n%0*d\r\n", size, (int)size, 0);
+    if (len < 0)
+        fail("out of memory");
+    for (unsigned i = 0; i < subscribers; i++)
+        d.subscribers[i] = open_subscriber(run, "SUB foo 1\r\n", (size_t)len + strlen(" 1"));
+    d.publishers[0] = link_open(&run->net);
+    d.publishers[0]->block = (const uint8_t *)frame;
+    d.publishers[0]->block_len = d.publishers[0]->out_frame = (size_t)len;
     deliver(run, &d, subscribers);
 }
 
@@ -433,16 +452,45 @@ static void play_requests(struct run *run, unsigned requesters, unsigned importe
     free(latencies.samples);
 }
 
-/* ---- what a connection and a subscription cost ---- */
-
-static void allow_descriptors(unsigned n)
+static void flood(struct run *run)
 {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < n + 100) {
-        limit.rlim_cur = limit.rlim_max < n + 100 ? limit.rlim_max : n + 100;
-        setrlimit(RLIMIT_NOFILE, &limit);
-    }
+    play_fanout(run, 1, 0);
 }
+
+/* latency: requests at a fixed rate, alone or beside a flood between two other connections */
+static void play_latency(struct run *run, unsigned beside_flood, unsigned unused)
+{
+    struct bytes pending = {0};
+    pid_t bulk = beside_flood ? bulk_start(run, flood) : 0;
+    struct link *responder = open_subscriber(run, "SUB help 1\r\n", 1);
+    struct link *requester =
+        open_subscriber(run, "SUB in 1\r\n", length_of("MSG in 1 16\r\n" PAYLOAD "\r\n", 0));
+    (void)unused;
+    responder->on_read = on_request;
+    responder->user = &pending;
+    fill_block(requester, "PUB help in 16\r\n" PAYLOAD "\r\n", 1);
+    paced_run(run, requester, PACED_REQUESTS_PER_S, NULL);
+    if (beside_flood)
+        bulk_stop(bulk);
+    free_link(requester);
+    free_link(responder);
+    bytes_free(&pending);
+}
+
+/* handshakes: one TLS connection after another. The generator's own half takes longer than the server's, so
+ * the rate is for each second of the server's processor time. */
+static void play_handshakes(struct run *run, unsigned unused, unsigned unused_too)
+{
+    struct clocked clock = start_clock(run);
+    uint64_t done = 0;
+    (void)unused;
+    (void)unused_too;
+    for (; now_seconds() - clock.started < run->seconds; done++)
+        link_close(link_open(&run->net));
+    report(run->name, "rate", (double)done / (cpu_seconds(&run->subject) - clock.cpu));
+}
+
+/* ---- what a connection and a subscription cost ---- */
 
 /* RSS settles a moment after the last connection (buffers are given back, a collector runs). */
 static uint64_t settled_rss(struct run *run)
@@ -626,15 +674,21 @@ const struct load loads[] = {
     {"publish-16x4", "publish only, 4 connections, 16 B", false, play_publish, 4, 0, NULL},
     {"fanout-1", "1 publisher, 1 subscriber", false, play_fanout, 1, 0, NULL},
     {"fanout-8", "1 publisher, 8 subscribers", false, play_fanout, 8, 0, NULL},
+    {"fanout-1000", "1 publisher, 1,000 subscribers", false, play_fanout, 1000, 1024, NULL},
+    {"fanout-64k-4", "1 publisher, 4 subscribers, 64 KiB", false, play_large_fanout, 4, 65536, NULL},
     {"pairs-4", "4 publishers with a subscriber each", false, play_pairs, 4, 0, NULL},
     {"queue-2x8", "2 publishers into a group of 8", false, play_queue, 2, 8, NULL},
     {"wildcards", "10,000 subjects, 2 matching wildcards", false, play_wildcards, 10000, 0, NULL},
     {"request-1", "1 request under way", false, play_requests, 1, 0, NULL},
     {"import-1", "1 request under way, to another account", false, play_requests, 1, 1, TWO_ACCOUNTS},
     {"request-16", "16 requests under way", false, play_requests, 16, 0, NULL},
+    {"latency-request", "requests at a fixed rate", false, play_latency, false, 0, NULL},
+    {"latency-request-bulk", "the same beside a flood", false, play_latency, true, 0, NULL},
     {"churn", "8 connections SUB and UNSUB under a flood", false, play_churn, 8, 0, NULL},
     {"storm", "connect, hello, go: 32 at a time", false, play_storm, 32, 0, NULL},
     {"tls-publish-16", "publish only over TLS, 16 B", true, play_publish, 1, 0, NULL},
+    {"tls-fanout-1", "1 publisher, 1 subscriber, over TLS", true, play_fanout, 1, 0, NULL},
+    {"tls-handshakes", "full TLS handshakes, one at a time", true, play_handshakes, 0, 0, NULL},
     {"idle-2000", "2,000 idle connections", false, play_idle_many, 2000, 0, NULL},
     {"subscriptions-1m", "1,000,000 unique subscriptions", false, play_subscriptions, 1000000, 10, NULL},
 };

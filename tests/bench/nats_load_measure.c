@@ -52,16 +52,21 @@ void subject_start(struct subject *s, const char *program, unsigned loops, const
     subject_start_with(s, program, loops, text);
 }
 
-static bool is_mosquitto(const struct subject *s)
+/* Debian's redis-server is a link to a program that acts on the name by which it is called. */
+static char *absolute(const char *program)
 {
-    const char *name = strrchr(s->path, '/');
-    return strcmp(name == NULL ? s->path : name + 1, "mosquitto") == 0;
+    return program[0] == '/' && access(program, X_OK) == 0 ? strdup(program) : realpath(program, NULL);
+}
+
+static bool is_program(const struct subject *s, const char *prefix)
+{
+    return strncmp(strrchr(s->path, '/') + 1, prefix, strlen(prefix)) == 0;
 }
 
 void subject_start_with(struct subject *s, const char *program, unsigned loops, const char *more)
 {
     char config[96], text[2048];
-    *s = (struct subject){.port_holder = -1, .loops = loops, .path = realpath(program, NULL)};
+    *s = (struct subject){.port_holder = -1, .loops = loops, .path = absolute(program)};
     snprintf(s->folder, sizeof s->folder, "/tmp/nats-load-XXXXXX");
     if (mkdtemp(s->folder) == NULL)
         fail("no temporary folder");
@@ -71,8 +76,10 @@ void subject_start_with(struct subject *s, const char *program, unsigned loops, 
         fail("there is no %s", program);
     s->port = port_reserve(&s->port_holder);
     /* No pings in the middle of a measurement (but for the one that follows a CONNECT). */
-    if (is_mosquitto(s))
+    if (is_program(s, "mosquitto"))
         snprintf(text, sizeof text, "%slistener %u 127.0.0.1\n", more, s->port);
+    else if (is_program(s, "redis-"))
+        snprintf(text, sizeof text, "%sbind 127.0.0.1\nport %u\n", more, s->port);
     else
         snprintf(text, sizeof text, "ping_interval: \"1h\"\nmax_control_line: 4096\n%s", more);
     if (s->port == 0 || !file_write(config, slice_str(text)))
@@ -88,8 +95,13 @@ void subject_again(struct subject *s)
     char *argv[] = {
         s->path, (char[]){"-a"}, (char[]){"127.0.0.1"}, (char[]){"-p"}, port, (char[]){"-c"}, config, NULL};
     char *of_mosquitto[] = {s->path, (char[]){"-c"}, config, NULL};
+    char *of_redis[] = {s->path, config, NULL};
     struct process_options options = {.out = s->log, .err = s->log, .dir = s->folder, .loops = s->loops};
-    if (!process_start(&s->process, is_mosquitto(s) ? of_mosquitto : argv, &options))
+    if (!process_start(&s->process,
+                       is_program(s, "mosquitto") ? of_mosquitto
+                       : is_program(s, "redis-")  ? of_redis
+                                                  : argv,
+                       &options))
         fail("cannot start %s", s->path);
     to_kill = &s->process;
     for (int i = 0; !accepts(s->port); i++) {

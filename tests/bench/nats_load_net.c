@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@ void net_open(struct net *net, uint16_t port, const char *ca)
 void net_close(struct net *net)
 {
     close(net->epoll);
+    SSL_CTX_free(net->tls);
     free(net->scratch);
 }
 
@@ -96,16 +98,39 @@ static void set_blocking(struct link *link, bool blocking)
 
 static void start_tls(struct net *net, struct link *link)
 {
-    SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
-    if (ctx == NULL || SSL_CTX_load_verify_locations(ctx, net->ca, NULL) != 1)
-        fail("TLS: cannot read %s", net->ca);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
-    link->ssl = SSL_new(ctx);
-    SSL_CTX_free(ctx);
+    if (net->tls == NULL) {
+        net->tls = SSL_CTX_new(TLS_client_method());
+        if (net->tls == NULL || SSL_CTX_load_verify_locations(net->tls, net->ca, NULL) != 1)
+            fail("TLS: cannot read %s", net->ca);
+        SSL_CTX_set_verify(net->tls, SSL_VERIFY_PEER, NULL);
+    }
+    link->ssl = SSL_new(net->tls);
     SSL_set_fd(link->ssl, link->fd);
     SSL_set_mode(link->ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     if (SSL_connect(link->ssl) != 1)
         fail("TLS: the handshake failed");
+}
+
+struct link *link_watch(struct net *net, int fd)
+{
+    struct link *link = calloc(1, sizeof *link);
+    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = link};
+    if (link == NULL)
+        fail("out of memory");
+    link->fd = fd;
+    set_blocking(link, false);
+    if (epoll_ctl(net->epoll, EPOLL_CTL_ADD, fd, &event) != 0)
+        fail("epoll: %s", strerror(errno));
+    return link;
+}
+
+void allow_descriptors(unsigned n)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < n + 100) {
+        limit.rlim_cur = limit.rlim_max < n + 100 ? limit.rlim_max : n + 100;
+        setrlimit(RLIMIT_NOFILE, &limit);
+    }
 }
 
 struct link *link_open(struct net *net)
@@ -117,19 +142,14 @@ struct link *link_open(struct net *net)
     int len =
         snprintf(text, sizeof text,
                  "CONNECT {\"verbose\":false,\"pedantic\":false,%s,\"lang\":\"load\"}\r\nPING\r\n", login);
-    struct link *link = calloc(1, sizeof *link);
-    if (link == NULL)
-        fail("out of memory");
-    link->fd = link_socket(net);
+    struct link *link = link_watch(net, link_socket(net));
+    set_blocking(link, true);
     read_until(net, link, "INFO ");
     if (net->ca != NULL)
         start_tls(net, link);
     write_all(link, text, (size_t)len);
     read_until(net, link, "PONG");
     set_blocking(link, false);
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = link};
-    if (epoll_ctl(net->epoll, EPOLL_CTL_ADD, link->fd, &event) != 0)
-        fail("epoll: %s", strerror(errno));
     return link;
 }
 
