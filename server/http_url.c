@@ -19,7 +19,7 @@ static size_t span_until(slice s, const char *stops)
 /* Returns the offset of the last `c` in `s`, or `s.len`. */
 static size_t last_offset(slice s, char c)
 {
-    const uint8_t *at = s.len == 0 ? NULL : memrchr(s.ptr, c, s.len);
+    const uint8_t *at = s.ptr == NULL ? NULL : memrchr(s.ptr, c, s.len);
     return at == NULL ? s.len : (size_t)(at - s.ptr);
 }
 
