@@ -8,6 +8,7 @@
 # Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS (midge's default), MIDGE and NATS_SERVER (the two programs);
 # MESSAGES (200000) and STREAMS (1000) that JetStream reads and starts with.
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
+# `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -28,6 +29,12 @@ if [ "${1:-}" = --baseline ]; then
     baseline=${2:-}
     [ -x "$baseline" ] || die "no program at '$baseline'"
     shift 2
+fi
+if [ "${1:-}" = speed ]; then
+    ./build.sh build release midge nats-load js-load cluster-load limit-load
+    [ -x "$go" ] || tests/prepare.sh
+    tests/certs.sh build/certs
+    BASELINE=$baseline exec tools/bench_speed.py "${@:2}"
 fi
 flags=(--loops "${LOOPS:-0}" --seconds "$seconds")
 if [ "${1:-}" = jetstream ]; then
@@ -86,7 +93,10 @@ for ((round = 1; round <= rounds; round++)); do
             "$load" --server "$program" "${flags[@]}" "$name" |
                 while read -r l metric value; do
                     printf '%s\t%d\t%s\t%s\t%s\n' "$server" "$round" "$l" "$metric" "$value"
-                done >>"$out/raw.tsv" || [ "$server" = baseline ] # which may not know what the load needs
+                done >>"$out/raw.tsv" || {
+                [ "$server" != midge ] || die "midge failed $name"
+                printf 'bench: %s failed %s; its missing results are shown as 0\n' "$program" "$name" >&2
+            }
         done
     done
 done
