@@ -156,7 +156,8 @@ static bool can_begin(const struct resync *r, enum codec_protocol protocol, slic
     case CODEC_WS: /* a whole text or binary message, perhaps compressed */
         return (at_packet && r->protocol == CODEC_WS) || (byte & 0xbf) == 0x81 || (byte & 0xbf) == 0x82;
     case CODEC_HTTP: /* a body need not end in a line end */
-        return (at_line || byte == 'H') && byte >= 'A' && byte <= 'Z';
+        return (at_line && byte >= 'A' && byte <= 'Z') ||
+               slice_starts(SLICE_LIT("HTTP/"), slice_first(slice_from(bytes, at), 5));
     case CODEC_PROXY:
         return at_packet;
     default:

@@ -186,6 +186,15 @@ static void test_ping_does_not_settle_the_dialect(void)
     CU_ASSERT(count("\n") == 2 && count("\"event\":\"RMSG\",\"offset\":6,") == 1);
 }
 
+static void test_response_after_a_body_without_line_end(void)
+{
+    struct recording r = record(true);
+    put_packet(&r, ACK, SLICE_LIT("HHH\"}HT"));
+    put_packet(&r, ACK, SLICE_LIT("TP/1.1 204 No Content\r\n\r\n"));
+    CU_ASSERT_EQUAL(decode(&r, CODEC_NO_PROTOCOL), 0);
+    CU_ASSERT_EQUAL(count("\"event\":\"RESPONSE\",\"offset\":5,"), 1);
+}
+
 static void test_wrong_guess_recovers(void)
 {
     struct recording r = record(false);
@@ -223,9 +232,14 @@ static void test_start_inside_a_large_binary_payload(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_start_inside_a_message),           UNIT_TEST(test_lost_packet),
-    UNIT_TEST(test_one_message_before_the_close),     UNIT_TEST(test_keep_alive_is_no_gap),
-    UNIT_TEST(test_ping_does_not_settle_the_dialect), UNIT_TEST(test_wrong_guess_recovers),
-    UNIT_TEST(test_mqtt_version_waits_for_evidence),  UNIT_TEST(test_start_inside_a_large_binary_payload),
+    UNIT_TEST(test_start_inside_a_message),
+    UNIT_TEST(test_lost_packet),
+    UNIT_TEST(test_one_message_before_the_close),
+    UNIT_TEST(test_keep_alive_is_no_gap),
+    UNIT_TEST(test_ping_does_not_settle_the_dialect),
+    UNIT_TEST(test_wrong_guess_recovers),
+    UNIT_TEST(test_response_after_a_body_without_line_end),
+    UNIT_TEST(test_mqtt_version_waits_for_evidence),
+    UNIT_TEST(test_start_inside_a_large_binary_payload),
 };
 UNIT_MAIN("resync", tests)
