@@ -11,14 +11,14 @@ linker=$(command -v arm-none-eabi-ld || command -v ld.lld) || {
     echo 'codec_size: needs arm-none-eabi-ld or ld.lld' >&2
     exit 1
 }
-cmake -S . -B "$build" -G Ninja --toolchain cmake/cortex-m.cmake -DMIDGE_CODEC_ONLY=ON -DMIDGE_CPU="$cpu" >/dev/null
+cmake -S . -B "$build" -G Ninja --no-warn-unused-cli --toolchain cmake/cortex-m.cmake -DMIDGE_CODEC_ONLY=ON -DMIDGE_CPU="$cpu" >/dev/null
 cmake --build "$build" >/dev/null
 
 # part NAME FUNCTION...
 part() {
     local name=$1
     shift
-    "$linker" --gc-sections --unresolved-symbols=ignore-all -e "$1" "${@/#/--undefined=}" "$build/lib/libmidge-codec.a" -o "$build/part"
+    "$linker" -m armelf --gc-sections --unresolved-symbols=ignore-all -e "$1" "${@/#/--undefined=}" "$build/lib/libmidge-codec.a" -o "$build/part"
     size "$build/part" | awk -v name="$name" 'NR == 2 { printf "| %s | %d | %d |\n", name, $1 + $2, $2 + $3 }'
 }
 nats=(codec_server_{init,next,payload_taken} codec_client_encode)
