@@ -67,7 +67,6 @@ target_link_options(midge-static PRIVATE $<IF:$<EQUAL:${CMAKE_SIZEOF_VOID_P},8>,
 # In a cross build, the unit tests for `./build.sh cross`. Only the code under test is optimised.
 if(CMAKE_CROSSCOMPILING AND NOT MIDGE_TESTS)
     file(GLOB unit_sources CONFIGURE_DEPENDS tests/unit/test_*.c)
-    midge_warnings_for(${unit_sources})
     foreach(source ${unit_sources})
         get_filename_component(name ${source} NAME_WE)
         add_executable(${name} EXCLUDE_FROM_ALL ${source})

@@ -609,7 +609,7 @@ static void test_room(void)
         if (ok && fits == 0)
             fits = cap;
     }
-    CU_ASSERT(fits > 100 && fits < 400);
+    CU_ASSERT(fits > 25 * sizeof(void *) / 2 && fits < 50 * sizeof(void *));
     /* without an arena only what can be borrowed */
     const struct codec_json_options none = {.borrow = true};
     memset(&a, 0, sizeof(a));
