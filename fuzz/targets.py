@@ -70,7 +70,8 @@ def check(build: Path) -> int:
 
 def coverage(build: Path, harness: str) -> int:
     inputs = [path for path in (build / "corpus" / harness, Path("fuzz/corpus", harness)) if path.exists()]
-    run = subprocess.run([build / "fuzz" / f"fuzz_{harness}", "-runs=0", "-print_coverage=1", *inputs],
+    run = subprocess.run([build / "fuzz" / f"fuzz_{harness}", "-runs=0", "-entropic=0", "-print_coverage=1",
+                          *inputs],
                          check=True, capture_output=True, text=True, errors="replace")
     functions = [(Path(path), int(taken), int(edges)) for taken, edges, path in FUNCTION.findall(run.stderr)]
     for pattern in read_table()[harness]:
