@@ -13,7 +13,7 @@
 #define RETRY_NS 20000000 /* while another request is being verified */
 
 _Static_assert(ACCESS_DIGEST == crypto_hash_sha256_BYTES, "the digest is SHA-256");
-_Static_assert((2 * OPT_HTTP_CREDENTIAL_MAX + 3) / 3 * 4 + sizeof "Basic " < HTTP_AUTHORIZATION_MAX,
+_Static_assert((2 * OPT_HTTP_CREDENTIAL_MAX + 3) / 3 * 4 + (int)sizeof "Basic " < HTTP_AUTHORIZATION_MAX,
                "the longest credentials fit into the header");
 
 struct credentials {

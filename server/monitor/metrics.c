@@ -84,14 +84,15 @@ static double detail_of(const struct ask *ask, const struct accounts *t, const s
         1,
         ask->monitor->jetstream != NULL && js != NULL && js->enabled,
     };
-    if (which < COUNT(state))
+    const size_t first_limit = COUNT(state);
+    if (which < first_limit)
         return state[which];
     if (claims == NULL)
         return NAN;
     const struct claim_account_limits *l = &claims->account.limits;
     const int64_t limits[] = {l->subscriptions, l->data,      l->payload,     l->imports,
                               l->exports,       l->wildcards, l->connections, l->leafnodes};
-    return (double)limits[which - COUNT(state)];
+    return (double)limits[which - first_limit];
 }
 
 static void put_account_details(const struct metrics *m, const struct ask *ask, const struct accounts *t,

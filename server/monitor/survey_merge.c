@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"
 
+#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -159,30 +160,35 @@ static int by_replica_name(const void *a, const void *b)
     return slice_cmp(((const struct survey_replica *)a)->name, ((const struct survey_replica *)b)->name);
 }
 
-/* The members are those of the assignment, or else the reporting server and the peers that it names. */
-static void list_replicas(struct survey *s, const struct evidence *e, struct survey_item *item)
+static void list_assigned_replicas(struct survey *s, const struct survey_assignment *a,
+                                   struct survey_item *item)
 {
-    const struct group_row *g = e->assignment == NULL ? group_of(e->report) : NULL;
-    size_t most = g != NULL ? 1 + g->replicas.count : e->assignment->peer_count;
-    most = most < SURVEY_SERVERS_MAX ? most : SURVEY_SERVERS_MAX;
-    item->replicas = arena_array(s->arena, most + 1, sizeof *item->replicas);
+    size_t count = a->peer_count < SURVEY_SERVERS_MAX ? a->peer_count : SURVEY_SERVERS_MAX;
+    item->replicas = arena_array(s->arena, count + 1, sizeof *item->replicas);
+    for (size_t i = 0; item->replicas != NULL && i < count; i++)
+        item->replicas[item->replica_count++] = assigned_replica(s, a->peers[i]);
+}
+
+/* Without an assignment, the members are the reporting server and the peers that it names. */
+static void list_reported_replicas(struct survey *s, const struct sighting *report, struct survey_item *item)
+{
+    const struct group_row *g = group_of(report);
+    const struct replica_row *rows = g->replicas.items;
+    size_t count = g->replicas.count < SURVEY_SERVERS_MAX ? g->replicas.count : SURVEY_SERVERS_MAX;
+    item->replicas = arena_array(s->arena, count + 1, sizeof *item->replicas);
     if (item->replicas == NULL)
         return;
-    for (size_t i = 0; g == NULL && i < most; i++)
-        item->replicas[item->replica_count++] = assigned_replica(s, e->assignment->peers[i]);
-    if (g != NULL)
-        item->replicas[item->replica_count++] = replica_on(e->report->server);
-    for (size_t i = 0; g != NULL && i + 1 < most; i++) {
-        const struct replica_row *r = (const struct replica_row *)g->replicas.items + i;
-        const struct survey_server *v = server_named(s, r->name);
-        if (v != e->report->server)
+    item->replicas[item->replica_count++] = replica_on(report->server);
+    for (size_t i = 0; i < count; i++) {
+        const struct survey_server *v = server_named(s, rows[i].name);
+        if (v == NULL)
             item->replicas[item->replica_count++] =
-                v != NULL ? replica_on(v)
-                          : (struct survey_replica){.name = arena_copy(s->arena, slice_first(r->name, 255)),
-                                                    .lag = NAN,
-                                                    .offline = r->offline};
+                (struct survey_replica){.name = arena_copy(s->arena, slice_first(rows[i].name, 255)),
+                                        .lag = NAN,
+                                        .offline = rows[i].offline};
+        else if (v != report->server)
+            item->replicas[item->replica_count++] = replica_on(v);
     }
-    qsort(item->replicas, item->replica_count, sizeof *item->replicas, by_replica_name);
 }
 
 static void take_leaders_view(const struct sighting *report, struct survey_item *item)
@@ -225,6 +231,7 @@ static bool is_young(const struct survey *s, const struct evidence *e)
     struct js_time t;
     if (e->assignment != NULL)
         return e->assignment->created > s->time - STARTING_NS;
+    assert(e->report != NULL); /* every sighting is one or the other */
     slice created = e->report->stream != NULL ? e->report->stream->created : e->report->consumer->created;
     return created.len > 0 && js_time_read(created, &t) && js_time_ns(t) > s->time - STARTING_NS;
 }
@@ -232,16 +239,20 @@ static bool is_young(const struct survey *s, const struct evidence *e)
 static void judge_group(struct survey *s, const struct evidence *e, struct survey_item *item)
 {
     size_t online = 0;
-    list_replicas(s, e, item);
+    if (e->assignment != NULL)
+        list_assigned_replicas(s, e->assignment, item);
+    else if (e->report != NULL)
+        list_reported_replicas(s, e->report, item);
     if (item->replicas == NULL)
         return;
+    qsort(item->replicas, item->replica_count, sizeof *item->replicas, by_replica_name);
     for (size_t i = 0; i < item->replica_count; i++)
         online += !item->replicas[i].offline;
     if (online <= item->replica_count / 2) { /* a leader notices only after a timeout */
         item->state = online == 0 ? SURVEY_OFFLINE : SURVEY_NO_LEADER;
         return;
     }
-    if (e->by_leader)
+    if (e->report != NULL && e->by_leader)
         take_leaders_view(e->report, item);
     else
         take_followers_view(s, e, item);
@@ -292,7 +303,7 @@ static struct survey_item *new_item(struct merger *m, struct survey_list *list, 
     item->account_name = m->account->account_name;
     if (e->assignment != NULL)
         item->config = e->assignment->config;
-    else
+    else if (e->report != NULL)
         item->config = arena_copy(s->arena, e->report->stream != NULL ? e->report->stream->config
                                                                       : e->report->consumer->config);
     judge_group(s, e, item);
