@@ -83,6 +83,8 @@ static void on_work(struct reader *r, const struct frame *f)
 {
     struct worker *w = r->user;
     unsigned long number = strtoul(f->data, NULL, 10);
+    if (strcmp(f->subject, "_ASK") == 0) /* every reader gets the API's replies */
+        return;
     if (f->reply[0] == '\0' || sscanf(f->subject, "s.%u", &w->key) != 1 || w->key >= KEYS)
         fail("a worker got %s", f->data);
     if (order.checks && (order.busy[w->key] || number <= order.last[w->key]))
