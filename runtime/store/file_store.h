@@ -72,6 +72,7 @@ struct file_store_options {
     bool compress;            /* S2 for blocks that are no longer the last */
     bool track_subjects;      /* false for raft logs and batch staging */
     bool allow_schedules;
+    bool has_peers; /* a replica: bytes of a block that fail with EIO count as damage, for repair.h */
     int64_t now;
     struct env_loop *loop; /* of the owner thread: its pool reads from the disk, and calls return STORE_AGAIN
                               meanwhile (store.h); NULL: they wait for the disk */

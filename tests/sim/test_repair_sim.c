@@ -9,6 +9,8 @@
 #include "store/repair.h"
 #include "unit.h"
 
+#include <errno.h>
+
 enum { MESSAGES = 300, SIZE = 400 };
 
 static enum { NO_MISTAKE, IGNORE_DAMAGE, TRUST_AFTER_CRASH } mistake;
@@ -114,6 +116,79 @@ static void the_read_that_finds_damage_gets_its_message(void)
     CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 1, "JSZ"), "\"repair\""));
     CU_ASSERT_PTR_NOT_NULL(strstr(
         rig_request(&rig, 1, false, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}", RIG_SECOND), "\"seq\":2,"));
+    rig_close(&rig);
+}
+
+/* A block file with bad sectors, which are gone when another file takes its name. */
+static char bad_path[DISK_PATH_MAX];
+
+static void heal_at_rename(void *disk, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    (void)bytes;
+    if (op == SIM_RENAME && strncmp(path, bad_path, strlen(bad_path)) == 0)
+        sim_disk_heal(disk);
+}
+
+static void make_unreadable(unsigned server, unsigned block)
+{
+    struct sim_disk *disk = sim_server_disk(rig.servers[server]);
+    snprintf(bad_path, sizeof bad_path, RIG_STREAM_DIR "/msgs/%u.blk", block);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_READ), .path = bad_path, .error = -EIO});
+    sim_disk_on_call(disk, heal_at_rename, disk);
+}
+
+static void the_scrub_repairs_a_block_that_fails_with_eio(void)
+{
+    open_stream();
+    make_unreadable(1, 2);
+    CU_ASSERT(rig_await_monitor(&rig, 1, "JSZ", "\"damaged\":false,\"missing\":0,\"repaired\":37,"));
+    check_messages(1, MESSAGES);
+    rig_close(&rig);
+}
+
+static void a_read_that_fails_with_eio_gets_its_message(void)
+{
+    open_stream();
+    rig_stop(&rig, 1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_lead(&rig, 1));
+    make_unreadable(1, 1);
+    rig_request(&rig, 1, false, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}", RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, "\"seq\":2,"));
+    check_messages(1, MESSAGES);
+    rig_close(&rig);
+}
+
+/* The last block is the ninth. After a stop the start trusts index.db; after a kill it reads every block. */
+static void a_replica_starts_with_a_block_that_fails_with_eio(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_stream();
+        (i % 2 == 0 ? rig_stop : rig_kill)(&rig, 1);
+        make_unreadable(1, i < 2 ? 3 : 9);
+        rig_start(&rig, 1);
+        rig_run(&rig, 10 * RIG_SECOND);
+        CU_ASSERT(rig_await_copy(&rig, 1, MESSAGES));
+        check_messages(1, MESSAGES);
+        rig_close(&rig);
+    }
+}
+
+/* Without peers the file is the only copy, and the error may pass. */
+static void eio_takes_nothing_from_a_stream_with_one_replica(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                              "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"duplicate_window\":100000000}",
+                              "did_create"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, SIZE));
+    rig_replicas(&rig, 0, order);
+    rig_run(&rig, 30 * RIG_SECOND); /* the cache forgets the blocks */
+    make_unreadable(order[0], 1);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}", "input/output error"));
+    sim_disk_heal(sim_server_disk(rig.servers[order[0]]));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}", "\"seq\":2,"));
     rig_close(&rig);
 }
 
@@ -263,6 +338,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_game_finds_an_unchecked_restart),
     UNIT_TEST(the_scrub_finds_damage_that_nobody_reads),
     UNIT_TEST(the_read_that_finds_damage_gets_its_message),
+    UNIT_TEST(the_scrub_repairs_a_block_that_fails_with_eio),
+    UNIT_TEST(a_read_that_fails_with_eio_gets_its_message),
+    UNIT_TEST(a_replica_starts_with_a_block_that_fails_with_eio),
+    UNIT_TEST(eio_takes_nothing_from_a_stream_with_one_replica),
     UNIT_TEST(a_loss_on_all_replicas_is_reported_and_the_stream_goes_on),
     UNIT_TEST(the_only_whole_replica_is_waited_for),
     UNIT_TEST(an_end_that_all_replicas_lost_does_not_stop_the_stream),

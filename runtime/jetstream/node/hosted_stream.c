@@ -335,6 +335,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
                                    .compress = c->compression == COMPRESSION_S2,
                                    .track_subjects = true,
                                    .allow_schedules = c->allow_msg_schedules,
+                                   .has_peers = h->replica != NULL,
                                    .now = js_shard_now(h->shard)};
     o.keys.info = h->account->name;
     return o;

@@ -2,6 +2,7 @@
 #include "store/file/fs.h"
 
 #include "store/file/doubt.h"
+#include "store/file/unreadable.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -231,6 +232,8 @@ enum store_rc fs_renew_block(struct file_store *fs, uint32_t number, uint64_t si
     assert(!fs->commit.out);
     snprintf(path, sizeof path, "%s/%u.blk", fs->msgs, number);
     enum store_rc rc = files_renew(fs->host.disk, path, size, fs->msgs);
+    if (fs->generation == 0 && fs->quiet && unreadable_is_damage(fs, rc)) /* the start then checks the copy */
+        rc = unreadable_renew(fs, path, size);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         return rc;
     storage_renewed(fs->host.port, fs->dir, number);

@@ -267,6 +267,7 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
         if (fs->subjects == NULL)
             return STORE_NO_MEMORY;
     }
+    fs->repair.has_peers = o->has_peers;
     fs->quiet = true;
     rc = storage_has_claims(fs->host.port, fs->dir) ? fs_replay(fs) : STORE_OK;
     if (rc == STORE_OK)

@@ -403,6 +403,8 @@ uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);
 /* load.c */
 /* The block's whole content as an image; recently used afterwards. Damage is reported. */
 enum store_rc block_load(struct block *, struct image **);
+/* No block file is larger: a block of full size and one oversize record. */
+#define BLOCK_FILE_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX + (1u << 20))
 /* Plain content of the file (decrypted, decompressed), whatever it holds. */
 enum store_rc block_read_plain(struct block *, struct byte_buf *out);
 /* The same for any thread. */

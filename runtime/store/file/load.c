@@ -4,14 +4,12 @@
 #include "store/file/doubt.h"
 
 #include "store/file/salvage.h"
+#include "store/file/unreadable.h"
 #include "store/format/bytes.h"
 #include "store/format/envelope.h"
 
 #include <errno.h>
 #include <stdio.h>
-
-/* No block file is larger: a block of full size and one oversize record. */
-#define BLOCK_FILE_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX + (1u << 20))
 
 size_t block_key_context(const struct block *b, char *out, size_t cap)
 {
@@ -53,11 +51,9 @@ static enum store_rc expand(struct byte_buf *out)
     return rc;
 }
 
-enum store_rc block_file_plain(struct block_file *f, struct byte_buf *out)
+/* Replaces the bytes of the file in `out` by the plain content. */
+static enum store_rc decode_file(struct block_file *f, struct byte_buf *out)
 {
-    enum store_rc rc = files_read(f->disk, f->path, BLOCK_FILE_MAX, out);
-    if (rc != STORE_OK)
-        return rc;
     if (out->len > f->limit)
         out->len = (size_t)f->limit;
     f->size = out->len;
@@ -70,10 +66,16 @@ enum store_rc block_file_plain(struct block_file *f, struct byte_buf *out)
     return expand(out);
 }
 
+enum store_rc block_file_plain(struct block_file *f, struct byte_buf *out)
+{
+    enum store_rc rc = files_read(f->disk, f->path, BLOCK_FILE_MAX, out);
+    return rc == STORE_OK ? decode_file(f, out) : rc;
+}
+
 /* The plain content, and how it lies in the file. */
 static enum store_rc read_file(struct block *b, struct block_file *f, struct byte_buf *out)
 {
-    const struct file_store *fs = b->fs;
+    struct file_store *fs = b->fs;
     char path[DISK_PATH_MAX];
     enum store_rc rc = block_load_key(b);
     if (rc != STORE_OK)
@@ -84,6 +86,8 @@ static enum store_rc read_file(struct block *b, struct block_file *f, struct byt
     f->limit = fs_sound_size(b, UINT64_MAX);
     f->key = fs->encrypted && !b->plain_file ? &b->key : NULL;
     rc = block_file_plain(f, out);
+    if (unreadable_is_damage(fs, rc) && (rc = unreadable_read(fs, path, BLOCK_FILE_MAX, out)) == STORE_OK)
+        rc = decode_file(f, out);
     f->path = NULL;
     b->compressed = f->compressed;
     if (f->size > 0 && (!is_last(b) || b->durable == b->raw))

@@ -2,6 +2,7 @@
 #include "store/file/fs.h"
 
 #include "store/file/doubt.h"
+#include "store/file/unreadable.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -195,7 +196,7 @@ static enum store_rc check_last_block(struct file_store *fs)
     ssize_t n = disk_pread(f, head, sizeof head, 0);
     disk_close(f);
     if (n < 0)
-        return files_rc((int)n);
+        return unreadable_is_damage(fs, files_rc((int)n)) ? fs_new_block(fs) : files_rc((int)n);
     enum store_rc key = block_load_key(b);
     if (files_trouble(key))
         return key;

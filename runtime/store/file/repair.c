@@ -146,6 +146,7 @@ void store_repair_guard(struct store *s, enum store_guard guard)
     struct file_store *fs = file_of(s);
     bool was_held = fs_repair_guard_read(fs, STORE_OK) != STORE_OK;
     fs->repair.guard = guard;
+    fs->repair.has_peers = guard != STORE_GUARD_OFF;
     if (guard != STORE_GUARD_OFF)
         list_lost_tail(fs);
     if (was_held && fs_repair_guard_read(fs, STORE_OK) == STORE_OK && fs->hooks.ready != NULL)

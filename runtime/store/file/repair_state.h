@@ -10,6 +10,7 @@ struct file_store;
 
 struct repair_state {
     enum store_guard guard;
+    bool has_peers;               /* unreadable.h; from the options until the first guard is set */
     bool damaged, unverified;     /* struct store_damage */
     struct store_range lost_tail; /* only index.db knew of these sequences; first 0: none */
     struct scrub *scrub;          /* the check that the pool is making, or NULL */

@@ -6,6 +6,8 @@
  * is wrong, mends it and reports it (load.c), and a block that is damaged is always read whole. */
 #include "store/file/fs.h"
 
+#include "store/file/unreadable.h"
+
 /* ---- windows ---- */
 
 struct span block_span(const struct block *b, size_t i)
@@ -184,7 +186,8 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
     if (fetch_windows(b, i))
         return STORE_AGAIN;
     rc = read_window(b, i, false, out);
-    return rc == STORE_OK || files_trouble(rc) ? rc : block_load(b, out);
+    bool failed = files_trouble(rc) && !unreadable_is_damage(b->fs, rc);
+    return rc == STORE_OK || failed ? rc : block_load(b, out);
 }
 
 enum store_rc block_all(struct block *b, struct image **out)
