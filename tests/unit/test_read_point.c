@@ -127,6 +127,47 @@ static void lost_answers_are_asked_for_in_another_place(void)
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
 }
 
+/* Plays one read of a leader whose peer replies to the last question after `rtt` ticks. Returns the ticks. */
+static unsigned read_over_a_slow_link(struct talk *t, unsigned rtt)
+{
+    unsigned ticks = 0;
+    enum read_verdict v = turn(t);
+    for (unsigned age = 0; v == READ_WAIT && ticks < 100; ticks++) {
+        age = asked(t) != 0 ? 0 : age + 1;
+        if (age == rtt)
+            read_point_told_term(&t->point, 3, 7);
+        v = age == rtt ? turn(t) : later(t);
+    }
+    CU_ASSERT_EQUAL(v, READ_NOW);
+    return ticks;
+}
+
+static void a_slow_link_gets_its_replies_through(void)
+{
+    struct talk t;
+    begin(&t);
+    t.scene.leader = 1;
+    t.scene.leads = true;
+    CU_ASSERT(read_over_a_slow_link(&t, 5) < 20);
+    CU_ASSERT_EQUAL(read_over_a_slow_link(&t, 5), 6); /* it has learnt the round-trip time */
+}
+
+static void a_new_leader_is_asked_at_once(void)
+{
+    struct talk t;
+    begin(&t);
+    turn(&t);
+    for (unsigned i = 0; i < 8; i++)
+        later(&t);
+    asked(&t);
+    later(&t);
+    CU_ASSERT_EQUAL(asked(&t), 0);
+    t.scene.leader = 3;
+    t.scene.term = 8;
+    later(&t);
+    CU_ASSERT(asked(&t) & ASKED_LEADER);
+}
+
 /* It says how far it is by a sequence, and not in which term. */
 static void a_go_server_that_leads_is_confirmed_by_the_others(void)
 {
@@ -196,6 +237,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(who_led_in_an_earlier_term_is_not_believed),
     UNIT_TEST(a_leader_asks_whether_it_still_is),
     UNIT_TEST(lost_answers_are_asked_for_in_another_place),
+    UNIT_TEST(a_slow_link_gets_its_replies_through),
+    UNIT_TEST(a_new_leader_is_asked_at_once),
     UNIT_TEST(a_go_server_that_leads_is_confirmed_by_the_others),
     UNIT_TEST(of_five_members_three_have_to_agree),
     UNIT_TEST(who_is_far_behind_is_told_so),

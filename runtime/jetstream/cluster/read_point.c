@@ -85,7 +85,10 @@ static void ask(struct read_point *p, const struct read_link *link, const struct
     for (size_t i = 0; i < READ_VOICES; i++)
         p->voices[i].term = 0;
     p->known = false;
-    p->waits = 0;
+    p->waits = p->age = 0;
+    p->asked_leader = s->leader;
+    p->asked_term = s->term;
+    p->asked_leading = s->leads;
     p->number = (p->number + 1) % 1000000000;
     p->again = now + READ_AGAIN;
     if (!s->leads)
@@ -104,10 +107,24 @@ static void ask(struct read_point *p, const struct read_link *link, const struct
 static enum read_verdict end(struct read_point *p)
 {
     read_point_forget(p);
+    p->timeout = p->blind ? 1 : p->age + 1;
     return p->blind ? READ_STALE : READ_NOW;
 }
 
-/* The time for an answer is over. */
+/* Repeats the question after its timeout, or at once if the leader has changed. */
+static void ask_when_due(struct read_point *p, const struct read_link *link, const struct read_scene *s,
+                         int64_t now)
+{
+    bool changed = s->leader != p->asked_leader || s->term != p->asked_term || s->leads != p->asked_leading;
+    if (!changed && ++p->age < p->timeout) {
+        p->again = now + READ_AGAIN;
+        return;
+    }
+    p->timeout = changed ? 1 : 2 * p->age < READ_TIMEOUT_MAX ? 2 * p->age : READ_TIMEOUT_MAX;
+    ask(p, link, s, now);
+}
+
+/* Handles a tick. */
 static enum read_verdict be_late(struct read_point *p, const struct read_link *link,
                                  const struct read_scene *s, int64_t now, bool sure)
 {
@@ -119,7 +136,7 @@ static enum read_verdict be_late(struct read_point *p, const struct read_link *l
         p->blind = true;
         return end(p);
     }
-    ask(p, link, s, now);
+    ask_when_due(p, link, s, now);
     return READ_WAIT;
 }
 

@@ -11,7 +11,10 @@
  * numbered. Terms are told without a number, but a member answers in order: what it still owes us is counted,
  * and only its last answer is one to the last question.
  *
- * Without a leader nobody can tell. Then a replica waits for READ_PATIENCE questions, and from there on it
+ * A question without a reply is repeated, and replies to the earlier one no longer count. The timeout
+ * therefore starts at the last round-trip time and doubles, so that a slow link gets its replies through.
+ *
+ * Without a leader nobody can tell. Then a replica waits for READ_PATIENCE ticks, and from there on it
  * reports READ_STALE until somebody leads again.
  *
  * An engine without I/O. Owner thread: that of the stream. Times: nanoseconds of the Unix epoch. */
@@ -20,9 +23,10 @@
 
 #include "raft/raft.h"
 
-#define READ_AGAIN    (100 * RAFT_MS) /* then a question is asked once more */
-#define READ_BEHIND   3u              /* times as long: who has not come there then lets others answer */
-#define READ_PATIENCE 20u
+#define READ_AGAIN       (100 * RAFT_MS) /* one tick */
+#define READ_TIMEOUT_MAX 32u             /* ticks */
+#define READ_BEHIND      3u              /* times as long: who has not come there then lets others answer */
+#define READ_PATIENCE    20u
 #define READ_VOICES \
     16u /* members whose terms are counted: a stream has at most five, twice that on its way */
 
@@ -61,7 +65,11 @@ struct read_point {
     bool known;      /* the leader has answered it: */
     bool by_sequence;
     uint64_t term, place;
-    int64_t again;         /* when to ask once more */
+    int64_t again;         /* the next tick */
+    unsigned age, timeout; /* ticks since the question was sent, and until it is repeated */
+    raft_id asked_leader;  /* the scene in which it was sent */
+    uint64_t asked_term;
+    bool asked_leading;
     unsigned tries, waits; /* of READ_AGAIN: for an answer; for what it says */
     bool blind;            /* nobody leads, and we have waited long enough */
     raft_id speaks;        /* a leader that knows our words */
