@@ -83,8 +83,8 @@ async function backupsAreToldWhenTheyBeginAndEnd() {
     for (const chunk of [...bytes, ''])
         await nc.request(to, chunk);
     await expect('RESTORE_CREATE.T');
-    for (const seen = new Set(); !seen.has('RESTORE_COMPLETE'); seen.add((await next(told)).subject.split('.')[4]))
-        assert(seen.size < 3);
+    const events = [await next(told), await next(told)].map((msg) => msg.subject.split('.')[4]);
+    assert.deepEqual(events.sort(), ['CREATED', 'RESTORE_COMPLETE']);
     await nc.close();
     await peer.close();
 }

@@ -112,16 +112,27 @@ void advise_limit(struct js_api *api, size_t dropped, int64_t now)
     end(&a);
 }
 
-void advise_stream(const struct js_call *call, const char *event, const char *action)
+static void advise_action(struct js_api *api, slice account, slice stream, const char *event,
+                          const char *action, int64_t now)
 {
     struct advisory a;
     char name[32];
     snprintf(name, sizeof(name), "STREAM.%s", event);
-    if (!begin(&a, call->api, call->r.account, name, call->stream, "stream_action", call->now))
+    if (!begin(&a, api, account, name, stream, "stream_action", now))
         return;
     codec_json_put_string(&a.w, "action", slice_str(action));
     put_domain(&a);
     end(&a);
+}
+
+void advise_stream(const struct js_call *call, const char *event, const char *action)
+{
+    advise_action(call->api, call->r.account, call->stream, event, action, call->now);
+}
+
+void advise_stream_restored(struct js_api *api, const struct js_transfer *t, int64_t now)
+{
+    advise_action(api, t->account, t->stream, "CREATED", "create", now);
 }
 
 void advise_snapshot_create(const struct js_call *call, slice state)

@@ -20,6 +20,8 @@ void advise_stream(const struct js_call *, const char *event, const char *action
 void advise_snapshot_create(const struct js_call *, slice state);
 void advise_restore_create(const struct js_call *);
 void advise_snapshot_complete(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
+/* STREAM.CREATED for a stream that a restore has made. */
+void advise_stream_restored(struct js_api *, const struct js_transfer *, int64_t now);
 void advise_restore_complete(struct js_api *, const struct js_transfer *, int64_t now);
 
 /* A text that nobody else has: 22 letters and digits. */

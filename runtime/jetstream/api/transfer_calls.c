@@ -202,6 +202,7 @@ void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool 
     if (t->answer->failure == NULL) {
         s->hidden = false;
         s->created = t->created == STORE_TIME_NONE ? s->created : t->created;
+        advise_stream_restored(api, t, now);
     }
     if (!silent)
         advise_restore_complete(api, t, now);
