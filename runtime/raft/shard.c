@@ -37,9 +37,10 @@ struct raft_group {
     void *closed_ctx;
     struct disk *disk;
     char *dir;
-    bool remove;  /* the folder when it is closed */
-    bool closing; /* nothing is told to anybody any more */
-    bool gone;    /* ... and nothing comes any more: it waits for its last sync */
+    bool remove;           /* the folder when it is closed */
+    bool closing;          /* nothing is told to anybody any more */
+    bool managed, counted; /* recount */
+    bool gone;             /* ... and nothing comes any more: it waits for its last sync */
 
     bool wants_sync;              /* on the shard's list of those */
     struct raft_group *next_sync; /* in that list */
@@ -269,6 +270,19 @@ static void reopen_due(void *ctx)
         reopen_later(g);
 }
 
+/* Keeps raft_shard_groups up to date. */
+static void recount(struct raft_group *g)
+{
+    struct raft_status s;
+    raft_get_status(raft_node_raft(g->node), &s);
+    bool counts = !g->closing && (!g->managed || s.peers.count > 1);
+    if (counts && !g->counted)
+        atomic_fetch_add_explicit(&g->shard->group_count, 1, memory_order_relaxed);
+    else if (!counts && g->counted)
+        atomic_fetch_sub_explicit(&g->shard->group_count, 1, memory_order_relaxed);
+    g->counted = counts;
+}
+
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct raft_group *g = ctx;
@@ -276,6 +290,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         return;
     if (note->note == RAFT_NOTE_CLOSED)
         reopen_later(g);
+    if (note->note == RAFT_NOTE_MEMBERS && g->node != NULL)
+        recount(g);
     g->upper.note(g->upper_ctx, note);
 }
 
@@ -455,7 +471,6 @@ static void free_group(struct raft_group *g)
         s->groups = g->next;
     if (g->next != NULL)
         g->next->prev = g->prev;
-    atomic_fetch_sub_explicit(&s->group_count, 1, memory_order_relaxed);
     enum store_rc rc = g->remove ? files_remove_tree(g->disk, g->dir) : STORE_OK;
     if (g->closed != NULL)
         g->closed(g->closed_ctx, rc);
@@ -516,7 +531,8 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
     if (g->next != NULL)
         g->next->prev = g;
     s->groups = g;
-    atomic_fetch_add_explicit(&s->group_count, 1, memory_order_relaxed);
+    g->managed = config->raft.managed;
+    recount(g);
     *out = g;
     raft_node_start(g->node, now_of(s));
     if (s->leaves)
@@ -562,6 +578,7 @@ void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ct
     g->closed_ctx = ctx;
     s->transport.forget(s->transport_ctx, g);
     g->closing = true;
+    recount(g);
     s->closing++;
     s->left_files |= !remove;
     g->close_task.fn = on_closed;

@@ -74,7 +74,7 @@ void raft_shard_stop(struct raft_shard *s, void (*stopped)(void *ctx), void *ctx
 /* When it has stopped and its loop has ended. */
 void raft_shard_free(struct raft_shard *s);
 
-/* [any] How many groups are open. */
+/* [any] How many groups are open. A managed group with one member replicates nothing, and does not count. */
 unsigned raft_shard_groups(const struct raft_shard *s);
 
 /* [shard] Returns whether a closed group still has its files open; its directory must not be opened yet. */
