@@ -101,6 +101,13 @@ void raft_doubt_live_append(struct raft *r, const struct raft_append *ae)
         r->first_live = (struct raft_pos){ae->term, ae->pindex + 1};
 }
 
+bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index)
+{
+    if (r->role == RAFT_LEADER && term == r->term)
+        return true;
+    return term == r->first_live.term && index >= r->first_live.index;
+}
+
 /* The entry at `index` adds us. If the leader made it after we started, no earlier vote of ours ever counted,
  * whether the entry arrives live or in a catch-up. */
 void raft_doubt_added(struct raft *r, uint64_t index, bool live)

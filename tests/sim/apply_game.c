@@ -203,6 +203,9 @@ static void play(struct apply_game *g)
     for (enum game_stream s = STREAM_M; s < GAME_STREAMS; s++)
         await_agreement(g, stream_names[s]);
     modelled_check(g);
+    for (int64_t since = sched_now(g->w.sched);
+         g->w.wiped != 0 && game_keep_waiting(g, since, "the health of the server that lost its disk");)
+        game_pass_time(g, SECOND);
 }
 
 void apply_game(uint64_t seed, struct apply_result *out, FILE *log)
@@ -213,6 +216,7 @@ void apply_game(uint64_t seed, struct apply_result *out, FILE *log)
     *out = (struct apply_result){.failed = false};
     g->result = out;
     g->w.size = 3;
+    g->w.wipes = true;
     g->w.log = log;
     g->w.take = take;
     replica_watch_begin(&g->w, seen);
@@ -223,6 +227,7 @@ void apply_game(uint64_t seed, struct apply_result *out, FILE *log)
     out->compared = replica_watch_end();
     out->failed = g->w.failed;
     out->restarts = g->w.faults.stops + g->w.faults.kills + g->w.faults.power_cuts;
+    out->wipes = g->w.faults.wipes;
     memcpy(out->violation, g->w.violation, sizeof out->violation);
     free(g);
 }

@@ -1,5 +1,5 @@
 /* apply_game.h: streams whose configuration, consumers and contents keep changing, on three servers that
- * fail.
+ * fail, and lose their disks one at a time.
  *
  *     M   one client changes it step by step, and each step is checked against the reference model
  * (js_model.h) C   clients use everything at once and wait for nothing: limits, TTLs, markers, rollups,
@@ -25,6 +25,7 @@ struct apply_result {
     unsigned sourced;  /* into Q */
     unsigned compared; /* digests */
     unsigned restarts;
+    unsigned wipes; /* restarts with an empty disk */
 };
 
 /* `log` may be NULL: else it gets what happens, and the servers' logs. */

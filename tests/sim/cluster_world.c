@@ -1,6 +1,11 @@
 #include "sim/cluster_world.h"
 
+#include "sim/sim_disk.h"
+#include "store/files.h"
+
 #include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
 
 void world_say(struct cluster_world *w, const char *fmt, ...)
 {
@@ -58,11 +63,59 @@ static void listen_to_all(struct cluster_world *w)
     }
 }
 
+/* ---- lost disks ---- */
+
+static void close_admin(struct cluster_world *w)
+{
+    if (w->admin != NULL)
+        sim_client_close(w->admin);
+    w->admin = NULL;
+}
+
+static void poll_health(struct cluster_world *w)
+{
+    if (w->admin == NULL)
+        return;
+    const char *text = sim_client_text(w->admin);
+    if (strstr(text, "\"status\":\"ok\"") != NULL) {
+        world_say(w, "server %u is healthy again", w->wiped);
+        w->wiped = 0;
+        close_admin(w);
+        return;
+    }
+    sim_client_consume(w->admin, strlen(text));
+    sim_client_send(w->admin,
+                    "PONG\r\nPUB $SYS.REQ.SERVER.PING.HEALTHZ _H.%u 20\r\n{\"server_name\":\"s%u\"}\r\n",
+                    w->faults.wipes, w->wiped);
+}
+
+static void open_admin(struct cluster_world *w, unsigned server)
+{
+    w->admin = sim_client_new(w->servers[server], false);
+    sim_client_send(w->admin,
+                    "CONNECT {\"verbose\":false,\"user\":\"admin\",\"pass\":\"x\"}\r\nSUB _H.%u 1\r\n",
+                    w->faults.wipes);
+}
+
+static void wipe(struct cluster_world *w, unsigned server)
+{
+    struct sim_disk *d = sim_server_disk(w->servers[server]);
+    world_say(w, "server %u loses its disk", server + 1);
+    if (sim_disk_is_off(d))
+        sim_disk_start(d);
+    if (files_remove_tree(sim_disk_base(d), "/data/jetstream") != STORE_OK ||
+        disk_sync_dir(sim_disk_base(d), "/data") != 0)
+        abort();
+    w->wiped = server + 1;
+    w->faults.wipes++;
+}
+
 void world_pass_time(struct cluster_world *w, int64_t ns)
 {
     for (; ns > 0 && !w->failed; ns -= SECOND) {
         sim_server_run(w->servers[0], ns < SECOND ? ns : SECOND);
         listen_to_all(w);
+        poll_health(w);
     }
 }
 
@@ -84,6 +137,8 @@ static void begin_life(struct cluster_world *w, unsigned server)
     sim_server_again(w->servers[server], w->configs[server]);
     w->down[server] = false;
     meet(w, server);
+    if (w->wiped == server + 1)
+        open_admin(w, server);
 }
 
 static void end_life(struct cluster_world *w, unsigned server)
@@ -100,6 +155,10 @@ static void end_life(struct cluster_world *w, unsigned server)
     w->faults.stops += how == SIM_END_STOP;
     w->faults.kills += how == SIM_END_KILL;
     w->faults.power_cuts += how == SIM_END_POWER;
+    if (w->wiped == server + 1)
+        close_admin(w);
+    if (w->wipes && (w->wiped == 0 || w->wiped == server + 1) && sched_below(w->sched, 4) == 0)
+        wipe(w, server);
 }
 
 static struct sim_host *host(struct cluster_world *w, unsigned server)
@@ -159,8 +218,10 @@ void world_open(struct cluster_world *w, uint64_t seed)
                  "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nping_interval: \"10s\"\n"
                  "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [ \"nats://10.0.0.1:6222\", "
                  "\"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\"%s ] }\n"
-                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n%s",
-                 i + 1, i + 1, i + 1, fourth, w->log != NULL ? "debug: true\n" : "");
+                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n%s%s",
+                 i + 1, i + 1, i + 1, fourth,
+                 w->wipes ? "accounts { $SYS { users: [{user: admin, password: x}] } }\n" : "",
+                 w->log != NULL ? "debug: true\n" : "");
         unsigned loops = 1 + (unsigned)((seed + i) % 3);
         w->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, w->configs[i])
                                : sim_server_beside(w->servers[0], loops, w->configs[i]);
@@ -178,6 +239,7 @@ void world_stop(struct cluster_world *w)
         begin_life(w, i);
         sim_client_close(w->clients[i]);
     }
+    close_admin(w);
     for (unsigned i = 0; i < w->size; i++)
         sim_server_end(w->servers[i], SIM_END_STOP);
 }

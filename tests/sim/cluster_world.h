@@ -16,13 +16,15 @@
 enum { WORLD_SERVERS = 4 /* at most */ };
 
 struct cluster_faults {
-    unsigned cuts, resets, stops, kills, power_cuts, jumps;
+    unsigned cuts, resets, stops, kills, power_cuts, jumps, wipes;
 };
 
 struct cluster_world {
     /* Set before world_open. */
     unsigned size;
     FILE *log; /* NULL: none */
+    /* A server that ends may lose its disk. No other one does until its health check has passed. */
+    bool wipes;
     void (*take)(struct cluster_world *, struct sim_client *, const struct sim_frame *);
 
     struct sched *sched;
@@ -31,6 +33,8 @@ struct cluster_world {
     char configs[WORLD_SERVERS][1024];
     bool down[WORLD_SERVERS];
     bool died[WORLD_SERVERS]; /* it has been killed or lost power at least once */
+    unsigned wiped;           /* the server that has lost its disk and is not healthy yet, from 1; 0: none */
+    struct sim_client *admin; /* polls that server's health; NULL while it is down */
     struct cluster_faults faults;
     bool failed;
     char violation[1024];
@@ -49,8 +53,8 @@ unsigned world_index_of(const struct cluster_world *, const struct sim_client *)
 /* A random client whose server is up. At least one must be. */
 struct sim_client *world_any_client(struct cluster_world *);
 
-/* One random fault, or the end of one: a link is cut, reset or restored, a clock jumps, a server ends or
- * starts. */
+/* One random fault, or the end of one: a link is cut, reset or restored, a clock jumps, a server ends,
+ * perhaps with the loss of its disk, or starts. */
 void world_disturb(struct cluster_world *);
 /* Restores all links and starts all servers. */
 void world_restore(struct cluster_world *);

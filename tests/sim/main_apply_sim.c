@@ -7,8 +7,8 @@ static const char *play(uint64_t seed, FILE *log)
     static struct apply_result r;
     apply_game(seed, &r, log);
     if (log != NULL)
-        fprintf(log, "%u steps, %u PubAcks, %u sourced, %u digests compared, %u restarts\n", r.steps, r.acked,
-                r.sourced, r.compared, r.restarts);
+        fprintf(log, "%u steps, %u PubAcks, %u sourced, %u digests compared, %u restarts, %u wipes\n",
+                r.steps, r.acked, r.sourced, r.compared, r.restarts, r.wipes);
     return r.failed ? r.violation : NULL;
 }
 

@@ -226,6 +226,10 @@ void __wrap_stream_group_join(struct stream_group *g, struct stream *s)
     r->group = g;
     r->stream = s;
     r->checked = 0;
+    struct store_state st;
+    store_state(stream_store(s), &st);
+    if (st.last == 0) /* an empty store is ahead of nothing */
+        r->comparable_from = 0;
     r->losses = stream_losses(s);
     r->fetching = false;
 }

@@ -4,7 +4,7 @@
  * refused entries and every message. All digests at one applied index must be equal, in any incarnation of
  * any server. A replica is exempt only while its store is legitimately ahead of its applied index:
  *
- *     after a restart    until it is back at the highest index that it had applied before
+ *     after a restart    until it is back at the highest index that it had applied before, unless it is empty
  *     after a catch-up   until it has applied what had been applied elsewhere when the catch-up ended
  *
  * The program must be linked with --wrap for stream_group_join, stream_group_turn, stream_group_free

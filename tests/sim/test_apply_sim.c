@@ -19,7 +19,7 @@ static enum bug {
     POSITIONS_FORGOTTEN,  /* a snapshot's source positions are not used */
 } bug;
 
-static unsigned compared, sourced;
+static unsigned compared, sourced, wipes;
 
 enum stream_applied __real_stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq,
                                          bool finish);
@@ -77,14 +77,15 @@ static const char *play(uint64_t seed, FILE *log)
     apply_game(seed, &r, log);
     compared += r.compared;
     sourced += r.sourced;
+    wipes += r.wipes;
     return r.failed ? r.violation : NULL;
 }
 
 static void test_seeds(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_play(APPLY_SIM_SEEDS, play), 0);
-    printf("%u digests compared, %u messages sourced\n", compared, sourced);
-    CU_ASSERT(compared > 0 && sourced > 0);
+    printf("%u digests compared, %u messages sourced, %u disks wiped\n", compared, sourced, wipes);
+    CU_ASSERT(compared > 0 && sourced > 0 && wipes > 0);
 }
 
 static void is_found(enum bug which)

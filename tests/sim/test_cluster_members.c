@@ -1,6 +1,7 @@
 /* Membership changes beside a dead server, and replicas whose disk was full. */
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
+#include "store/files.h"
 #include "unit.h"
 
 #include <errno.h>
@@ -178,6 +179,64 @@ static void a_replica_whose_store_failed_is_opened_again(void)
     rig_close(&rig);
 }
 
+static void a_stream_that_shrinks_to_one_replica_is_no_ha_asset(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, 0));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 0, "JSZ"), "\"ha_assets\":2,"));
+    rig_request(&rig, 0, false, "$JS.API.STREAM.UPDATE.S",
+                "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":1}", RIG_SECOND);
+    for (int i = 0; i < 500 && strstr(rig_request(&rig, 0, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND),
+                                      "\"peer\":") != NULL;)
+        i++;
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 0, "JSZ"), "\"ha_assets\":1,"));
+    rig_close(&rig);
+}
+
+static bool leads_the_meta_group(unsigned server)
+{
+    char wanted[64];
+    snprintf(wanted, sizeof wanted, "\"meta_cluster\":{\"name\":\"c\",\"leader\":\"s%u\"", server + 1);
+    return strstr(rig_monitor(&rig, server, "JSZ"), wanted) != NULL;
+}
+
+/* Five servers, and a stream on three that do not lead the meta group. */
+static void open_beside_the_meta_leader(void)
+{
+    unsigned leader = 0;
+    rig_open(&rig, 1, 5, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    while (leader < 4 && !leads_the_meta_group(leader))
+        leader++;
+    rig_request(&rig, 0, false, "$JS.API.STREAM.PEER.REMOVE.S", peer(leader), RIG_SECOND); /* if it has one */
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+    CU_ASSERT_FATAL(leader == order[3] || leader == order[4]);
+}
+
+/* One replica lags, one loses its disk, and the only one with the messages is cut off. The meta leader stays,
+ * so it takes no snapshot, and the empty server gets the stream's creation from its log. */
+static void an_empty_disk_elects_no_replica_that_lags(void)
+{
+    open_beside_the_meta_leader();
+    rig_stop(&rig, order[1]);
+    CU_ASSERT_FATAL(rig_publish(&rig, order[3], 1, MESSAGES, 1, 20));
+    rig_isolate(&rig, order[1], true);
+    rig_start(&rig, order[1]);
+    rig_stop(&rig, order[2]);
+    struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[order[2]]));
+    CU_ASSERT_EQUAL(files_remove_tree(disk, "/data/jetstream"), STORE_OK);
+    rig_isolate(&rig, order[1], false);
+    rig_isolate(&rig, order[0], true);
+    rig_start(&rig, order[2]);
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_request(&rig, order[3], false, "s.0", "early", RIG_SECOND), "\"seq\""));
+    rig_isolate(&rig, order[0], false);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, order[i], MESSAGES));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_dead_server_is_evacuated),
     UNIT_TEST(a_stream_grows_beside_a_dead_replica),
@@ -185,6 +244,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(all_replicas_are_replaced_beside_a_dead_one),
     UNIT_TEST(the_only_replica_is_replaced_with_its_messages),
     UNIT_TEST(a_server_joins_beside_a_dead_one),
+    UNIT_TEST(a_stream_that_shrinks_to_one_replica_is_no_ha_asset),
+    UNIT_TEST(an_empty_disk_elects_no_replica_that_lags),
     UNIT_TEST(a_full_disk_needs_no_restart),
     UNIT_TEST(a_replica_whose_store_failed_is_opened_again),
 };

@@ -85,6 +85,9 @@ struct stream_assignment {
     bool has_group;
     bool recovered; /* the engine's: known before the server was started, or from a snapshot: nobody waits for
                        an answer, and nobody is preferred any more */
+    /* The engine's: this server may have been in the group before it started, with a disk that it has lost.
+     */
+    bool predates_start;
     struct stream_config config;
     char *unsupported; /* NULL: it can run here */
 };
@@ -103,7 +106,7 @@ struct consumer_assignment {
     slice state; /* JSON: what a restored consumer begins with */
     bool has_client;
     bool has_group;
-    bool recovered;
+    bool recovered, predates_start; /* as a stream's */
     struct consumer_config config;
     char *unsupported;
 };

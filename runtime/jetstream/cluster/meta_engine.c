@@ -237,6 +237,18 @@ static struct stream_node *need_stream(struct meta_engine *e, const struct strea
     return account == NULL ? NULL : meta_node_stream(account, a->config.name);
 }
 
+void meta_engine_old_entries(struct meta_engine *e, bool old)
+{
+    e->old_entries = old;
+}
+
+/* An update does not make a membership new. */
+static bool stays_member(const struct meta_engine *e, const struct asset_group *old,
+                         const struct asset_group *next)
+{
+    return slice_eq(old->name, next->name) && asset_group_has(old, e->self);
+}
+
 static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bool update)
 {
     struct stream_node *s = find_stream(e, client_info_owner(&a->client), a->config.name);
@@ -249,6 +261,9 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
         stream_assignment_free(a);
         return false;
     }
+    const struct stream_assignment *old = s->shown.now;
+    a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
+                                           stays_member(e, &old->group, &a->group));
     return meta_node_put_stream(s, a) && (e->staged || meta_tell_stream(e, s));
 }
 
@@ -289,6 +304,9 @@ static bool assign_consumer(struct meta_engine *e, struct consumer_assignment *a
         consumer_assignment_free(a);
         return gone;
     }
+    const struct consumer_assignment *old = c->shown.now;
+    a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
+                                           stays_member(e, &old->group, &a->group));
     return meta_node_put_consumer(c, a) && (e->staged || meta_tell_consumer(e, s, c));
 }
 

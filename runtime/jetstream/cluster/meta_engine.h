@@ -63,6 +63,8 @@ void meta_engine_free(struct meta_engine *); /* tells nothing */
  * server knew before it was started; nobody waits for an answer any more (`recovered`). */
 void meta_engine_stage(struct meta_engine *, bool start);
 void meta_engine_settle(struct meta_engine *);
+/* Says whether the entries that follow may have been made before this server started (`predates_start`). */
+void meta_engine_old_entries(struct meta_engine *, bool old);
 
 /* The data of a Normal entry. false: the engine has failed, and `why`, which is empty before, says how it
  * came to that. */

@@ -28,6 +28,7 @@ struct meta_engine {
     uint8_t id[16];
     slice self;
     bool staged, start, failed;
+    bool old_entries; /* meta_engine_old_entries */
     struct js_failure why;
 };
 

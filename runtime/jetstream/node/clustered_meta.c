@@ -249,9 +249,10 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
 {
     struct js_clustered *c = ctx;
     struct js_failure why = {0};
-    (void)term;
     if (c->ended)
         return;
+    const struct raft *raft = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
+    meta_engine_old_entries(c->table, !raft_entry_is_new(raft, term, index));
     c->applied = index;
     for (size_t i = 0; i < count; i++) {
         if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
