@@ -8,6 +8,7 @@
 #include "delivery/letters.h"
 #include "base/names.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/node/early_pulls.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/stream/stream.h"
 #include "store/file_store.h"
@@ -207,8 +208,10 @@ struct hosted_consumer {
     struct sub *subs[7];       /* by the tag of their letters */
     struct net_task run;
     bool run_queued;
+    bool awaits_stream; /* it is new, and delivers nothing before this replica of the stream is current */
     struct net_timer timer;
     struct net_timer retry; /* of a delivery whose reader was behind */
+    struct early_pulls early;
     struct consumer_waiter *waiters;
     uint64_t asked; /* the last one's number */
     struct sublist_watch *watch;

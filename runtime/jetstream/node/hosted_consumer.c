@@ -66,8 +66,7 @@ static void answer(void *ctx, slice to, slice reply, slice hdr)
 
 static bool interest(void *ctx, slice subject)
 {
-    struct hosted_consumer *c = ctx;
-    return sublist_has_interest(c->stream->account->sublist, subject, c->stream->shard->delivery->scratch);
+    return js_reply_has_interest(ctx, subject);
 }
 
 static void advise(void *ctx, slice subject, slice json)
@@ -172,7 +171,7 @@ static void run_engine(struct net_task *task, struct net_loop *l)
         (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, run));
     (void)l;
     c->run_queued = false;
-    if (c->engine == NULL)
+    if (c->engine == NULL || c->awaits_stream)
         return;
     consumer_run(c->engine, now_of(c), A_TURN);
     if (!consumer_counting(c->engine))
@@ -186,6 +185,26 @@ static void queue_run(void *ctx)
         return;
     c->run_queued = true;
     net_soon(c->stream->shard->loop, &c->run);
+}
+
+static void stream_is_current(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
+    (void)now;
+    if (c == NULL || (uint64_t)consumer_created(c->engine) != get_u64(m->data.ptr))
+        return;
+    c->awaits_stream = false;
+    queue_run(c);
+}
+
+/* A client takes a delivery with nothing pending for the current state, as a key-value watcher does. A
+ * follower must therefore have all that was acknowledged before the consumer was created. */
+static void await_stream(struct hosted_consumer *c)
+{
+    uint8_t created[8];
+    put_u64(created, (uint64_t)consumer_created(c->engine));
+    const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(created, 8)};
+    c->awaits_stream = replica_ask(c->stream, &m, stream_is_current);
 }
 
 static void wake(void *ctx, int64_t at)
@@ -315,6 +334,8 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
         return true;
     if (!stream_ready(c->stream->engine))
         return false;
+    if (l->tag == TAG_PULL && early_pulls_hold(c, l))
+        return true;
     int64_t now = now_of(c);
     if (l->tag == TAG_PULL)
         consumer_pull(c->engine, &r, now);
@@ -428,6 +449,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     if (!consumer_config_copy(&o.config, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     stream_tell_removals(s->engine, now);
+    bool is_new = consumer_store_state(state)->delivered.consumer == 0;
     c->engine = consumer_new(&o, now);
     if (c->engine == NULL) {
         consumer_config_free(&o.config);
@@ -435,6 +457,8 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
                    ? js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)
                    : js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     }
+    if (is_new)
+        await_stream(c);
     return join(c, config, why) &&
            ((subscribe_all(c) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
@@ -577,6 +601,7 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
     enum store_rc rc = consumer_seat_close(&c->seat, why == CONSUMER_DELETED, now_of(c));
     net_disarm(l, &c->timer);
     net_disarm(l, &c->retry);
+    early_pulls_close(c);
     letterbox_close(&c->box, box_gone);
     return rc;
 }
