@@ -231,6 +231,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .max_ha_assets = js->limits.max_ha_assets,
         .meta_entries = js->meta_compact,
         .meta_bytes = js->meta_compact_size,
+        .no_stale_reads = !js->stale_reads,
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);

@@ -341,10 +341,9 @@ static const struct opt_key keys[] = {
     OPT_KEY("info_queue_limit", OPT_FIELD_SET(OPT_INTEGER, info_queue, set_info_queue),
             OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
             "Info and list requests that may wait."),
-    OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true),
-            OPT_RESTART("JetStreamStaleReads"),
-            "Let a replica that cannot reach a quorum answer direct gets, with the header `Midge-Stale: "
-            "true`; if false it refuses them."),
+    OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true), OPT_LIVE,
+            "Let a replica that cannot reach a quorum answer direct gets and info requests, with the header "
+            "`Midge-Stale: true`; if false it refuses them."),
     OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),
     OPT_KEY("meta_compact_size", OPT_FIELD_SET(OPT_SIZE, meta_compact_size, set_meta_compact_size), OPT_NONE,

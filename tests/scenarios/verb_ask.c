@@ -26,6 +26,13 @@ static void ask(struct question *q)
     io_send(q->conn, SLICE_LIT("\r\n"));
 }
 
+/* Replies with headers are statuses, except an info that midge sends without a leader. */
+static bool is_stale_info(slice m)
+{
+    static const char mark[] = "\r\nNATS/1.0\r\nMidge-Stale: true\r\n\r\n{";
+    return slice_starts(m, SLICE_LIT("HMSG _ask.")) && memmem(m.ptr, m.len, mark, sizeof mark - 1) != NULL;
+}
+
 /* Takes what has come; true: that was it. */
 static bool has_come(struct question *q)
 {
@@ -35,7 +42,7 @@ static bool has_come(struct question *q)
             io_send(q->conn, SLICE_LIT("PONG\r\n"));
         if (slice_starts(m, SLICE_LIT("MSG _ask.")) || slice_starts(m, SLICE_LIT("HMSG _ask.")))
             q->in_flight = false;
-        if (slice_starts(m, SLICE_LIT("MSG _ask."))) {
+        if (slice_starts(m, SLICE_LIT("MSG _ask.")) || is_stale_info(m)) {
             q->last.len = 0;
             bytes_add_slice(&q->last, m);
             right = regexec(&q->regex, bytes_str(&q->last), 0, NULL, 0) == 0;

@@ -81,6 +81,12 @@ void rig_start(struct cluster_rig *r, unsigned server)
     sim_server_again(r->servers[server], config_of(r, server, text));
 }
 
+bool rig_reload(struct cluster_rig *r, unsigned server)
+{
+    char text[CONFIG_MAX];
+    return sim_server_reload(r->servers[server], config_of(r, server, text));
+}
+
 void rig_isolate(struct cluster_rig *r, unsigned server, bool cut)
 {
     for (unsigned i = 0; i < r->count; i++) {

@@ -36,6 +36,8 @@ void rig_stop(struct cluster_rig *, unsigned server);
 /* Kills a server, and lets its peers see their connections end. */
 void rig_kill(struct cluster_rig *, unsigned server);
 void rig_start(struct cluster_rig *, unsigned server);
+/* Reloads a server's configuration, after a change of `jetstream`. */
+bool rig_reload(struct cluster_rig *, unsigned server);
 /* Cuts or restores the links between a server and all others. */
 void rig_isolate(struct cluster_rig *, unsigned server, bool cut);
 

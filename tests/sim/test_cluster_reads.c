@@ -2,7 +2,10 @@
 #include "sim/cluster_rig.h"
 #include "unit.h"
 
-#define GET "$JS.API.DIRECT.GET.S"
+#define GET           "$JS.API.DIRECT.GET.S"
+#define STREAM_INFO   "$JS.API.STREAM.INFO.S"
+#define CONSUMER_INFO "$JS.API.CONSUMER.INFO.S.C"
+#define STALE         "\r\nMidge-Stale: true\r\n"
 
 static struct cluster_rig rig;
 
@@ -83,13 +86,145 @@ static void a_cut_off_leader_gives_no_old_message(void)
     rig_close(&rig);
 }
 
-static void a_restarted_server_never_denies_a_stream(void)
+static void a_reload_lets_a_cut_off_replica_answer(void)
 {
-    open_stream("", 1);
+    open_stream("stale_reads: false", 1);
+    rig_isolate(&rig, 2, true);
+    CU_ASSERT_PTR_NOT_NULL(strstr(get(2, "{\"seq\":1}"), "503 No Quorum"));
+    rig.jetstream = "";
+    CU_ASSERT(rig_reload(&rig, 2));
+    CU_ASSERT_PTR_NOT_NULL(strstr(get(2, "{\"seq\":1}"), STALE "\r\nmessage-1-"));
+    rig_close(&rig);
+}
+
+static void create_consumer(void)
+{
     CU_ASSERT_FATAL(
         rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
                   "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
                   "num_pending"));
+}
+
+/* Makes the first server lead the consumer, too. */
+static void open_with_consumer(const char *jetstream)
+{
+    open_stream(jetstream, 1);
+    create_consumer();
+    if (strstr(rig.reply, "\"leader\":\"s1\"") == NULL)
+        rig_request(&rig, 0, false, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C",
+                    "{\"placement\":{\"preferred\":\"s1\"}}", RIG_SECOND);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, CONSUMER_INFO, "", "\"leader\":\"s1\""));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, STALE));
+    CU_ASSERT(rig_await(&rig, 0, STREAM_INFO, "", "\"leader\":\"s1\""));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, STALE));
+}
+
+/* Returns what the first server replies to both info requests just after it is cut off. */
+static const char *infos_of_a_cut_off_leader(void)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    rig_isolate(&rig, 0, true);
+    sim_client_send(c, "PUB " STREAM_INFO " _A.1 0\r\n\r\nPUB " CONSUMER_INFO " _A.2 0\r\n\r\n");
+    rig_run(&rig, 3 * RIG_SECOND);
+    return sim_client_text(c);
+}
+
+static void a_cut_off_leader_marks_its_infos(void)
+{
+    open_with_consumer("");
+    const char *text = infos_of_a_cut_off_leader();
+    CU_ASSERT_EQUAL(count_of(text, STALE), 2);
+    CU_ASSERT(strstr(text, "\"messages\":1,") != NULL && strstr(text, "\"num_pending\":1,") != NULL);
+    rig_run(&rig, 30 * RIG_SECOND); /* it has stepped down */
+    CU_ASSERT(rig_await(&rig, 0, STREAM_INFO, "", "\"messages\":1,"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, STALE));
+    rig_close(&rig);
+}
+
+static void a_cut_off_leader_can_refuse_infos(void)
+{
+    open_with_consumer("stale_reads: false");
+    const char *text = infos_of_a_cut_off_leader();
+    CU_ASSERT_EQUAL(count_of(text, "\"err_code\":10008"), 2);
+    CU_ASSERT_PTR_NULL(strstr(text, "\"leader\":\"s1\""));
+    rig_close(&rig);
+}
+
+/* The requests wait for a quorum while their stream goes, and while their server stops. */
+static void infos_that_wait_end_with_their_stream(void)
+{
+    open_with_consumer("");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "PUB $JS.API.STREAM.DELETE.S _A.3 0\r\n\r\n");
+    for (int i = 0; i < 200; i++) {
+        sim_client_send(c, "PUB " STREAM_INFO " _A.1 0\r\n\r\nPUB " CONSUMER_INFO " _A.2 0\r\n\r\n");
+        rig_run(&rig, RIG_MS / 5);
+    }
+    sim_client_expect(c, "\"success\":true");
+    rig_close(&rig);
+    open_with_consumer("");
+    c = rig_client(&rig, 0, false);
+    rig_isolate(&rig, 0, true);
+    sim_client_send(c, "PUB " STREAM_INFO " _A.1 0\r\n\r\nPUB " CONSUMER_INFO " _A.2 0\r\n\r\n");
+    rig_run(&rig, 50 * RIG_MS);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "MSG "));
+    rig_close(&rig);
+}
+
+/* The follower has the meta group's news but not the stream's: those come from two servers, and one is cut
+ * off. Consumers with one replica land on random servers. */
+static void a_new_consumer_on_a_lagging_replica_delivers_nothing_old(void)
+{
+    char body[256], subject[64];
+    open_stream("stale_reads: false", 1);
+    if (strstr(rig_monitor(&rig, 1, "JSZ"), "\"meta_cluster\":{\"name\":\"c\",\"leader\":\"s2\"") == NULL)
+        rig_request(&rig, 0, true, "$JS.API.META.LEADER.STEPDOWN", "{\"placement\":{\"preferred\":\"s2\"}}",
+                    RIG_SECOND);
+    CU_ASSERT(rig_await_monitor(&rig, 1, "JSZ", "\"meta_cluster\":{\"name\":\"c\",\"leader\":\"s2\""));
+    struct sim_client *c = rig_client(&rig, 1, false);
+    for (unsigned i = 0; i < 12; i++)
+        sim_client_send(c, "SUB d.%u 1%u\r\n", i, i);
+    sim_cut(sim_server_host(rig.servers[0]), sim_server_host(rig.servers[2]), true);
+    CU_ASSERT(rig_publish(&rig, 1, 2, 2, 1, 20));
+    for (unsigned i = 0; i < 12; i++) {
+        snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.c%u", i);
+        int len = snprintf(body, sizeof body,
+                           "{\"stream_name\":\"S\",\"config\":{\"name\":\"c%u\",\"deliver_subject\":\"d.%u\","
+                           "\"deliver_policy\":\"last\",\"ack_policy\":\"none\",\"num_replicas\":1}}",
+                           i, i);
+        sim_client_send(c, "PUB %s _A.1 %d\r\n%s\r\n", subject, len, body);
+    }
+    rig_run(&rig, 500 * RIG_MS);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "message-1-"));
+    CU_ASSERT(count_of(sim_client_text(c), "message-2-") < 12); /* some are on the third server */
+    sim_cut(sim_server_host(rig.servers[0]), sim_server_host(rig.servers[2]), false);
+    rig_run(&rig, 3 * RIG_SECOND);
+    CU_ASSERT_EQUAL(count_of(sim_client_text(c), "message-2-"), 12);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), ".0 20\r\nmessage-1-")); /* with nothing pending */
+    rig_close(&rig);
+}
+
+/* Without a leader the error is delayed by half a second, in case another server has a better reply. */
+static void a_delayed_error_ignores_the_wall_clock(void)
+{
+    open_stream("", 1);
+    rig_stop(&rig, 1);
+    rig_stop(&rig, 2);
+    rig_run(&rig, 20 * RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "PUB $JS.API.STREAM.INFO.T _A.1 0\r\n\r\n");
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "MSG "));
+    sim_env_skew(sim_server_env(rig.servers[0]), -3600 * RIG_SECOND);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "\"err_code\":10008"));
+    rig_close(&rig);
+}
+
+static void a_restarted_server_never_denies_a_stream(void)
+{
+    open_stream("", 1);
+    create_consumer();
     for (unsigned server = 0; server < 3; server++) {
         rig_kill(&rig, server);
         rig_start(&rig, server);
@@ -110,6 +245,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_cut_off_replica_marks_its_replies),
     UNIT_TEST(a_cut_off_replica_can_refuse),
     UNIT_TEST(a_cut_off_leader_gives_no_old_message),
+    UNIT_TEST(a_reload_lets_a_cut_off_replica_answer),
+    UNIT_TEST(a_cut_off_leader_marks_its_infos),
+    UNIT_TEST(a_cut_off_leader_can_refuse_infos),
+    UNIT_TEST(infos_that_wait_end_with_their_stream),
+    UNIT_TEST(a_new_consumer_on_a_lagging_replica_delivers_nothing_old),
+    UNIT_TEST(a_delayed_error_ignores_the_wall_clock),
     UNIT_TEST(a_restarted_server_never_denies_a_stream),
 };
 UNIT_MAIN("reads on replicas", tests)

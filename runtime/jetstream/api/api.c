@@ -102,7 +102,7 @@ static void lose(struct js_api *api, int64_t now)
 {
     char line[96];
     api->lost++;
-    if (now - api->told < SECOND)
+    if (now >= api->told && now - api->told < SECOND) /* the wall clock may have stepped back */
         return;
     snprintf(line, sizeof(line), "JetStream API queue limit reached, dropping %zu requests", api->lost);
     api->options.sink.log(api->options.sink.ctx, 2, line);
@@ -140,31 +140,29 @@ bool call_is_ours(struct js_call *call, enum js_asked asked)
         call_refuse(call);
         break;
     case JS_SHARE_LATE_ERROR:
-        call->due = call->now + ERROR_DELAY;
+        call->delayed = true;
     }
     return false;
 }
 
-int64_t js_api_deadline(const struct js_api *api)
+int64_t js_api_tick(struct js_api *api, int64_t now, int64_t mono)
 {
     int64_t first = INT64_MAX;
-    for (const struct js_call *c = api->calls; c != NULL; c = c->next) {
-        if (c->due != 0 && c->due < first)
-            first = c->due;
-    }
-    return first;
-}
-
-void js_api_tick(struct js_api *api, int64_t now)
-{
     struct js_call *next;
     for (struct js_call *c = api->calls; c != NULL; c = next) {
         next = c->next;
-        if (c->due == 0 || c->due > now)
+        if (!c->delayed)
             continue;
+        if (c->due == 0)
+            c->due = mono + ERROR_DELAY;
+        if (c->due > mono) {
+            first = c->due < first ? c->due : first;
+            continue;
+        }
         c->now = now;
         call_refuse(c);
     }
+    return first;
 }
 
 void js_api_tell(struct js_api *api, const struct js_api_request *r, slice consumer,
@@ -332,6 +330,7 @@ void js_api_done(struct js_task *task, const struct js_answer *answer, int64_t n
 {
     struct js_call *call = task->call;
     call->now = now;
+    call->stale |= answer->stale;
     if (answer->elsewhere && call->route->gather == NULL) {
         call_drop(call);
         return;
@@ -386,6 +385,8 @@ static void reply(const struct js_call *call, slice document)
     if (call->identified)
         codec_headers_set(&hdr, SLICE_EMPTY, SLICE_LIT("Nats-Stream-Identity"),
                           slice_make(call->identity, sizeof(call->identity)));
+    else if (call->stale) /* only infos are, and they carry no identity */
+        codec_headers_set(&hdr, SLICE_EMPTY, SLICE_LIT("Midge-Stale"), SLICE_LIT("true"));
     if (call->r.reply.len > 0)
         sink->send(sink->ctx, call->r.reply_in.len > 0 ? call->r.reply_in : call->r.account, call->r.reply,
                    codec_out_slice(&hdr), document, call->r.account);

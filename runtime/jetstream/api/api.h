@@ -140,6 +140,7 @@ struct js_answer {
     uint64_t count;                   /* messages purged; subjects that match */
     bool known;                       /* what was to be made was there, just like that */
     bool elsewhere;                   /* somebody else is going to answer the client */
+    bool stale;                       /* the reply gets the header Midge-Stale */
 };
 
 /* ---- one server of a cluster ---- */
@@ -237,10 +238,9 @@ void js_api_tell(struct js_api *, const struct js_api_request *, slice consumer,
  * alone. */
 void js_api_describe(struct js_api *, const struct js_api_request *, slice stream, slice consumer,
                      int64_t now);
-/* In a cluster: when js_api_tick has to be called (INT64_MAX: never), since errors were held back until then.
- */
-int64_t js_api_deadline(const struct js_api *);
-void js_api_tick(struct js_api *, int64_t now);
+/* In a cluster: sends the delayed errors that are due. Call it after each request, and at the time that it
+ * returns (INT64_MAX: never). That time and `mono` are monotonic. */
+int64_t js_api_tick(struct js_api *, int64_t now, int64_t mono);
 /* The document of a stored message, for the answer to JS_MSG_GET. */
 void js_message_write(struct codec_json_writer *, const struct store_msg *, bool no_hdr);
 

@@ -69,7 +69,9 @@ struct js_call {
     bool told;       /* it was decided elsewhere, and is done: js_api_tell */
     bool uncounted;  /* its errors do not count as such */
     bool unaudited;  /* it does not count, and nobody is told */
-    int64_t due;     /* its error is told then; 0: it waits for tasks */
+    bool stale;      /* js_answer */
+    bool delayed;    /* it waits for `due` to send its error, not for tasks */
+    int64_t due;     /* monotonic; 0: js_api_tick has not set it yet */
     uint8_t bytes[]; /* the request's texts */
 };
 

@@ -103,12 +103,10 @@ enum js_share js_clustered_whose(void *node, enum js_asked asked, slice account,
 static void tick(void *ctx)
 {
     struct js_clustered *c = ctx;
-    int64_t now = env_wall_ns(c->node->options.env), next;
-    js_api_tick(c->node->api, now);
-    next = js_api_deadline(c->node->api);
+    int64_t next = js_api_tick(c->node->api, env_wall_ns(c->node->options.env), c->node->home->now);
     net_disarm(c->node->home, &c->late);
     if (next != INT64_MAX)
-        net_arm(c->node->home, &c->late, c->node->home->now + next - now, tick, c);
+        net_arm(c->node->home, &c->late, next, tick, c);
 }
 
 /* Of the system account itself only some may be asked by anybody; for the rest the server answers that the
@@ -155,8 +153,7 @@ void js_clustered_request(struct js_clustered *c, const struct letter *l, bool m
         return;
     }
     js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
-    if (js_api_deadline(c->node->api) != INT64_MAX)
-        tick(c);
+    tick(c);
 }
 
 static bool read_letter(struct letterbox *box, const struct letter *l)

@@ -24,6 +24,12 @@ static const struct codec_json_field rows[] = {
 #undef R
 static const struct codec_json_table table = CODEC_JSON_TABLE("server.assignmentResult", struct result, rows);
 
+/* A clock that has stepped back must not make an old stream look new: it would be deleted. */
+static bool is_young(struct js_time created, int64_t now)
+{
+    return js_time_ns(created) > now - YOUNG && js_time_ns(created) < now + YOUNG;
+}
+
 static void consumer_failed(struct js_clustered *c, const struct asset_stream *s, const struct result *r,
                             int64_t now)
 {
@@ -34,7 +40,7 @@ static void consumer_failed(struct js_clustered *c, const struct asset_stream *s
     if (a->reply.len > 0)
         js_clustered_publish(c, a->reply, SLICE_EMPTY, r->response);
     const struct meta_ask ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    if (now - js_time_ns(a->created) < YOUNG)
+    if (is_young(a->created, now))
         meta_lead_delete_consumer(c->lead, &ask, r->stream, r->consumer, &why);
 }
 
@@ -47,7 +53,7 @@ static void stream_failed(struct js_clustered *c, const struct asset_stream *s, 
         js_clustered_publish(c, a->reply, SLICE_EMPTY,
                              r->create_response.len > 0 ? r->create_response : r->restore_response);
     const struct meta_ask ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    if (r->restore_response.len > 0 || (!r->is_update && now - js_time_ns(a->created) < YOUNG))
+    if (r->restore_response.len > 0 || (!r->is_update && is_young(a->created, now)))
         meta_lead_delete_stream(c->lead, &ask, r->stream, &why);
 }
 

@@ -25,6 +25,8 @@ struct consumer_replica {
     struct consumer_seat seat;
     struct consumer_config config;
     int64_t created;
+    int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
+    struct leader_check *check;
 
     struct net_task turn; /* what may not be done from inside of the group */
     bool turn_queued;
@@ -319,6 +321,8 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->stream = h;
     r->log = h->shard->node->options.log;
     r->created = created;
+    r->young_until =
+        h->shard->loop->now + (llabs(js_shard_now(h->shard) - created) < PATIENCE ? PATIENCE : 0);
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
     r->seat.logged = true;
@@ -417,6 +421,7 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
     while (*at != r)
         at = &(*at)->next;
     *at = r->next;
+    leader_check_close(&r->check);
     r->end = destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN;
     consumer_group_leave(r->engine);
     if (destroy) /* others need not wait until they miss us */
@@ -460,6 +465,11 @@ void consumer_replica_join(struct consumer_replica *r)
     js_group_event(r->group, (struct raft_event){.type = RAFT_EV_LEARNER});
 }
 
+void consumer_replica_check_lead(struct consumer_replica *r, struct leader_waiter *w)
+{
+    leader_check_wait(&r->check, r->stream->shard, r->group, slice_str(r->group_name), w);
+}
+
 bool consumer_replica_is_elsewhere(const struct consumer_replica *r)
 {
     return hosted_consumer_find(r->stream, slice_str(r->name)) == NULL;
@@ -474,7 +484,7 @@ void consumer_replica_view(const struct consumer_replica *r, struct codec_json_w
 
 const char *consumer_replica_trouble(const struct consumer_replica *r)
 {
-    bool young = js_shard_now(r->stream->shard) - r->created < PATIENCE;
+    bool young = r->stream->shard->loop->now < r->young_until;
     return r->group == NULL || r->closed || young ? NULL : js_group_trouble(r->group);
 }
 

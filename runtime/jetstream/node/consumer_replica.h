@@ -53,4 +53,7 @@ struct consumer_group *consumer_replica_engine(const struct consumer_replica *);
 /* A reader that was behind may take messages again. */
 void consumer_replica_wake(struct consumer_replica *);
 
+/* Calls the waiter as leader_check_wait does. */
+void consumer_replica_check_lead(struct consumer_replica *, struct leader_waiter *);
+
 #endif

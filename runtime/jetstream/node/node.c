@@ -174,6 +174,7 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->max_ha_assets, l->max_ha_assets);
     atomic_store(&n->meta_entries, l->meta_entries);
     atomic_store(&n->meta_bytes, l->meta_bytes);
+    atomic_store(&n->no_stale_reads, l->no_stale_reads);
 }
 
 struct js_node *js_node_new(const struct js_node_options *o, char err[256])
@@ -189,7 +190,8 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
     publish_limits(n, &(struct js_node_limits){.batches = o->batches,
                                                .max_ha_assets = o->clustering.max_ha_assets,
                                                .meta_entries = o->clustering.meta_entries,
-                                               .meta_bytes = o->clustering.meta_bytes});
+                                               .meta_bytes = o->clustering.meta_bytes,
+                                               .no_stale_reads = o->clustering.no_stale_reads});
     if (!keep_options(n, o) || !make_dir_name(n) || !js_folder_open(n, err) ||
         !js_writer_open(&n->writer, o, n->dir, err) || !make_shards(n) || !make_engines(n) ||
         !js_clustered_open(n, err)) {

@@ -82,6 +82,7 @@ struct js_node_limits {
     struct js_server_limits server;
     struct js_batch_limits batches;
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
+    bool no_stale_reads;
 };
 /* [any] false without memory: nothing changes. */
 bool js_node_limit(struct js_node *, const struct js_node_limits *);

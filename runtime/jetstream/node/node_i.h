@@ -78,6 +78,7 @@ struct js_node {
     /* The current values of the options that a reload may change. Any thread reads them. */
     _Atomic size_t batch_per_stream, batch_msgs;
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
+    atomic_bool no_stale_reads;
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* now; -1: no limit */
     _Atomic int64_t limit_logged;            /* quota.c: when a refusal by those limits was last logged */

@@ -44,6 +44,7 @@ struct replica {
     int64_t patience;
     struct net_timer timer;
     struct replica_reads reads;
+    struct leader_check *check;
     struct replica_repair repair;
     struct config_watch watch;
     struct epoch_node dead;
@@ -106,7 +107,7 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
     struct replica *r = (struct replica *)box;
     if (l->tag == REPAIR_TAG)
         replica_repair_letter(&r->repair, l);
-    else if (l->tag >= READS_TAG)
+    else if (l->tag >= READS_TERM_TAG)
         reads_letter(&r->reads, l);
     else if (r->engine != NULL)
         stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->stream->shard));
@@ -468,6 +469,27 @@ void replica_confirm(struct hosted_stream *h, void (*then)(void *ctx, bool curre
         then(ctx, alone);
 }
 
+void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
+{
+    struct replica *r = h->replica;
+    if (r == NULL || r->alone)
+        w->fn(w, LEADER_CONFIRMED);
+    else if (r->group == NULL || !r->leads)
+        w->fn(w, LEADER_UNCONFIRMED);
+    else
+        leader_check_wait(&r->check, h->shard, r->group, r->config.name, w);
+}
+
+bool replica_leads(const struct replica *r)
+{
+    return r == NULL || r->alone || r->leads;
+}
+
+bool replica_is_led(const struct replica *r)
+{
+    return replica_leads(r) || (r->group != NULL && js_group_is_led_elsewhere(r->group));
+}
+
 bool replica_is_behind(const struct replica *r)
 {
     return r != NULL && r->reads.behind;
@@ -599,6 +621,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     r->system = account_ref(system);
     r->reads = (struct replica_reads){
         .stream = h, .box = &r->box, .system = r->system, .engine = r->engine, .group_name = r->config.name};
+    r->reads.terms = (struct term_probe){.shard = h->shard, .box = &r->box, .tag = READS_TERM_TAG};
     if (c->sync.len > sizeof r->reads.name)
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
@@ -707,6 +730,7 @@ void replica_close(struct hosted_stream *h, bool destroy)
         stream_group_rest(r->engine, js_shard_now(h->shard));
     if (r->group != NULL && destroy && r->leads && !r->leaving) /* others need not wait until they miss us */
         js_group_step_down(node_of(r)->cluster, r->group, 0);
+    leader_check_close(&r->check);
     replica_repair_close(&r->repair);
     reads_close(&r->reads, r->leaving);
     stream_group_free(r->engine);

@@ -9,6 +9,7 @@
 
 #include "jetstream/cluster/host.h"
 #include "jetstream/node/hosted.h"
+#include "jetstream/node/leader_check.h"
 
 struct js_account;
 struct js_task;
@@ -117,6 +118,12 @@ bool replica_ask(struct hosted_stream *, const struct stream_message *,
 /* For a read that only the leader answers, which may have been replaced without knowing it: see
  * reads_confirm. */
 void replica_confirm(struct hosted_stream *, void (*then)(void *ctx, bool current), void *ctx);
+/* Calls the waiter as leader_check_wait does. A stream without other replicas is confirmed at once. */
+void replica_check_lead(struct hosted_stream *, struct leader_waiter *);
+/* Returns whether this server leads the stream. NULL does. */
+bool replica_leads(const struct replica *);
+/* Returns whether the stream's group has a leader that this server knows of. NULL has. */
+bool replica_is_led(const struct replica *);
 /* Others answer them for it. NULL never is. */
 bool replica_is_behind(const struct replica *);
 /* As leader: through the log, which answers. false: not now. */

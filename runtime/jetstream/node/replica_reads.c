@@ -4,14 +4,13 @@
 #include "jetstream/config/document.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/peer_state.h"
-#include "raft/wire.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER, TAG_TERM };
+enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER };
 enum {
     ANSWER_LEN = 24,
     PIECE = 256 /* gets that one turn answers */
@@ -106,21 +105,12 @@ static void send_system(struct replica_reads *r, slice subject, slice reply, sli
     js_shard_send(r->stream->shard, r->system, &out);
 }
 
-static void random_name(struct replica_reads *r, char out[8])
-{
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    uint8_t random[8];
-    env_random(r->stream->shard->loop->env, random, sizeof random);
-    for (size_t i = 0; i < sizeof random; i++)
-        out[i] = digits[random[i] % (sizeof digits - 1)];
-}
-
 /* Where its answer is to go; false without memory: it is asked again. */
 static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
 {
     char name[8];
     if (r->answers == NULL) {
-        random_name(r, name);
+        js_inbox_token(r->stream->shard, name);
         snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%.8s.*", name);
         r->answers = letterbox_subscribe(r->box, r->system, slice_str(r->inbox), SLICE_EMPTY, TAG_ANSWER);
     }
@@ -151,43 +141,10 @@ static void ask_all(void *ctx, uint32_t number)
     free(subject.ptr);
 }
 
-static void close_terms(struct replica_reads *r)
-{
-    if (r->terms != NULL)
-        letterbox_unsubscribe(r->box, r->terms_in, r->terms);
-    account_unref(r->terms_in, &r->stream->shard->loop->reader);
-    r->terms = NULL;
-    r->terms_in = NULL;
-}
-
-/* Nobody grants a vote of term 0, but everybody tells his own. */
 static void ask_terms(void *ctx, bool anew)
 {
     struct replica_reads *r = ctx;
-    struct js_cluster *c = r->stream->shard->node->cluster;
-    const struct raft_msg m = {.type = RAFT_MSG_VOTE_REQUEST,
-                               .vote_request = {.candidate = js_cluster_self(c)}};
-    struct raft_addr inbox = {.place = RAFT_TO_REPLY};
-    char subject[RAFT_SUBJECT_MAX];
-    uint8_t body[64];
-    if (anew)
-        close_terms(r);
-    if (r->terms == NULL) {
-        random_name(r, inbox.inbox);
-        size_t len = raft_wire_subject(inbox, SLICE_EMPTY, subject);
-        snprintf(r->terms_inbox, sizeof r->terms_inbox, "%.*s", (int)len, subject);
-        r->terms_in = account_ref(js_group_account(c, r->group));
-        r->terms = r->terms_in == NULL ? NULL
-                                       : letterbox_subscribe(r->box, r->terms_in, slice_str(r->terms_inbox),
-                                                             SLICE_EMPTY, TAG_TERM);
-    }
-    if (r->terms == NULL)
-        return; /* out of memory: it is asked again */
-    size_t to = raft_wire_subject((struct raft_addr){.place = RAFT_TO_VOTE}, r->group_name, subject);
-    const struct js_outgoing out = {.to = slice_make(subject, to),
-                                    .reply = slice_str(r->terms_inbox),
-                                    .data = slice_make(body, raft_wire_encode(&m, body, sizeof body))};
-    js_shard_send(r->stream->shard, r->terms_in, &out);
+    term_probe_send(&r->terms, r->group, r->group_name, anew);
 }
 
 /* ---- answers ---- */
@@ -243,16 +200,6 @@ static void hear_answer(struct replica_reads *r, slice subject, slice body)
     }
 }
 
-static void hear_term(struct replica_reads *r, const struct letter *l)
-{
-    struct raft_msg m;
-    struct raft_wire_entries none = {0};
-    if (slice_eq_str(l->subject, r->terms_inbox) &&
-        raft_wire_decode((struct raft_addr){.place = RAFT_TO_REPLY}, l->data, &none, &m) &&
-        m.type == RAFT_MSG_VOTE_RESPONSE)
-        read_point_told_term(&r->point, m.vote_response.peer, m.vote_response.term);
-}
-
 void reads_letter(struct replica_reads *r, const struct letter *l)
 {
     if (r->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
@@ -265,7 +212,7 @@ void reads_letter(struct replica_reads *r, const struct letter *l)
         hear_answer(r, l->subject, l->data);
         break;
     default:
-        hear_term(r, l);
+        term_probe_letter(&r->terms, l, &r->point);
     }
     hosted_stream_wake(r->stream);
 }
@@ -347,7 +294,7 @@ static bool may_answer(struct replica_reads *r, int64_t now)
     if (v == READ_LATE)
         pass_on(r);
     r->stale = v == READ_STALE;
-    if (r->stale && r->stream->shard->node->options.clustering.no_stale_reads) {
+    if (r->stale && atomic_load(&r->stream->shard->node->no_stale_reads)) {
         pass_on_list(r, &r->asked, true);
         pass_on_list(r, &r->later, true);
         return false;
@@ -404,7 +351,7 @@ void reads_close(struct replica_reads *r, bool answer)
     while (r->later.first != NULL)
         drop_first(r, &r->later);
     reads_lead(r, false);
-    close_terms(r);
+    term_probe_close(&r->terms);
     if (r->answers != NULL)
         letterbox_unsubscribe(r->box, r->system, r->answers);
     r->answers = NULL;

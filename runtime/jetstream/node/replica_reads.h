@@ -17,13 +17,14 @@
 #include "jetstream/cluster/read_point.h"
 #include "jetstream/cluster/stream_group.h"
 #include "jetstream/node/hosted.h"
+#include "jetstream/node/term_probe.h"
 #include "jetstream/stream/direct_stale.h"
 
 #define READS_WAIT_MSGS  100000 /* then the next one waits in the stream's letterbox */
 #define READS_WAIT_BYTES ((size_t)64 << 20)
 #define READS_INBOX      64
 
-enum { READS_TAG = 1 }; /* the tags of letters from here on are those of gets */
+enum { READS_TERM_TAG = 1, READS_TAG }; /* the tags of letters from READS_TERM_TAG on are those of gets */
 
 struct held_get;
 struct held_gets {
@@ -46,9 +47,9 @@ struct replica_reads {
     bool stale;                    /* ... although no quorum has confirmed that this replica is current */
     size_t count, bytes;
     struct read_point point;
-    struct sub *ear, *answers, *terms;
-    struct account *terms_in; /* a reference */
-    char inbox[READS_INBOX], terms_inbox[READS_INBOX];
+    struct sub *ear, *answers;
+    struct term_probe terms;
+    char inbox[READS_INBOX];
     bool behind;
 };
 

@@ -22,6 +22,8 @@ struct work {
     struct codec_out state, mirror, sources, object, cluster;
     uint64_t count;
     struct consumer_waiter counted;
+    struct leader_waiter checked;
+    bool stale;                 /* no quorum has confirmed that the info is current */
     struct js_restore *restore; /* who hears of it instead of the API, or NULL */
     struct found_consumer *consumers;
     struct js_saved_consumer *saved; /* for a backup */
@@ -103,6 +105,7 @@ static void run_done(struct net_task *t, struct net_loop *l)
                                      .object = codec_out_slice(&w->object),
                                      .cluster = codec_out_slice(&w->cluster),
                                      .elsewhere = w->elsewhere,
+                                     .stale = w->stale,
                                      .count = w->count};
     enum js_task_kind kind = w->task->kind;
     if (kind == JS_STREAM_CREATE && names_get(&w->account->streams, w->task->stream) == w->stream)
@@ -185,6 +188,24 @@ static void when_done(void *ctx, const struct js_failure *failure, uint64_t coun
     if (failure != NULL)
         w->failure = *failure;
     finish_as(w, failure == NULL);
+}
+
+/* Info tasks also serve lists and the replies to other requests. */
+static bool asks_for_info(const struct work *w)
+{
+    return slice_starts(w->task->subject, SLICE_LIT("$JS.API.STREAM.INFO.")) ||
+           slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
+}
+
+/* Marks an info that may not be current. With `stale_reads: false` it fails the task and returns false. */
+static bool accept_info(struct work *w, bool current)
+{
+    if (!current && atomic_load(&w->node->no_stale_reads)) {
+        finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
+        return false;
+    }
+    w->stale |= !current;
+    return true;
 }
 
 /* ---- streams ---- */
@@ -451,6 +472,8 @@ static void write_consumer(struct work *w, struct hosted_consumer *c)
 static void tell_consumer(struct consumer_waiter *waiter, struct hosted_consumer *c)
 {
     struct work *w = (struct work *)((char *)waiter - offsetof(struct work, counted));
+    if (c != NULL && asks_for_info(w) && !accept_info(w, replica_is_led(w->stream->replica)))
+        return;
     if (c != NULL)
         write_consumer(w, c);
     w->elsewhere = waiter->moved; /* as if it had asked a moment later: "not found" would be a lie */
@@ -550,6 +573,48 @@ static void ask_consumer(struct work *w)
         finish_as(w, done);
 }
 
+/* ---- info requests ---- */
+
+static void answer_info(struct work *w)
+{
+    if (w->task->kind == JS_STREAM_INFO)
+        tell_stream(w);
+    else
+        ask_consumer(w);
+}
+
+static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict verdict)
+{
+    struct work *w = (struct work *)((char *)waiter - offsetof(struct work, checked));
+    bool moved =
+        w->task->kind == JS_CONSUMER_INFO && hosted_consumer_find(w->stream, w->task->consumer) == NULL;
+    if (verdict == LEADER_CLOSED && w->shard->stopped)
+        return;                     /* js_task_abandon ends it */
+    if (verdict == LEADER_CLOSED) { /* the task starts again, and finds what has become of its target */
+        strike(w);
+        w->before = NULL;
+        net_post(w->shard->loop, &w->post);
+    } else if (moved || accept_info(w, verdict == LEADER_CONFIRMED)) {
+        answer_info(w);
+    }
+}
+
+/* A leader may have been replaced without knowing it. A consumer without replicas of its own depends only on
+ * its stream; on a follower of that, hosted_consumer_when_counted waits for the stream's leader. */
+static void check_leader_for_info(struct work *w)
+{
+    struct hosted_stream *h = w->stream;
+    bool of_stream = w->task->kind == JS_STREAM_INFO, asks = asks_for_info(w);
+    const struct hosted_consumer *c = of_stream ? NULL : hosted_consumer_find(h, w->task->consumer);
+    w->checked.fn = on_leader_checked;
+    if (asks && c != NULL && c->replica != NULL)
+        consumer_replica_check_lead(c->replica, &w->checked);
+    else if (asks && (of_stream || (c != NULL && replica_leads(h->replica))))
+        replica_check_lead(h, &w->checked);
+    else
+        answer_info(w);
+}
+
 /* ---- the way there ---- */
 
 static void carry_out(struct work *w)
@@ -565,7 +630,8 @@ static void carry_out(struct work *w)
         delete_stream(w);
         return;
     case JS_STREAM_INFO:
-        tell_stream(w);
+    case JS_CONSUMER_INFO:
+        check_leader_for_info(w);
         return;
     case JS_STREAM_PURGE:
         purge_stream(w);
