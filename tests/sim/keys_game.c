@@ -41,15 +41,17 @@ static void send_to(struct sim_client *c, const char *subject, const char *reply
 
 static void publish(struct game *g, struct sim_client *c)
 {
-    char subject[32], reply[32], body[16];
+    char subject[32], reply[32], header[48], body[16];
     if (g->count == MESSAGES)
         return;
     unsigned id = g->count++;
     g->messages[id].key = below(g, g->keys);
     snprintf(subject, sizeof subject, "s.%u.%u", g->messages[id].key, id);
     snprintf(reply, sizeof reply, "_P.%u.%u", world_index_of(&g->w, c), id);
-    snprintf(body, sizeof body, "m%u ", id);
-    send_to(c, subject, reply, body);
+    int size = snprintf(body, sizeof body, "m%u ", id);
+    /* Without an id, an old and a new leader that both get the message may each store it. */
+    int head = snprintf(header, sizeof header, "NATS/1.0\r\nNats-Msg-Id: %u\r\n\r\n", id);
+    sim_client_send(c, "HPUB %s %s %d %d\r\n%s%s\r\n", subject, reply, head, head + size, header, body);
 }
 
 static void pull(struct game *g, struct sim_client *c)
@@ -150,7 +152,8 @@ static void create(struct game *g)
 {
     char body[512];
     snprintf(body, sizeof body,
-             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"retention\":\"%s\"}",
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"retention\":\"%s\","
+             "\"duplicate_window\":86400000000000}",
              g->work_queue ? "workqueue" : "limits");
     insist(g, "$JS.API.STREAM.CREATE.S", body, "\"created\"");
     insist(g, "$JS.API.STREAM.CREATE.D", dead_stream(TAKES, body), "\"created\"");
