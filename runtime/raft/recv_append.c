@@ -153,7 +153,6 @@ static bool settle_leadership(struct raft *r, const struct raft_append *ae, bool
     if (term > r->term) {
         raft_catchup_cancel(r);
         raft_adopt_term(r, term);
-        r->transfer_pending = false;
     }
     if (r->role == RAFT_LEADER) {
         /* Two leaders of one term: somebody forgot a vote. Neither of us can be followed. */

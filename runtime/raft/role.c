@@ -27,7 +27,8 @@ void raft_campaign_soon(struct raft *r)
 void raft_peer_gone(struct raft *r, raft_id peer)
 {
     struct raft_peer *p = raft_peer_of(r, peer);
-    if (r->role == RAFT_FOLLOWER && r->leader == peer && !r->paused && !r->observer && !r->learner)
+    if (r->role == RAFT_FOLLOWER && r->leader == peer && !r->paused && !r->observer && !r->learner &&
+        !r->transfer_pending) /* The chosen successor campaigns sooner than that. */
         raft_campaign_soon(r);
     if (r->role != RAFT_LEADER || p == NULL || p->heard == 0)
         return;
@@ -53,6 +54,8 @@ void raft_set_leader(struct raft *r, raft_id leader)
 void raft_adopt_term(struct raft *r, uint64_t term)
 {
     assert(term > r->term);
+    r->transfer_pending =
+        false; /* Otherwise no heartbeat of the new leader would reset the election timer. */
     if (RAFT_BUG(RAFT_BUG_KEEP_OLD_TERM_LEADER) && r->role == RAFT_LEADER) {
         r->term = term;
         return;

@@ -451,6 +451,24 @@ static void a_transfer_to_us_makes_us_campaign_at_once(void)
     probe_free(p);
 }
 
+/* A leader that stops hands over and disconnects at once. */
+static void a_transfer_survives_the_leader_and_ends_with_its_term(void)
+{
+    struct probe *p = probe_follower(log_112, 2);
+    raft_id us = p->self;
+    probe_append_one(p, 'B', 2, 2, 3, (struct raft_entry){RAFT_LEADER_TRANSFER, slice_make(&us, sizeof us)});
+    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
+    CU_ASSERT(p->deadline == p->now + 10 * RAFT_MS);
+    probe_vote_request(p, 3, 2, 4, 'C');
+    probe_durable(p);
+    for (int i = 0; i < 10; i++) { /* C has won, and its heartbeats keep us a follower. */
+        p->now += RAFT_S;
+        probe_append(p, 'C', 3, 2, 4, 0, 0);
+        CU_ASSERT(p->deadline >= p->now + 4 * RAFT_S);
+    }
+    probe_free(p);
+}
+
 /* covers: RF-81 */
 static void an_old_transfer_means_nothing(void)
 {
@@ -520,6 +538,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_late_live_entry_is_not_acknowledged_unless_it_is_stored),
     UNIT_TEST(memberships_take_effect_when_stored),
     UNIT_TEST(a_transfer_to_us_makes_us_campaign_at_once),
+    UNIT_TEST(a_transfer_survives_the_leader_and_ends_with_its_term),
     UNIT_TEST(an_old_transfer_means_nothing),
     UNIT_TEST(inboxes_are_made_anew_when_the_traffic_moves),
 };
