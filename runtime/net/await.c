@@ -26,7 +26,7 @@ struct await {
 bool net_loop_stalled(const struct net_loop *l)
 {
     int64_t since = atomic_load_explicit(&l->busy_since, memory_order_relaxed);
-    return l->group->config.served != NULL && since != 0 && env_mono_ns(l->env) - since >= NET_STALL_NS;
+    return since != 0 && env_mono_ns(l->env) - since >= NET_STALL_NS;
 }
 
 static bool only_stalled_are_out(const struct await *a)

@@ -7,7 +7,7 @@
 
 #include "net/loop.h"
 
-/* A worker loop counts as stalled when one turn has lasted this long. */
+/* A worker loop counts as stalled when a turn with blocking calls has lasted this long. */
 #define NET_STALL_NS INT64_C(2000000000)
 
 /* [any] Returns whether the loop is a worker and is stalled now. */

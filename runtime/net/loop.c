@@ -19,10 +19,7 @@ void net_enter(struct net_loop *l)
         return;
     epoch_enter(&l->reader);
     l->now = env_mono_ns(l->env);
-    if (l->ended)
-        return;
-    atomic_store_explicit(&l->busy_since, l->now, memory_order_relaxed);
-    if (l->blocking.before != NULL)
+    if (l->blocking.before != NULL && !l->ended)
         blocking_set_policy(&l->blocking);
 }
 
@@ -151,6 +148,8 @@ static void flush_before_blocking(struct blocking_policy *policy, const char *wh
 {
     struct net_loop *l = loop_of_policy(policy);
     (void)what;
+    if (l->reader.online)
+        atomic_store_explicit(&l->busy_since, l->now, memory_order_relaxed);
     if (l->touched.mail != NULL)
         mailbox_flush_foreign(&l->touched, l);
     if (l->touched.head != NULL)
@@ -332,13 +331,34 @@ static void begin_stop(struct net_task *task, struct net_loop *l)
     net_conn_gone(l);
 }
 
-void net_loops_stop(struct net_loops *g)
+static void post_stops(void *group)
 {
-    g->stopped = true;
+    struct net_loops *g = group;
     for (unsigned i = 0; i < g->count; i++) {
         g->loops[i].stop_task.fn = begin_stop;
         net_post(&g->loops[i], &g->loops[i].stop_task);
     }
+}
+
+void net_loops_stop(struct net_loops *g)
+{
+    g->stopped = true;
+    post_stops(g);
+}
+
+static void make_last_call(struct net_loop *l, void *group)
+{
+    const struct net_loops *g = group;
+    g->last_call(l, g->last_ctx);
+}
+
+void net_loops_stop_after(struct net_loops *g, void (*each)(struct net_loop *l, void *ctx), void *ctx)
+{
+    g->stopped = true;
+    g->last_call = each;
+    g->last_ctx = ctx;
+    if (net_gather(net_workers(g), make_last_call, post_stops, g) < 0)
+        post_stops(g);
 }
 
 void net_loops_join(struct net_loops *g)

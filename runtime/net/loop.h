@@ -41,7 +41,7 @@ struct net_loop {
     unsigned index; /* in its group */
     unsigned slot;  /* in the state that a group shares with its workers, whose slots follow the group's */
     int64_t now;    /* monotonic ns, read once a turn */
-    _Atomic int64_t busy_since; /* when the current turn began; 0 while the loop waits */
+    _Atomic int64_t busy_since; /* when the current turn began, if it has made a blocking call; else 0 */
     struct blocking_policy blocking;
     bool ended; /* its last turn is over */
     struct net_task stop_task;
@@ -79,6 +79,8 @@ struct net_loops {
     struct net_loops_config config;
     unsigned count;
     bool stopped, joined;
+    void (*last_call)(struct net_loop *l, void *ctx); /* net_loops_stop_after */
+    void *last_ctx;
     struct net_loops *_Atomic workers;
     struct net_loop loops[];
 };
@@ -90,6 +92,9 @@ struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *
  * cut in the middle of a message by a peer that reads. Join: wait for that. Free: when all that could reach
  * the loops is joined; alone it does all three, and ends the group's workers after the group. */
 void net_loops_stop(struct net_loops *g);
+/* Instead of net_loops_stop: runs `each` on every worker, and stops the group when all have. Does not wait.
+ */
+void net_loops_stop_after(struct net_loops *g, void (*each)(struct net_loop *l, void *ctx), void *ctx);
 void net_loops_join(struct net_loops *g);
 void net_loops_free(struct net_loops *g);
 

@@ -324,7 +324,7 @@ int raft_files_load_vote(struct raft_files *f, struct raft_vote_state *out)
 int raft_files_make_promise(struct raft_files *f, const struct raft_promise *p,
                             uint8_t bytes[RAFT_PROMISE_SIZE], uint64_t *at)
 {
-    int rc = keep_open(f, "promise.idx", &f->promise);
+    int rc = f->journaled ? 0 : keep_open(f, "promise.idx", &f->promise);
     if (rc != 0)
         return rc;
     f->generation++;
@@ -338,7 +338,9 @@ int raft_files_put_promise(struct raft_files *f, const struct raft_promise *p)
 {
     uint8_t bytes[RAFT_PROMISE_SIZE];
     uint64_t at;
-    int rc = raft_files_make_promise(f, p, bytes, &at);
+    int rc = keep_open(f, "promise.idx", &f->promise);
+    if (rc == 0)
+        rc = raft_files_make_promise(f, p, bytes, &at);
     if (rc != 0)
         return rc;
     ssize_t n = disk_pwrite(f->promise, bytes, sizeof bytes, at);
@@ -373,6 +375,10 @@ int raft_files_put_told(struct raft_files *f, slice told)
     memcpy(slot, told.ptr, told.len);
     if (!get_slot(f, slot, &p, &generation))
         return 0;
+    if (generation > f->told_generation) {
+        f->told_generation = generation;
+        f->told = p;
+    }
     int rc = load(f, "promise.idx", &bytes, &len);
     if (rc != 0)
         return rc == -ENOENT ? 0 : rc; /* the group was removed: the name is synced before anything is told */
@@ -388,18 +394,89 @@ int raft_files_sync_promise(struct raft_files *f)
     return f->port != NULL ? storage_sync_own(f->port, f->dir, 0, f->promise) : disk_sync(f->promise);
 }
 
+static size_t encode_vote(const struct raft_promise *p, uint8_t tav[16])
+{
+    put_u64(tav, p->term);
+    memcpy(tav + 8, &p->vote, 8);
+    return p->vote == 0 ? 8 : 16;
+}
+
+static int replace_vote(const struct raft_files *f, const struct raft_promise *p)
+{
+    uint8_t tav[16];
+    const struct iovec iov = {tav, encode_vote(p, tav)};
+    return replace(f, "tav.idx", &iov, 1);
+}
+
 int raft_files_save_vote(struct raft_files *f, const struct raft_promise *p)
 {
     int rc = raft_files_put_promise(f, p);
     if (rc == 0)
         rc = raft_files_sync_promise(f);
+    return rc == 0 ? replace_vote(f, p) : rc;
+}
+
+/* ---- term and vote with a journal ---- */
+
+static int open_named(const struct raft_files *f, const char *name, int flags, struct disk_file **file)
+{
+    char path[DISK_PATH_MAX];
+    return path_of(f, name, path) ? disk_open(f->disk, path, flags, file) : -ENAMETOOLONG;
+}
+
+int raft_files_prepare_journal(struct raft_files *f)
+{
+    static const char *const names[] = {"promise.idx", "tav.idx"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        struct disk_file *file;
+        int rc = open_named(f, names[i], DISK_WRITE | DISK_CREATE, &file);
+        if (rc != 0)
+            return rc;
+        disk_close(file);
+    }
+    int rc = disk_sync_dir(f->disk, f->dir);
+    f->journaled = rc == 0;
+    f->peers_durable = rc == 0 && f->peers_known;
+    return rc;
+}
+
+/* The old vote goes first, so that it never stands beside the new term. */
+int raft_files_put_vote(const struct raft_files *f, const struct raft_promise *p)
+{
+    uint8_t tav[16];
+    struct disk_file *file;
+    size_t len = encode_vote(p, tav);
+    int rc = open_named(f, "tav.idx", DISK_WRITE, &file);
     if (rc != 0)
         return rc;
-    uint8_t tav[16];
-    put_u64(tav, p->term);
-    memcpy(tav + 8, &p->vote, 8);
-    struct iovec iov = {tav, p->vote == 0 ? 8 : 16};
-    return replace(f, "tav.idx", &iov, 1);
+    rc = len < sizeof tav ? disk_truncate(file, len) : 0;
+    ssize_t n = rc == 0 ? disk_pwrite(file, tav, len, 0) : rc;
+    int closed = disk_close(file);
+    return n < 0 ? (int)n : closed;
+}
+
+int raft_files_renew_vote(struct raft_files *f)
+{
+    struct raft_promise p = f->told, stored;
+    uint64_t generation = 0;
+    uint8_t *bytes;
+    size_t len;
+    int rc = load(f, "promise.idx", &bytes, &len);
+    bool has_promise = rc == 0 && latest_slot(f, bytes, len, &stored, &generation);
+    if (rc == 0)
+        free(bytes);
+    if (rc != 0 && rc != -ENOENT)
+        return rc;
+    if (has_promise && generation >= f->told_generation)
+        p = stored;
+    else if (f->told_generation == 0)
+        return 0;
+    rc = load(f, "tav.idx", &bytes, &len);
+    if (rc != 0)
+        return rc == -ENOENT ? 0 : rc; /* the group was removed, or its start saves the vote again */
+    bool later = len >= 8 && get_u64(bytes) > p.term;
+    free(bytes);
+    return later ? 0 : replace_vote(f, &p);
 }
 
 /* ---- peers ---- */
@@ -460,6 +537,9 @@ int raft_files_load_peers(struct raft_files *f, struct raft_peers *out, raft_id 
         if (memcmp(sum, summed + b.len, sizeof sum) != 0)
             b = SLICE_EMPTY;
     }
+    f->peers_known = b.len > 0 && slice_eq(a, b);
+    if (f->peers_known)
+        memcpy(f->peers_sum, summed + b.len, STORE_SUM_SIZE);
     bool use_copy = b.len > 0 && (a.len == 0 || differs_by_damage(a, b));
     *found = raft_peers_decode(use_copy ? b : a, out, ids) || (b.len > 0 && raft_peers_decode(b, out, ids));
     free(plain);
@@ -476,9 +556,12 @@ int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers)
     size_t len = raft_peers_encode(peers, bytes);
     hash_sum(&f->key, slice_make(bytes, len), bytes + len);
     struct iovec summed = {bytes, len + STORE_SUM_SIZE}, plain = {bytes, len};
-    int rc = replace(f, "peers.sum", &summed, 1);
-    if (rc == 0)
+    bool same = f->peers_durable && memcmp(f->peers_sum, bytes + len, STORE_SUM_SIZE) == 0;
+    int rc = same ? 0 : replace(f, "peers.sum", &summed, 1);
+    if (rc == 0 && !same)
         rc = replace(f, "peers.idx", &plain, 1);
+    f->peers_known = f->peers_durable = rc == 0;
+    memcpy(f->peers_sum, bytes + len, STORE_SUM_SIZE);
     free(bytes);
     return rc;
 }

@@ -18,22 +18,27 @@
 #include "store/format/hash.h"
 #include "store/storage.h"
 
+struct raft_promise {
+    uint64_t term; /* current */
+    raft_id vote;
+    uint64_t promise_term, promise_index;
+    bool forgot_log, forgot_vote;
+};
+
 struct raft_files {
     struct disk *disk;
     char dir[DISK_PATH_MAX - 64]; /* the group's folder */
     struct hash_key key;
     struct disk_file *promise; /* open while the group is */
     struct disk_file *commit;
+    uint8_t peers_sum[STORE_SUM_SIZE]; /* of what both files of the peers hold, if `peers_known` */
+    bool peers_known, peers_durable;
+    bool journaled;           /* raft_files_prepare_journal has succeeded */
+    struct raft_promise told; /* the latest that raft_files_put_told has seen, if told_generation is not 0 */
+    uint64_t told_generation;
     uint64_t generation;             /* of promise.idx */
     const struct storage_port *port; /* who hears of its failed syncs, as another one may succeed and say
                                         nothing; NULL: nobody */
-};
-
-struct raft_promise {
-    uint64_t term; /* current */
-    raft_id vote;
-    uint64_t promise_term, promise_index;
-    bool forgot_log, forgot_vote;
 };
 
 /* The folder is made when it is missing; *fresh tells. Left-over temporary files go. */
@@ -50,6 +55,14 @@ struct raft_vote_state {
     bool vote_lost;
 };
 int raft_files_load_vote(struct raft_files *f, struct raft_vote_state *out);
+/* For a group whose writes go through the journal, after it has loaded its files. Creates promise.idx and
+ * tav.idx if they are missing, and syncs the directory. */
+int raft_files_prepare_journal(struct raft_files *f);
+/* Writes tav.idx in place, without a sync. The journal must hold the same term and vote. */
+int raft_files_put_vote(const struct raft_files *f, const struct raft_promise *p);
+/* Replaces tav.idx by a synced file with the term and vote of promise.idx or of the journal, unless it has a
+ * later term. For after a crash or a failed sync, before the journal drops the group's entries. */
+int raft_files_renew_vote(struct raft_files *f);
 /* What promise.idx is to say next, for who writes it by the storage's journal: RAFT_PROMISE_SIZE bytes, which
  * belong at *at. The file is there when this returns. The journal needs the first RAFT_PROMISE_TOLD of them
  * only ... */
@@ -69,6 +82,7 @@ int raft_files_save_vote(struct raft_files *f, const struct raft_promise *p);
 
 /* *found false: there is none. ids has room for RAFT_PEERS_MAX. */
 int raft_files_load_peers(struct raft_files *f, struct raft_peers *out, raft_id *ids, bool *found);
+/* Writes nothing if the files are known to hold these peers durably. */
 int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers);
 
 /* 0 when there is none, or it is damaged (then -EBADMSG). */

@@ -183,8 +183,9 @@ static int recover(struct file_log *l, bool *damaged)
             return rc;
         l->blocks[i].dirty = false;
     }
-    l->names_dirty = true;
-    return 0;
+    /* With a journal the sync would otherwise delay the next group commit of all groups. */
+    l->names_dirty = !l->journaled || l->block_count == 0;
+    return l->names_dirty ? 0 : disk_sync_dir(l->disk, l->dir);
 }
 
 static int open_dir(struct file_log *l, const char *group_dir)

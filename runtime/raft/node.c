@@ -608,12 +608,18 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     int rc = raft_files_open(&n->files, c->disk, c->dir, c->group, &fresh);
     n->port = c->port;
     n->files.port = c->port;
-    if (rc == 0 && n->port != NULL)
-        rc = raft_replay(&n->files, n->port);
-    if (rc == 0 && n->port != NULL && c->was_open)
-        rc = raft_settle_journal(&n->files, n->port);
+    n->config.opening_port = NULL;
+    struct storage_port *port = c->opening_port != NULL ? c->opening_port : c->port;
+    if (rc == 0 && port != NULL)
+        rc = raft_replay(&n->files, port);
+    if (rc == 0 && port != NULL && c->was_open)
+        rc = raft_settle_journal(&n->files, port);
     if (rc == 0)
         rc = load_state(n, c, fresh, &stored, ids);
+    if (rc == 0 && port != NULL)
+        rc = raft_files_prepare_journal(&n->files);
+    if (rc == 0 && fresh && c->opening_port != NULL) /* The start would do it, and block the owner. */
+        rc = raft_files_save_peers(&n->files, &c->boot);
     if (rc == 0 && (n->raft = raft_new(&c->raft, &stored)) == NULL)
         rc = -ENOMEM;
     if (rc == 0)
@@ -631,6 +637,12 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
 int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, struct raft_node **out)
 {
     return raft_node_load(c, NULL, now, wall, out);
+}
+
+void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall)
+{
+    n->ctx = n->config.ctx = ctx;
+    n->wall = wall;
 }
 
 void raft_node_start(struct raft_node *n, int64_t now)

@@ -45,9 +45,11 @@ struct raft_node_config {
     uint64_t block_size;              /* RAFT_LOG_BLOCK or RAFT_LOG_BLOCK_META */
     const struct raft_log_keys *keys; /* of an encrypted log (log.h); NULL: none */
     struct storage_port
-        *port;        /* of the storage that makes it durable, together with all others, in its journal;
-                         the node's calls come from the port's thread. NULL: it syncs its files itself */
-    bool keep_commit; /* the meta group: commit.idx */
+        *port; /* of the storage that makes it durable, together with all others, in its journal;
+                  the node's calls come from the port's thread. NULL: it syncs its files itself */
+    struct storage_port
+        *opening_port; /* NULL, or that of the thread in raft_node_open, if `port` is another's */
+    bool keep_commit;  /* the meta group: commit.idx */
     bool was_open; /* this process may have had the directory open before, and the journal may hold its writes
                     */
     struct raft_config raft;
@@ -58,6 +60,9 @@ struct raft_node_config {
 
 /* Open the files and load. 0 or -errno; -ENOENT: no peers are known. */
 int raft_node_open(const struct raft_node_config *config, int64_t now, int64_t wall, struct raft_node **out);
+/* For a node that was opened before its owner existed: replaces `ctx` of its configuration, and sets the
+ * time. */
+void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall);
 /* Once: subscribe, hand up what is committed. Then the member waits for RAFT_EV_NETWORK. */
 void raft_node_start(struct raft_node *n, int64_t now);
 /* Replaces a node that a write error has closed by a new one on the same files, and starts that. The upper

@@ -25,7 +25,8 @@ struct sync {
     struct raft_promise promise;
     int rc;
     struct raft_files *files;
-    uint8_t bytes[RAFT_PROMISE_SIZE]; /* of promise.idx */
+    uint8_t bytes[RAFT_PROMISE_SIZE];   /* of promise.idx */
+    struct storage_write promise_write; /* when the log has no writes to add it to */
     void (*done)(void *ctx);
     void *ctx;
 };

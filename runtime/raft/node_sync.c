@@ -41,11 +41,13 @@ void raft_node_sync_run(struct raft_node *n)
 
 /* ---- ... by the storage ---- */
 
-/* [storage] Term and vote go into two files that others read, too; they are rare. */
+/* [storage] The promise in the journal has made term and vote durable. tav.idx repeats them, for the Go
+ * server and in case promise.idx is damaged. */
 static int save_vote(struct storage_job *job)
 {
     struct sync *s = (struct sync *)job;
-    return raft_files_save_vote(s->files, &s->promise);
+    storage_file_add_vote(job->writes[job->write_count - 1].file);
+    return raft_files_put_vote(s->files, &s->promise);
 }
 
 static void on_synced(struct storage_job *job, int rc)
@@ -73,7 +75,7 @@ static int add_promise(struct raft_node *n, struct raft_log_told *told)
 void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *ctx)
 {
     struct sync *s = &n->sync;
-    struct raft_log_told told = {0};
+    struct raft_log_told told = {.writes = &s->promise_write};
     uint32_t block;
     s->done = done;
     s->ctx = ctx;
@@ -82,7 +84,7 @@ void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *c
     int rc = storage_suspect(n->port, n->files.dir, &block) ? -EIO : 0;
     if (rc == 0 && s->log)
         rc = raft_log_sync_told(n->log, &told);
-    if (rc == 0 && s->log && !s->vote)
+    if (rc == 0 && (s->log || s->vote))
         rc = add_promise(n, &told);
     s->job = (struct storage_job){.writes = told.writes,
                                   .write_count = told.count,

@@ -83,7 +83,7 @@ int raft_settle_journal(const struct raft_files *f, struct storage_port *port)
 }
 
 /* Files whose sync has failed since this process began, in an earlier life of the group. */
-static int renew_suspects(const struct raft_files *f, struct storage_port *port)
+static int renew_suspects(struct raft_files *f, struct storage_port *port)
 {
     char path[DISK_PATH_MAX], dir[DISK_PATH_MAX];
     uint32_t block;
@@ -92,6 +92,8 @@ static int renew_suspects(const struct raft_files *f, struct storage_port *port)
             return -ENAMETOOLONG;
         int rc = block == 0 ? raft_files_renew_promise(f)
                             : files_errno(files_renew(f->disk, path, UINT64_MAX, dir));
+        if (rc == 0 && block == 0)
+            rc = raft_files_renew_vote(f);
         if (rc != 0 && rc != -ENOENT)
             return rc;
         storage_renewed(port, f->dir, block);
@@ -110,6 +112,8 @@ int raft_replay(struct raft_files *files, struct storage_port *port)
         rc = renew_touched(&r);
     if (rc == 0)
         rc = raft_files_renew_promise(files);
+    if (rc == 0)
+        rc = raft_files_renew_vote(files);
     seqset_free(&r.touched);
     return rc == 0 ? raft_settle_journal(files, port) : rc;
 }

@@ -10,6 +10,8 @@
 #define REOPEN_FIRST (500 * RAFT_MS)
 #define REOPEN_MOST  (4 * RAFT_S)
 
+#define LAG_ALLOWED (100 * RAFT_MS)
+
 /* A thing posted to a group, with its bytes behind it. */
 struct parcel {
     struct net_task task; /* first */
@@ -29,6 +31,7 @@ struct raft_group {
     struct raft_upper upper;
     void *upper_ctx;
     struct net_timer timer;
+    int64_t due;             /* the engine's deadline, by the loop's clock */
     struct net_timer reopen; /* armed while a write error keeps the node closed */
     int64_t reopen_wait;
     struct raft_group *prev, *next; /* the shard's */
@@ -295,9 +298,23 @@ static void on_note(void *ctx, const struct raft_effect *note)
     g->upper.note(g->upper_ctx, note);
 }
 
+/* An overloaded shard must not take its own backlog for the silence of a leader: the elections would add to
+ * the load. So a member that does not lead sees a deadline only after the messages that came before it. */
+static bool is_behind_its_messages(const struct raft_group *g)
+{
+    const struct raft_shard *s = g->shard;
+    struct raft_status status;
+    raft_get_status(raft_node_raft(g->node), &status);
+    return status.role != RAFT_LEADER && s->transport.lags != NULL &&
+           s->transport.lags(s->transport_ctx, g->due - LAG_ALLOWED);
+}
+
 static void timer_due(void *ctx)
 {
     struct raft_group *g = ctx;
+    struct net_loop *l = g->shard->loop;
+    if (is_behind_its_messages(g) && net_arm(l, &g->timer, l->now + LAG_ALLOWED, timer_due, g))
+        return;
     raft_node_tick(g->node, now_of(g->shard), env_wall_ns(g->shard->loop->env));
 }
 
@@ -307,10 +324,12 @@ static void on_arm(void *ctx, int64_t deadline)
 {
     struct raft_group *g = ctx;
     struct raft_shard *s = g->shard;
-    if (deadline == INT64_MAX)
+    if (deadline == INT64_MAX) {
         net_disarm(s->loop, &g->timer);
-    else
-        net_arm(s->loop, &g->timer, (deadline + s->hurry - 1) / s->hurry, timer_due, g);
+        return;
+    }
+    g->due = (deadline + s->hurry - 1) / s->hurry;
+    net_arm(s->loop, &g->timer, g->due, timer_due, g);
 }
 
 static void on_want_sync(void *ctx)
@@ -499,8 +518,7 @@ void raft_shard_free(struct raft_shard *s)
     free(s);
 }
 
-int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
-                    const struct raft_upper *upper, void *upper_ctx, struct raft_group **out)
+int64_t raft_shard_configure(const struct raft_shard *s, struct raft_node_config *config)
 {
     static const struct raft_host host = {.subscribe = on_subscribe,
                                           .send = on_send,
@@ -509,24 +527,36 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
                                           .note = on_note,
                                           .arm = on_arm,
                                           .want_sync = on_want_sync};
+    config->host = &host;
+    config->was_open = s->left_files;
+    return now_of(s);
+}
+
+int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
+                    const struct raft_upper *upper, void *upper_ctx, struct raft_group **out)
+{
+    struct raft_node_config c = *config;
+    struct raft_node *node;
+    int64_t now = raft_shard_configure(s, &c);
+    int rc = raft_node_open(&c, now, env_wall_ns(s->loop->env), &node);
+    return rc == 0 ? raft_group_start(s, config, node, upper, upper_ctx, out) : rc;
+}
+
+int raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
+                     const struct raft_upper *upper, void *upper_ctx, struct raft_group **out)
+{
     struct raft_group *g = calloc(1, sizeof *g);
-    if (g == NULL)
+    if (g == NULL || (g->dir = strdup(config->dir)) == NULL) {
+        raft_node_close(node);
+        free(g);
         return -ENOMEM;
+    }
     g->shard = s;
+    g->node = node;
     g->disk = config->disk;
-    g->dir = strdup(config->dir);
     g->upper = *upper;
     g->upper_ctx = upper_ctx;
-    struct raft_node_config c = *config;
-    c.host = &host;
-    c.ctx = g;
-    c.was_open = s->left_files;
-    int rc = g->dir == NULL ? -ENOMEM : raft_node_open(&c, now_of(s), env_wall_ns(s->loop->env), &g->node);
-    if (rc != 0) {
-        free(g->dir);
-        free(g);
-        return rc;
-    }
+    raft_node_adopt(node, g, env_wall_ns(s->loop->env));
     g->next = s->groups;
     if (g->next != NULL)
         g->next->prev = g;
@@ -534,7 +564,10 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
     g->managed = config->raft.managed;
     recount(g);
     *out = g;
-    raft_node_start(g->node, now_of(s));
+    if (raft_node_has_port(node)) /* What the start saves joins the next group commit. */
+        raft_node_event(node, &(struct raft_event){.type = RAFT_EV_START, .now = now_of(s)}, NULL);
+    else
+        raft_node_start(node, now_of(s));
     if (s->leaves)
         raft_node_event(g->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true},
                         NULL);

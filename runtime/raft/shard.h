@@ -1,6 +1,6 @@
 /* shard.h: raft groups at work: the bridge from nodes (node.h) to loops, timers and threads.
  *
- * A shard is a loop (net/loop.h) that owns groups; in the server it also serves connections. All that a group
+ * A shard is a loop (net/loop.h) that owns groups; in the server it is a worker loop. All that a group
  * does happens on its shard: messages and proposals arrive through the loop's inbox, its deadline is a timer
  * of the loop, and what it sends goes to the transport at once. A shard blocks on cold reads, and on the
  * fsync of peers.idx and of some snapshots. The fsyncs of the logs run on storage threads: what the groups
@@ -41,6 +41,9 @@ struct raft_transport {
     void (*send)(void *ctx, struct raft_group *g, slice subject, slice reply, slice body);
     /* The group ends: all its subscriptions go. */
     void (*forget)(void *ctx, struct raft_group *g);
+    /* Returns whether messages that arrived before that time of the loop may still wait unread. May be NULL.
+     */
+    bool (*lags)(void *ctx, int64_t since);
 };
 
 /* What stands on a group. apply, apply_snapshot and note are those of struct raft_host. */
@@ -83,6 +86,12 @@ bool raft_shard_is_closing_groups(const struct raft_shard *s);
 /* [shard] Open a group and start it. `config`: all but host and ctx. 0 or -errno, see raft_node_open. */
 int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
                     const struct raft_upper *upper, void *upper_ctx, struct raft_group **out);
+/* [shard] The same in steps, so that another thread can wait for the disk. raft_shard_configure completes
+ * `config`, and returns the time for raft_node_open. raft_group_start takes the node over, even if it fails.
+ */
+int64_t raft_shard_configure(const struct raft_shard *s, struct raft_node_config *config);
+int raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
+                     const struct raft_upper *upper, void *upper_ctx, struct raft_group **out);
 /* [shard] Close it: it is freed when its last sync is done and what was posted to it has been dropped; then
  * `closed` is called, if there is one. With `remove` its folder goes, too; rc tells whether all of it did. */
 void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ctx, enum store_rc rc),

@@ -89,6 +89,8 @@ void storage_port_free(struct storage_port *p)
 int storage_close(struct storage *st)
 {
     int rc = 0, done;
+    if (st->opt.parallel)
+        storage_sync_dirty(st);
     while (storage_close_released(st)) {
     }
     while ((done = storage_retire_some(st, SIZE_MAX, true)) > 0) {
@@ -260,13 +262,46 @@ static void end_group(struct storage *st, struct storage_job *jobs, struct stora
     }
 }
 
+static bool begins_with_sync(const struct storage_job *j)
+{
+    return j->in_order && j->new_names != NULL;
+}
+
+struct job_cursor {
+    const struct storage *storage;
+    struct storage_job *next;
+};
+
+static void *next_with_sync(void *ctx)
+{
+    struct job_cursor *c = ctx;
+    struct storage_job *j = c->next;
+    while (j != NULL && !begins_with_sync(j))
+        j = j->next;
+    c->next = j == NULL ? NULL : j->next;
+    return j;
+}
+
+static void begin_with_sync(void *ctx, void *job)
+{
+    struct storage_job *j = job;
+    j->rc = begin_job(((struct job_cursor *)ctx)->storage, j);
+}
+
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
-    size_t count, grown = 0;
+    size_t count, grown = 0, syncs = 0;
     bool ordered = false;
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
-        j->rc = begin_job(st, j);
+        if (st->opt.parallel && begins_with_sync(j))
+            syncs++;
+        else
+            j->rc = begin_job(st, j);
         ordered |= j->in_order && j->write_count > 0;
+    }
+    if (syncs > 0) {
+        struct job_cursor c = {.storage = st, .next = jobs};
+        storage_in_parallel(st, &(struct storage_calls){next_with_sync, begin_with_sync, &c}, syncs);
     }
     struct storage_file *files = group_files(jobs, &count);
     if (ordered || count > st->opt.journal_above)

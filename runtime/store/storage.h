@@ -30,7 +30,8 @@ struct storage_options {
     const char *dir;        /* folder of the journal; created when missing */
     unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 2 */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
-    bool ahead; /* write a segment's space before it is needed, when there is nothing else to do */
+    bool ahead;    /* write a segment's space before it is needed, when there is nothing else to do */
+    bool parallel; /* short-lived threads may help with many fsyncs */
     void (*wake)(void *ctx);      /* NULL: inline */
     void (*wake_bulk)(void *ctx); /* NULL: storage_run does all */
     void *wake_ctx;

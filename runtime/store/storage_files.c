@@ -64,6 +64,12 @@ static void unref(struct storage_file *f)
     free_file(f);
 }
 
+void storage_file_add_vote(struct storage_file *f)
+{
+    f->vote_unsynced = true;
+    f->unsynced = true;
+}
+
 void storage_file_hold(struct storage_file *f)
 {
     pthread_mutex_lock(&f->storage->lock);
@@ -186,6 +192,20 @@ int storage_sync_own(const struct storage_port *p, const char *dir, uint32_t blo
 
 /* ---- the journal's dirty files ---- */
 
+static int sync_vote(const struct storage_file *promise)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_file *tav;
+    snprintf(path, sizeof path, "%.*s/tav.idx", (int)(strrchr(promise->path, '/') - promise->path),
+             promise->path);
+    int rc = disk_open(promise->storage->opt.disk, path, DISK_READ, &tav);
+    if (rc < 0)
+        return rc == -ENOENT ? 0 : rc; /* the group was removed */
+    rc = disk_sync(tav);
+    disk_close(tav);
+    return rc;
+}
+
 static int sync_file(struct storage_file *f)
 {
     struct storage *st = f->storage;
@@ -197,6 +217,8 @@ static int sync_file(struct storage_file *f)
         forget_suspect(st, f->dir, f->block); /* nobody needs its bytes any more */
     }
     rc = disk_sync(f->file);
+    if (rc == 0 && atomic_exchange(&f->vote_unsynced, false))
+        rc = sync_vote(f);
     if (rc < 0)
         note_suspect(st, f->dir, f->block, rc);
     else
@@ -347,6 +369,39 @@ int storage_retire_some(struct storage *st, size_t n, bool all)
     free(l->files);
     free(l);
     return 1;
+}
+
+struct dirty_cursor {
+    struct dirty_list *list;
+    size_t at;
+};
+
+static void *next_dirty(void *ctx)
+{
+    struct dirty_cursor *c = ctx;
+    for (; c->list != NULL; c->list = c->list->next, c->at = 0) {
+        for (c->at = c->at > c->list->synced ? c->at : c->list->synced; c->at < c->list->count;) {
+            struct storage_file *f = c->list->files[c->at++];
+            if (f->unsynced)
+                return f;
+        }
+    }
+    return NULL;
+}
+
+static void sync_dirty(void *ctx, void *file)
+{
+    (void)ctx;
+    (void)storage_sync_file(file); /* A file that fails stays unsynced and suspect. */
+}
+
+void storage_sync_dirty(struct storage *st)
+{
+    size_t count = 0;
+    for (struct dirty_cursor c = {.list = st->dirty}; next_dirty(&c) != NULL;)
+        count++;
+    struct dirty_cursor c = {.list = st->dirty};
+    storage_in_parallel(st, &(struct storage_calls){next_dirty, sync_dirty, &c}, count);
 }
 
 void storage_keep_pace(struct storage *st, size_t grown)

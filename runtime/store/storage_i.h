@@ -2,6 +2,7 @@
  *
  *   storage.c         jobs: queued, worked off in groups, completed
  *   storage_files.c   the files they write, which of them are synced, and when the journal may forget
+ *   storage_parallel.c  many fsyncs at once
  *
  * What is not marked otherwise belongs to the thread of storage_run. */
 #ifndef STORE_STORAGE_I_H
@@ -23,6 +24,7 @@ struct storage_file {
     bool removed;    /* under the lock: storage_file_removed */
     pthread_mutex_t syncing;         /* one at a time: the system tells of a failure once */
     atomic_bool unsynced;            /* bytes that only the journal holds for sure */
+    atomic_bool vote_unsynced;       /* storage_file_add_vote */
     uint64_t listed;                 /* storage_run's: generation of the dirty list that it joined last */
     bool in_group;                   /* from here on of the thread that has the store's job */
     int rc;                          /* of the group's sync */
@@ -79,6 +81,16 @@ struct storage {
 
 /* The folder as the journal names it: relative to the journal's own, so that both can be moved together. */
 const char *storage_relative(const struct storage *st, const char *dir);
+
+struct storage_calls {
+    void *(*next)(void *ctx); /* returns the next item or NULL; one thread at a time */
+    void (*run)(void *ctx, void *item);
+    void *ctx;
+};
+/* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
+void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
+/* Syncs every file that the journal holds bytes of. A failure is noted, and the next sync reports it. */
+void storage_sync_dirty(struct storage *st);
 
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);

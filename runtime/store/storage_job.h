@@ -18,6 +18,9 @@ struct storage_file;
  * `dir`. */
 int storage_file_open(struct storage_port *, const char *dir, uint32_t block, bool create,
                       struct storage_file **out);
+/* [the `then` of a job that writes this promise.idx] The group's tav.idx was written, too, and the journal
+ * stands in for that as well: the storage syncs it together with promise.idx. */
+void storage_file_add_vote(struct storage_file *);
 void storage_file_hold(struct storage_file *); /* one more to release it */
 void storage_file_release(struct storage_file *);
 /* The same when its name was removed: that is synced instead of its bytes. */

@@ -147,7 +147,8 @@ static void mesh_forget(void *ctx, struct raft_group *g)
     pthread_mutex_unlock(&port->mesh->lock);
 }
 
-const struct raft_transport mesh_transport = {mesh_subscribe, mesh_send, mesh_forget};
+const struct raft_transport mesh_transport = {
+    .subscribe = mesh_subscribe, .send = mesh_send, .forget = mesh_forget};
 
 void mesh_reply(struct mesh *m, struct net_loop *loop, struct mesh_from to, slice subject, slice body)
 {

@@ -54,7 +54,7 @@ static struct options *read_options(const char *config, struct options_report *r
     return options_load(&flags, &src, report);
 }
 
-static struct options *load(const char *config)
+struct options *sim_options_of(const char *config)
 {
     struct options_report report;
     struct options *o = read_options(config, &report);
@@ -106,7 +106,7 @@ static void start(struct sim_server *s, const char *config)
 {
     char err[512];
     s->env = sim_env_new(s->host, s->disk == NULL ? NULL : sim_disk_base(s->disk));
-    struct options *options = load(config);
+    struct options *options = sim_options_of(config);
     s->log = log_new(sim_env_base(s->env));
     log_set_levels(s->log, options->debug, options->trace);
     log_to_fn(s->log, take_log, s);
@@ -313,7 +313,7 @@ void sim_server_log(struct sim_server *s, FILE *f)
 bool sim_server_reload(struct sim_server *s, const char *config)
 {
     char err[SETTINGS_ERROR_MAX];
-    return server_reload(sim_server_core(s), load(config), err);
+    return server_reload(sim_server_core(s), sim_options_of(config), err);
 }
 
 void sim_server_run(struct sim_server *s, int64_t ns)

@@ -21,6 +21,8 @@ struct sim_client;
 
 /* Would a server take this text of a config file? */
 bool sim_config_is_good(const char *config);
+/* Returns its options, for server_new or server_reload. Aborts if it is refused. */
+struct options *sim_options_of(const char *config);
 
 /* A world with a server. `config` is the text of a config file; clients come to port 4222. */
 struct sim_server *sim_server_new(uint64_t seed, unsigned loops, const char *config);

@@ -182,7 +182,8 @@ static void on_forget(void *ctx, struct raft_group *g)
     pthread_mutex_unlock(&w->lock);
 }
 
-static const struct raft_transport transport = {on_subscribe, on_send, on_forget};
+static const struct raft_transport transport = {
+    .subscribe = on_subscribe, .send = on_send, .forget = on_forget};
 
 /* ---- the upper layer ---- */
 

@@ -222,7 +222,12 @@ static bool up(struct world *w)
     struct stream_options o = {
         .config = &config,
         .max_payload = 1 << 20,
-        .sink = {w, on_answer, on_message, on_batch, on_log, on_wake_at, NULL},
+        .sink = {.ctx = w,
+                 .answer = on_answer,
+                 .republish = on_message,
+                 .batch_abandoned = on_batch,
+                 .log = on_log,
+                 .wake_at = on_wake_at},
         .quota = {w, has_room, reserve, changed},
         .atomic_batches = &w->batches,
     };

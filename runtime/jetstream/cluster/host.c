@@ -16,17 +16,28 @@
 
 /* ---- groups ---- */
 
-/* The folder whose name the Go server gives it; its parent is made. */
-static int make_folder(const struct js_cluster *c, const struct js_wire *w, slice group,
-                       char dir[DISK_PATH_MAX])
+int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct raft_node_config *config,
+                               char dir[DISK_PATH_MAX])
 {
-    int n = snprintf(dir, DISK_PATH_MAX, "%s/%.*s/_js_", c->options.dir, LOG_SLICE(w->account->name));
-    if (n < 0 || (size_t)n + 1 + group.len >= DISK_PATH_MAX)
-        return -ENAMETOOLONG;
-    if (files_make_dirs(c->options.env->disk, dir, true) != STORE_OK)
-        return -EIO;
-    snprintf(dir + n, DISK_PATH_MAX - (size_t)n, "/%.*s", LOG_SLICE(group));
-    return 0;
+    int n = snprintf(dir, DISK_PATH_MAX, "%s/%.*s/_js_/%.*s", c->options.dir,
+                     LOG_SLICE(c->wires[loop].account->name), LOG_SLICE(config->group));
+    config->disk = c->options.env->disk;
+    config->dir = dir;
+    config->keys = c->options.keys;
+    config->port = c->options.ports[loop];
+    config->raft.id = c->self;
+    env_random(c->options.env, &config->raft.seed, sizeof config->raft.seed);
+    return n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
+}
+
+/* Only the first group syncs directories that exist already: a killed process may just have created them. */
+int js_cluster_make_group_parent(struct js_cluster *c, const char *dir)
+{
+    char parent[DISK_PATH_MAX];
+    snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(dir, '/') - dir), dir);
+    int rc = files_errno(files_make_dirs(c->options.env->disk, parent, !atomic_load(&c->parent_synced)));
+    atomic_store(&c->parent_synced, rc == 0);
+    return rc;
 }
 
 int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_config *config,
@@ -34,19 +45,17 @@ int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_
                           struct raft_group **out)
 {
     char dir[DISK_PATH_MAX];
+    struct raft_node *loaded = NULL;
     struct js_wire *w = &c->wires[loop];
-    if (!w->open)
-        return -ENOTCONN;
-    int rc = make_folder(c, w, config->group, dir);
-    if (rc != 0)
-        return rc;
-    config->disk = c->options.env->disk;
-    config->dir = dir;
-    config->keys = c->options.keys;
-    config->port = c->options.ports[loop];
-    config->raft.id = c->self;
-    env_random(c->options.env, &config->raft.seed, sizeof config->raft.seed);
-    rc = raft_group_open(c->shards[loop], config, upper, ctx, out);
+    int rc = w->open ? js_cluster_configure_group(c, loop, config, dir) : -ENOTCONN;
+    if (rc == 0)
+        rc = js_group_load_take(w, config->group, &loaded);
+    if (rc == 0 && loaded == NULL)
+        rc = js_cluster_make_group_parent(c, dir);
+    if (rc == 0)
+        rc = loaded != NULL ? raft_group_start(c->shards[loop], config, loaded, upper, ctx, out)
+                            : raft_group_open(c->shards[loop], config, upper, ctx, out);
+    config->dir = NULL;
     if (rc != 0)
         return rc;
     if (seat != NULL)
@@ -55,10 +64,9 @@ int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_
     return 0;
 }
 
-int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_config *g,
-                  struct raft_group **out)
+struct raft_node_config js_group_node_config(const struct js_group_config *g)
 {
-    struct raft_node_config config = {
+    return (struct raft_node_config){
         .group = g->name,
         .block_size = RAFT_LOG_BLOCK,
         .raft = {.managed = true,
@@ -68,6 +76,12 @@ int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_con
                  .volatile_log = g->memory},
         .boot = {.size = (uint32_t)g->peer_count, .count = (uint32_t)g->peer_count, .ids = g->peers},
     };
+}
+
+int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_config *g,
+                  struct raft_group **out)
+{
+    struct raft_node_config config = js_group_node_config(g);
     struct seat *seat = js_seat_new(g->account);
     int rc = seat == NULL ? -ENOMEM : js_cluster_open_group(c, loop, &config, g->upper, g->ctx, seat, out);
     if (rc != 0)

@@ -23,6 +23,8 @@ enum { WIRE_BUCKETS = 1024 };
 struct ear;  /* a subscription of a group */
 struct seat; /* host_traffic.c: a group and the account that carries it */
 
+struct js_group_load;
+
 struct js_wire {
     struct letterbox box; /* first */
     struct js_cluster *cluster;
@@ -35,7 +37,9 @@ struct js_wire {
     struct raft_group **deaf;         /* opened before there was a way to the others */
     size_t deaf_count, deaf_cap;
     bool open;
-    int64_t scrub_free_at; /* js_cluster_reserve_scrub */
+    int64_t read_through;          /* when the letter that was read last had arrived */
+    struct js_group_load *offered; /* group_load.h; or NULL */
+    int64_t scrub_free_at;         /* js_cluster_reserve_scrub */
 };
 
 extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */
@@ -168,9 +172,22 @@ struct js_cluster {
     struct peer_book *peers;
     struct js_meta_group meta;
     struct js_hub hub;
-    atomic_bool online; /* there is a way to the others */
+    atomic_bool online;        /* there is a way to the others */
+    atomic_bool parent_synced; /* the directory that holds all groups */
     struct net_timer look;
 };
+
+/* Returns what an assignment says about a member. It points into the argument. */
+struct raft_node_config js_group_node_config(const struct js_group_config *);
+/* [that loop] Adds what the server says, with the Go server's name for the directory in `dir`. 0 or -errno.
+ */
+int js_cluster_configure_group(const struct js_cluster *, unsigned loop, struct raft_node_config *,
+                               char dir[DISK_PATH_MAX]);
+/* [any] Creates the parent of a group's directory. Blocks. 0 or -errno. */
+int js_cluster_make_group_parent(struct js_cluster *, const char *dir);
+/* [its loop] group_load.c: takes the node that is offered for the group, or NULL. Returns the load's error.
+ */
+int js_group_load_take(struct js_wire *, slice group, struct raft_node **node);
 
 /* What js_group_open opens, and the meta group, which has no seat. The seat stays the caller's when it fails.
  */

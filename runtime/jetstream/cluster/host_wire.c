@@ -11,6 +11,8 @@
 #define LETTERS_MAX   ((size_t)1 << 20) /* more than that a network may lose */
 #define LETTERS_BYTES ((size_t)512 << 20)
 
+#define BACKLOG_MIN 64 /* letters */
+
 #define NONE UINT32_MAX
 
 struct ear {
@@ -125,12 +127,20 @@ static void wire_forget(void *ctx, struct raft_group *g)
     forget_deaf(ctx, g);
 }
 
-const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire_forget};
+/* More letters wait than a quiet shard ever has, and the last one that was read is older than `since`. */
+static bool wire_lags(void *ctx, int64_t since)
+{
+    struct js_wire *w = ctx;
+    return w->open && w->read_through < since && mailbox_count(&w->box.mail) > BACKLOG_MIN;
+}
+
+const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire_forget, wire_lags};
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct js_wire *w = (struct js_wire *)box;
     const struct ear *e = l->tag < w->count ? &w->ears[l->tag] : NULL;
+    w->read_through = l->came;
     if (w->delivery->loop == w->cluster->home)
         js_hub_save(w->cluster);
     if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject))

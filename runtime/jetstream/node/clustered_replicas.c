@@ -4,6 +4,7 @@
 #include "jetstream/node/clustered.h"
 #include "jetstream/node/consumer_replica.h"
 #include "jetstream/node/consumer_seat.h"
+#include "jetstream/node/preload.h"
 
 #include "base/arena.h"
 #include "jetstream/config/document.h"
@@ -33,12 +34,16 @@ struct order {
     bool writable;       /* the result of PROBE */
     uint64_t meta_index; /* of the meta group's log, when it was given; 0: during a catch-up */
     struct replica_config replica;
-    struct js_waiter *asked; /* NULL: nobody waits */
+    struct js_waiter *asked;    /* NULL: nobody waits */
+    struct js_preload *preload; /* of what it creates; or NULL */
+    bool prepared;              /* MAKE has made the engine, and waits for the preload */
     struct arena *arena;
 };
 
+/* An order has a preload only while it is on the stream's loop. */
 static void free_order(struct order *o)
 {
+    js_preload_end(&o->preload);
     stream_config_free(&o->config);
     consumer_config_free(&o->consumer);
     js_waiter_free(o->asked);
@@ -87,6 +92,7 @@ static void open_stream(void *ctx)
         free_order(o);
         return;
     }
+    js_preload_offer(o->preload);
     if (!hosted_stream_open(h, &o->config, o->created, &why) ||
         (o->replicated && !replica_open(h) && !js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES))) {
         not_made(o, &why);
@@ -96,6 +102,14 @@ static void open_stream(void *ctx)
     tell(o, NULL);
     hosted_stream_wake(h);
     finish(o);
+}
+
+/* Opens the store when the group's files are ready. It finishes the order. */
+static void open_files(struct order *o)
+{
+    if (!js_preload_await(o->preload, &o->post) &&
+        !hosted_stream_slow_open(o->stream, &o->config, o->created, open_stream, o))
+        open_stream(o);
 }
 
 /* It finishes the order. */
@@ -109,10 +123,13 @@ static void make_stream(struct order *o)
         o->asked = h->replica != NULL ? NULL : o->asked;
     }
     if ((o->replicated && h->replica == NULL && !js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES)) ||
-        !hosted_stream_prepare(h, &o->config, o->created, &why))
+        !hosted_stream_prepare(h, &o->config, o->created, &why)) {
         not_made(o, &why);
-    else if (!hosted_stream_slow_open(h, &o->config, o->created, open_stream, o))
-        open_stream(o);
+        return;
+    }
+    o->prepared = true;
+    o->preload = o->replicated ? js_preload_group(h, &o->replica) : NULL;
+    open_files(o);
 }
 
 /* [the stream's loop] Nobody at home knows it any more. */
@@ -148,6 +165,7 @@ static void run_done(struct net_task *task, struct net_loop *l)
 
 static void finish(struct order *o)
 {
+    js_preload_end(&o->preload);
     o->stream->orders_done++;
     if (o->meta_index > o->stream->orders_index)
         o->stream->orders_index = o->meta_index;
@@ -346,6 +364,14 @@ static bool is_writable(const struct order *o)
     return store_maintain(store, js_shard_now(o->shard)) == STORE_OK && store_sync_now(store) == STORE_OK;
 }
 
+static struct js_preload *consumer_preload(struct order *o)
+{
+    if (o->preload == NULL && !(o->anew && o->stream->waits))
+        o->preload = js_preload_consumer(o->stream, o->consumer_name, &o->consumer, o->created,
+                                         o->replicated ? &o->replica : NULL);
+    return o->preload;
+}
+
 static void run_order(struct net_task *task, struct net_loop *l)
 {
     struct order *o = (struct order *)task;
@@ -355,6 +381,12 @@ static void run_order(struct net_task *task, struct net_loop *l)
         return;
     }
     if (hosted_stream_defer(h, task))
+        return;
+    if (o->prepared) {
+        open_files(o);
+        return;
+    }
+    if (o->kind == MAKE_CONSUMER && js_preload_await(consumer_preload(o), task))
         return;
     if (must_wait(o)) { /* not for long */
         net_post(l, task);
@@ -373,6 +405,7 @@ static void run_order(struct net_task *task, struct net_loop *l)
         make_stream(o);
         return;
     }
+    js_preload_offer(o->preload);
     if (o->kind == END)
         end_stream(o);
     else if (o->kind == PROBE)
@@ -386,6 +419,12 @@ static void run_order(struct net_task *task, struct net_loop *l)
     if (h->open)
         hosted_stream_wake(h);
     finish(o);
+}
+
+bool js_order_look_ahead(struct net_task *task)
+{
+    struct order *o = (struct order *)task;
+    return task->fn == run_order && o->kind == MAKE_CONSUMER && consumer_preload(o) != NULL;
 }
 
 /* ---- orders, at home ---- */

@@ -3,6 +3,7 @@
 #include "jetstream/cluster/consumer_state_json.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/node_i.h"
+#include "jetstream/node/preload.h"
 #include "jetstream/node/transfer.h"
 
 #include <stdio.h>
@@ -20,33 +21,53 @@ static bool starts_at_the_end(const struct consumer_config *config)
            config->deliver_policy == DELIVER_LAST_PER_SUBJECT;
 }
 
+bool consumer_seat_is_synced(const struct hosted_stream *s, const struct consumer_config *config)
+{
+    return !in_memory(s, config) &&
+           (config->durable_name.len > 0 || s->shard->node->options.keys.key.len > 0);
+}
+
+bool consumer_seat_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
+                           bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
+{
+    *o = (struct consumer_store_options){
+        .stream = slice_str(s->name),
+        .name = name,
+        .keys = s->shard->node->options.keys,
+        .logged = logged,
+        .salvage = true,
+        .sync_start = !logged && config->durable_name.len > 0 && starts_at_the_end(config),
+        .brief = config->durable_name.len == 0,
+        .policy = {config->ack_policy, config->max_deliver > 0 ? (uint64_t)config->max_deliver : 0}};
+    o->keys.info = s->account->name;
+    if (in_memory(s, config))
+        return true;
+    o->host = &s->shard->host;
+    o->dir = dir;
+    return (size_t)snprintf(dir, DISK_PATH_MAX, "%s/obs/%.*s", s->dir, LOG_SLICE(name)) < DISK_PATH_MAX;
+}
+
+static enum store_rc open_store(struct consumer_store_options *o, const struct consumer_config *config,
+                                int64_t created, struct consumer_store **store, char reason[64])
+{
+    struct codec_out meta = js_out();
+    consumer_meta_write(&meta, created, o->name, config);
+    o->meta = codec_out_slice(&meta);
+    enum store_rc rc = codec_out_ok(&meta) ? consumer_store_open(o, store, reason) : STORE_NO_MEMORY;
+    free(meta.ptr);
+    return rc;
+}
+
 bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice name,
                         const struct consumer_config *config, int64_t created, struct js_failure *why)
 {
     char dir[DISK_PATH_MAX], reason[64] = "";
-    struct codec_out meta = js_out();
-    consumer_meta_write(&meta, created, name, config);
-    struct consumer_store_options o = {
-        .stream = slice_str(s->name),
-        .name = name,
-        .meta = codec_out_slice(&meta),
-        .keys = s->shard->node->options.keys,
-        .logged = c->logged,
-        .salvage = true,
-        .sync_start = !c->logged && config->durable_name.len > 0 && starts_at_the_end(config),
-        .brief = config->durable_name.len == 0,
-        .policy = {config->ack_policy, config->max_deliver > 0 ? (uint64_t)config->max_deliver : 0}};
-    o.keys.info = s->account->name;
-    if (!in_memory(s, config)) {
-        o.host = &s->shard->host;
-        o.dir = dir;
-        if ((size_t)snprintf(dir, sizeof dir, "%s/obs/%.*s", s->dir, LOG_SLICE(name)) >= sizeof dir) {
-            free(meta.ptr);
-            return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
-        }
-    }
-    enum store_rc rc = codec_out_ok(&meta) ? consumer_store_open(&o, &c->state, reason) : STORE_NO_MEMORY;
-    free(meta.ptr);
+    struct consumer_store_options o;
+    enum store_rc rc;
+    if (!consumer_seat_options(s, name, config, c->logged, &o, dir))
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
+    if (!js_preload_take_store(s, name, &rc, &c->state, reason))
+        rc = open_store(&o, config, created, &c->state, reason);
     if (rc == STORE_OK && reason[0] != '\0')
         log_wrn(s->shard->node->options.log,
                 "JetStream consumer '%.*s > %s > %.*s' has a %s and delivers the stream's messages again",

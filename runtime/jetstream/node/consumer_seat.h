@@ -7,6 +7,12 @@
 
 #include "jetstream/node/hosted.h"
 
+/* Returns whether creating that consumer's store takes fsyncs. */
+bool consumer_seat_is_synced(const struct hosted_stream *, const struct consumer_config *);
+/* Fills in all options of the store but `meta`. They point into the arguments. Returns false if the path is
+ * too long. */
+bool consumer_seat_options(struct hosted_stream *, slice name, const struct consumer_config *, bool logged,
+                           struct consumer_store_options *, char dir[DISK_PATH_MAX]);
 /* Make its folder, or take up what lies there. false: see the failure; then, and when a call below fails, it
  * is closed all the same. */
 bool consumer_seat_open(struct consumer_seat *, struct hosted_stream *, slice name,

@@ -56,6 +56,7 @@ struct hosted_stream {
     struct net_task turn;
     struct long_task upkeep; /* shard.c: queued while the store has a backlog */
     bool turn_queued;
+    bool receiver_full; /* a direct get was refused: the turn that repeats it waits a moment */
     struct net_timer timer;
     struct names consumers; /* of struct hosted_consumer */
     struct js_account *tenant;
@@ -72,10 +73,12 @@ struct hosted_stream {
     struct js_found *found;    /* a job has opened its store: slow_open.c's, as the next two */
     bool opening;              /* it is about to */
     struct net_task *deferred; /* what waits for that: the first one */
-    const char *restored;      /* while it opens: the folder of a backup that it comes from; or NULL */
-    struct js_refill *refill;  /* what memory is to hold of that, on its way: refill.c's */
-    bool fresh;                /* just made, not taken up */
-    unsigned making;           /* [meta's loop] tasks on their way that make it (anew) */
+    struct net_task *deferred_last;
+    struct js_preload *preloads; /* preload.h: those of the deferred tasks */
+    const char *restored;        /* while it opens: the folder of a backup that it comes from; or NULL */
+    struct js_refill *refill;    /* what memory is to hold of that, on its way: refill.c's */
+    bool fresh;                  /* just made, not taken up */
+    unsigned making;             /* [meta's loop] tasks on their way that make it (anew) */
     /* Changes from the meta group: posted by meta's loop, and finished on the stream's (config_watch.c). */
     _Atomic uint64_t orders_given;
     uint64_t orders_done;
@@ -98,13 +101,15 @@ struct file_store_options hosted_store_options(const struct hosted_stream *, con
 
 /* ---- slow_open.c ---- */
 
-/* A prepared stream whose store has much to look through: a job opens that. fn is called on the stream's loop
- * when hosted_stream_open has it, perhaps before this returns, or when the shard has stopped; then the stream
- * is gone. false: no job is needed. */
+/* A prepared stream whose store is new, or has much to look through: a job opens that. fn is called on the
+ * stream's loop when hosted_stream_open has it, perhaps before this returns, or when the shard has stopped;
+ * then the stream is gone. false: no job is needed. */
 bool hosted_stream_slow_open(struct hosted_stream *, const struct stream_config *, int64_t created,
                              void (*fn)(void *ctx), void *ctx);
 /* Whatever is to be done with the stream waits meanwhile, in its order: call this first. false: go on. */
 bool hosted_stream_defer(struct hosted_stream *, struct net_task *);
+/* The current task has to wait for a job: it goes back to the head of those that wait. */
+void hosted_stream_hold(struct hosted_stream *, struct net_task *);
 /* They go on. For the shard's end, too. */
 void hosted_stream_resume(struct hosted_stream *);
 /* What the job has opened, or why it could not; *store NULL with STORE_OK: there was none. */

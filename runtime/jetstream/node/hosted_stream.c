@@ -26,11 +26,22 @@ enum tag { TAG_PUBLISH, TAG_DIRECT };
 
 /* ---- effects ---- */
 
+#define FULL_PAUSE_NS INT64_C(1000000)
+
 static void send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_stream *h = ctx;
     const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
     js_shard_send(h->shard, h->account, &out);
+}
+
+static bool offer_message(void *ctx, const struct stream_message *m)
+{
+    struct hosted_stream *h = ctx;
+    const struct js_outgoing out = {.to = m->subject, .hdr = m->hdr, .data = m->data, .patient = true};
+    bool taken = js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
+    h->receiver_full |= !taken;
+    return taken;
 }
 
 static void tell_abandoned(void *ctx, slice batch, const char *reason)
@@ -87,10 +98,13 @@ static void wake_at(void *ctx, int64_t at)
 {
     struct hosted_stream *h = ctx;
     net_disarm(h->shard->loop, &h->timer);
-    if (at == STREAM_NOW)
+    if (at == STREAM_NOW && h->receiver_full)
+        js_shard_arm(h->shard, &h->timer, js_shard_now(h->shard) + FULL_PAUSE_NS, queue_turn, h);
+    else if (at == STREAM_NOW)
         queue_turn(h);
     else if (at != STORE_TIME_NONE)
         js_shard_arm(h->shard, &h->timer, at, queue_turn, h);
+    h->receiver_full = false;
 }
 
 static void tell_trace(void *ctx, void *trace, const struct stream_trace_event *event)
@@ -389,6 +403,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                .zone_ctx = h->shard,
                                .sink = {.ctx = h,
                                         .answer = send_message,
+                                        .offer = offer_message,
                                         .republish = send_message,
                                         .batch_abandoned = tell_abandoned,
                                         .log = log_line,

@@ -184,7 +184,6 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
     if (n == NULL)
         return NULL;
     n->start.fn = run_start;
-    sem_init(&n->told, 0, 0);
     ledger_init(&n->atomic_batches, 0);
     ledger_init(&n->fast_batches, 0);
     publish_limits(n, &(struct js_node_limits){.batches = o->batches,
@@ -251,18 +250,10 @@ static void end_consumers(struct net_loop *l, void *ctx)
     }
 }
 
-static void all_told(void *ctx)
-{
-    sem_post(&((struct js_node *)ctx)->told);
-}
-
-/* What is said has to lie in the outboxes of other loops before these end. */
+/* What the shards send has to lie in the outboxes before the connections close. */
 void js_node_end(struct js_node *n)
 {
-    if (net_gather(n->options.loops, end_consumers, all_told, n) < 0 || n->options.env->one_thread)
-        return;
-    while (sem_wait(&n->told) != 0) {
-    }
+    net_loops_stop_after(n->options.loops->config.served, end_consumers, n);
 }
 
 struct limit_task {
@@ -339,7 +330,6 @@ void js_node_free(struct js_node *n)
         js_shard_close(&n->shards[i]);
     js_writer_close(&n->writer);
     arena_free(n->arena);
-    sem_destroy(&n->told);
     free(n->shards);
     free(n->dir);
     free(n);

@@ -7,7 +7,7 @@
  *
  * docs/internals/jetstream.md follows a message through the files of this directory.
  *
- * Life. js_node_new, then js_node_start; js_node_end before the loops stop, js_node_loop_stop on each of
+ * Life. js_node_new, then js_node_start; js_node_end to stop the loops, js_node_loop_stop on each of
  * them, and js_node_free when they are gone. */
 #ifndef JETSTREAM_NODE_H
 #define JETSTREAM_NODE_H
@@ -102,8 +102,8 @@ void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 
 /* [any] Soon the server stops: what it leads together with others is led by them from now on. */
 void js_node_hand_over(struct js_node *);
-/* Before the loops are told to stop: whoever waits for messages hears of it. Waits for the loops; not from
- * one of them. */
+/* Notifies the clients that wait for messages, hands over leadership, and then stops the connection loops.
+ * Does not wait; net_loops_free has to follow. */
 void js_node_end(struct js_node *);
 /* [each loop, when its last connection is gone] End its streams with their state written. */
 void js_node_loop_stop(struct js_node *, struct net_loop *);

@@ -9,6 +9,7 @@
  *     ingest.c           what publishers meet before their message waits for its stream
  *     hosted_stream.c    a stream on its loop; hosted_consumer.c, consumer_seat.c: a consumer
  *     hosted_source.c    a stream that is filled from others
+ *     open_job.c, preload.c, slow_open.c   files that other threads create and open
  *     confirm.c          answers to acknowledgements that have to wait
  *     own.c              what streams do without being asked
  *     traced.c           what a traced message meets in its stream
@@ -23,8 +24,6 @@
 #include "jetstream/cluster/host.h"
 #include "jetstream/node/hosted.h"
 #include "raft/log.h"
-
-#include <semaphore.h>
 
 enum js_account_state {
     JS_ACCOUNT_OFF,
@@ -74,6 +73,7 @@ struct js_node {
     struct names accounts_by_name;
     unsigned placed;            /* streams given to shards so far */
     atomic_uint stores_opening; /* slow_open.c's: by jobs, of all shards */
+    atomic_uint open_jobs;      /* open_job.h: running, on all shards */
     struct ledger atomic_batches, fast_batches;
     /* The current values of the options that a reload may change. Any thread reads them. */
     _Atomic size_t batch_per_stream, batch_msgs;
@@ -87,7 +87,6 @@ struct js_node {
     struct js_clustered *clustered;          /* clustered.h: with it */
     struct raft_log_keys log_keys;
     struct net_task start;
-    sem_t told;                  /* at the end: consumers have said it */
     struct js_restore *restores; /* on their way in: transfer.h */
     /* start.c's: */
     void (*ready)(void *ctx); /* NULL: it has been told */

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/clock.h"
 #include "jetstream/node/node_i.h"
+#include "jetstream/node/open_job.h"
 #include "jetstream/node/zones.h"
 #include "store/files.h"
 
@@ -64,6 +65,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
     struct storage_options so = {.disk = o->env->disk,
                                  .dir = dir,
                                  .ahead = !alone,
+                                 .parallel = !alone,
                                  .wake = wake_groups,
                                  .wake_bulk = alone ? NULL : wake_bulk,
                                  .wake_ctx = w,
@@ -237,6 +239,7 @@ void js_shard_stop(struct js_shard *s)
     net_disarm(s->loop, &s->tick);
     net_disarm(s->loop, &s->round);
     hosted_streams_stop_opening(s);
+    js_open_jobs_stop(s);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;
         hosted_stream_close(h, false);

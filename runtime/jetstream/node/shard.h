@@ -15,6 +15,14 @@ struct hosted_stream;
 struct js_view_walk;
 struct js_found;
 
+struct js_open_job;
+
+/* open_job.h */
+struct js_open_jobs {
+    struct js_open_job *first, *last; /* those that wait */
+    unsigned running;
+};
+
 struct js_shard {
     struct js_node *node;
     struct net_loop *loop;
@@ -34,7 +42,8 @@ struct js_shard {
     atomic_bool over;           /* the same for the jobs that open stores */
     unsigned leaving;           /* raft groups whose files are about to go */
     unsigned opening;           /* stores, by jobs: slow_open.c's, as the next */
-    struct js_found *to_open;   /* those that wait: the first one */
+    struct js_open_jobs open_jobs;
+    struct js_found *to_open; /* those that wait: the first one */
 };
 
 /* A thread that works for the storage. */

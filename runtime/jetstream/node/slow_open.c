@@ -1,13 +1,18 @@
-/* A store that has much to look through after a crash is opened by a job, with a host of its own, so that the
- * loop serves others meanwhile. Then it moves to the loop.
+/* A store that is new, or has much to look through after a crash, is opened by a job, with a host of its own,
+ * so that the loop serves others meanwhile. Then it moves to the loop.
  *
- * As many are opened at once as there are loops, and one for each loop in any case: they read and compute for
- * long, and the others wait in the order of their streams. */
+ * New ones are open jobs (open_job.h). Of the others, as many are opened at once as there are loops, and one
+ * for each loop in any case: they read and compute for long, and the others wait in the order of their
+ * streams. */
 #include "jetstream/node/hosted.h"
 
 #include "jetstream/config/document.h"
 #include "jetstream/node/node_i.h"
+#include "jetstream/node/open_job.h"
+#include "jetstream/node/preload.h"
+#include "store/files.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,6 +20,7 @@
 
 struct js_found {
     struct js_found *next; /* that waits for its turn */
+    struct js_open_job creation;
     struct hosted_stream *stream;
     struct js_shard *shard;
     struct file_store_options options;
@@ -67,12 +73,21 @@ bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
 {
     if (!h->opening)
         return false;
-    struct net_task **at = &h->deferred;
-    while (*at != NULL)
-        at = &(*at)->next;
     task->next = NULL;
-    *at = task;
+    *(h->deferred == NULL ? &h->deferred : &h->deferred_last->next) = task;
+    h->deferred_last = task;
+    js_preload_look_ahead(h);
     return true;
+}
+
+void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
+{
+    h->opening = true;
+    if (h->deferred == NULL)
+        h->deferred_last = task;
+    task->next = h->deferred;
+    h->deferred = task;
+    js_preload_look_ahead(h);
 }
 
 /* The first of them may open it anew. */
@@ -102,6 +117,11 @@ static void finish(struct js_found *f)
     h->found = f;
     fn(to);
     hosted_stream_resume(h);
+}
+
+static void on_created(void *ctx)
+{
+    finish(ctx);
 }
 
 static bool may_begin(const struct js_shard *s)
@@ -177,12 +197,22 @@ static struct js_found *prepare(struct hosted_stream *h, const struct stream_con
     return f;
 }
 
+static bool is_new(struct disk *disk, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    return files_path(path, dir, "meta.inf") && disk_stat(disk, path, &st) == -ENOENT;
+}
+
 bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                              void (*fn)(void *ctx), void *ctx)
 {
     struct js_shard *s = h->shard;
-    if (c->storage != STORE_FILE || h->dir == NULL || h->found != NULL ||
-        !file_store_takes_long(s->node->options.env->disk, h->dir))
+    struct disk *disk = s->node->options.env->disk;
+    if (c->storage != STORE_FILE || h->dir == NULL || h->found != NULL)
+        return false;
+    bool takes_long = file_store_takes_long(disk, h->dir);
+    if (!takes_long && !is_new(disk, h->dir))
         return false;
     struct js_found *f = prepare(h, c, created);
     if (f == NULL)
@@ -190,6 +220,11 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
     f->fn = fn;
     f->ctx = ctx;
     h->opening = true;
+    if (!takes_long) {
+        f->creation = (struct js_open_job){.shard = s, .work = work, .done = on_created, .ctx = f};
+        js_open_job_submit(&f->creation);
+        return true;
+    }
     struct js_found **at = &s->to_open;
     while (*at != NULL)
         at = &(*at)->next;

@@ -3,6 +3,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered.h"
 #include "jetstream/node/consumer_replica.h"
+#include "jetstream/node/preload.h"
 #include "jetstream/node/transfer.h"
 
 #include <stdlib.h>
@@ -26,6 +27,7 @@ struct work {
     bool stale;                 /* no quorum has confirmed that the info is current */
     struct js_restore *restore; /* who hears of it instead of the API, or NULL */
     struct found_consumer *consumers;
+    struct js_preload *preload;      /* of a consumer that it creates; or NULL */
     struct js_saved_consumer *saved; /* for a backup */
     uint64_t known; /* consumers of the stream on all servers; 0: it is asked how many it has */
     /* In the list of the stream's while it is carried out there: it ends with the stream at the latest. */
@@ -659,25 +661,47 @@ static void carry_out(struct work *w)
     }
 }
 
+static struct js_preload *preload_of(struct work *w)
+{
+    const struct js_task *t = w->task;
+    if (w->preload == NULL && t->kind == JS_CONSUMER_CREATE)
+        w->preload = js_preload_consumer(w->stream, t->consumer, &t->consumer_config, t->created, NULL);
+    return w->preload;
+}
+
 /* [the stream's loop] */
 static void run_work(struct net_task *t, struct net_loop *l)
 {
     struct work *w = work_of(t);
     struct hosted_stream *h = w->stream;
     if (w->shard->stopped) {
+        js_preload_end(&w->preload);
         give_up(w);
-    } else if (hosted_stream_defer(h, t)) {
+    } else if (hosted_stream_defer(h, t) || js_preload_await(preload_of(w), t)) {
         /* it comes again */
     } else if (h->engine == NULL && w->task->kind != JS_STREAM_CREATE) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else if (h->engine != NULL && !h->open) {
         net_post(l, t); /* behind the task that opens it */
     } else {
+        struct js_preload *preload = w->preload; /* The API loop may free `w` before carry_out returns. */
+        w->preload = NULL;
+        js_preload_offer(preload);
         enlist(w);
         carry_out(w);
+        js_preload_end(&preload);
         if (h->open)
             hosted_stream_wake(h);
     }
+}
+
+bool js_task_look_ahead(struct net_task *t)
+{
+    if (t->fn != run_work)
+        return false;
+    enum js_task_kind kind = work_of(t)->task->kind;
+    return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET ||
+           preload_of(work_of(t)) != NULL;
 }
 
 static struct hosted_stream *stream_for(struct js_node *n, struct js_account *a, const struct js_task *t)

@@ -15,6 +15,7 @@
 
 #define PIECE       64          /* messages that one turn sends for one get */
 #define PIECE_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
+#define OFFERS_MAX  20000       /* refusals by a full receiver that one get waits out: some seconds */
 #define MULTI_MAX   1024        /* subjects of one request */
 #define BYTES_MAX   (64 << 20)  /* of one answer, unless the request says less or the server more */
 
@@ -89,6 +90,7 @@ struct direct_get {
     uint64_t pending;           /* matches still to come */
     uint64_t valid_through;     /* the stream's last sequence when they were counted */
     uint64_t last;              /* sequence of the message before */
+    unsigned refusals;          /* of its messages, by a receiver that was nearly full */
     int64_t sent;
     int64_t bytes;
     size_t reply_len;
@@ -116,6 +118,20 @@ static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, 
         s->options.sink.answer(s->options.sink.ctx, &m);
 }
 
+/* A batch waits for a receiver that is slower than the shard. Returns false if nothing was sent. */
+static bool send_patiently(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
+{
+    const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
+    bool waits = g->request.batch > 0 && g->request.multi_last.count == 0 && g->refusals < OFFERS_MAX;
+    if (!waits || !safe || g->queued || s->options.sink.offer == NULL) {
+        send(s, g, hdr, data, safe);
+        return true;
+    }
+    bool taken = s->options.sink.offer(s->options.sink.ctx, &m);
+    g->refusals += !taken;
+    return taken;
+}
+
 static void send_status(struct stream *s, struct direct_get *g, const char *status)
 {
     char hdr[160];
@@ -123,7 +139,8 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
     send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, tell_mark(s) == 0);
 }
 
-static void send_message(struct stream *s, struct direct_get *g, const struct store_msg *m, bool several)
+/* Returns false if the message has to be sent again later. */
+static bool send_message(struct stream *s, struct direct_get *g, const struct store_msg *m, bool several)
 {
     struct codec_out *out = &s->copy_hdr;
     out->len = 0;
@@ -137,13 +154,15 @@ static void send_message(struct stream *s, struct direct_get *g, const struct st
     bool bare = g->request.no_hdr && g->request.multi_last.count == 0;
     if (!bare && !codec_out_ok(out)) {
         send_status(s, g, "500 no memory");
-        return;
+        return true;
     }
     slice least = g->stale ? SLICE_LIT("NATS/1.0\r\nMidge-Stale: true\r\n\r\n") : SLICE_EMPTY;
-    send(s, g, bare ? least : codec_out_slice(out), m->data, m->seq <= stream_visible(s));
+    if (!send_patiently(s, g, bare ? least : codec_out_slice(out), m->data, m->seq <= stream_visible(s)))
+        return false;
     g->last = m->seq;
     g->sent++;
     g->bytes += (int64_t)(m->subject.len + m->hdr.len + m->data.len);
+    return true;
 }
 
 static bool is_full(const struct stream *s, const struct direct_get *g)
@@ -281,9 +300,14 @@ static enum store_rc send_piece(struct stream *s, struct direct_get *g)
                 send_status(s, g, "404 Message Not Found");
             return STORE_OK;
         }
+        uint64_t pending = g->pending;
         if (g->request.batch > 0 && !g->request.no_hdr && g->pending > 0)
             g->pending--;
-        send_message(s, g, &m, g->request.batch > 0);
+        if (!send_message(s, g, &m, g->request.batch > 0)) {
+            g->seq = m.seq;
+            g->pending = pending;
+            return STORE_MORE;
+        }
         if (g->request.batch <= 0 || is_full(s, g))
             return STORE_OK;
     }

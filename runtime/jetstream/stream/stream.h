@@ -62,6 +62,8 @@ struct stream_sink {
     void *ctx;
     /* To the one who published or asked: `subject` is the reply subject that he gave. */
     void (*answer)(void *ctx, const struct stream_message *);
+    /* The same, but returns false and sends nothing if the receiver's buffer is nearly full. May be NULL. */
+    bool (*offer)(void *ctx, const struct stream_message *);
     /* A copy of a stored message for `subject`. Always before the answer to the same message. */
     void (*republish)(void *ctx, const struct stream_message *);
     /* The advisory BATCH_ABANDONED. `reason`: timeout, large, incomplete or unsupported. */

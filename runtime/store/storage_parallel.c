@@ -1,0 +1,41 @@
+/* Many fsyncs at once. The file system covers those that overlap with one commit and one flush of the device.
+ */
+#include "store/storage_i.h"
+
+enum {
+    THREADS_MAX = 32,
+    PER_THREAD = 2, /* calls that are worth another thread */
+};
+
+struct spread {
+    pthread_mutex_t lock;
+    const struct storage_calls *calls;
+};
+
+static void *serve(void *ctx)
+{
+    struct spread *s = ctx;
+    for (;;) {
+        pthread_mutex_lock(&s->lock);
+        void *item = s->calls->next(s->calls->ctx);
+        pthread_mutex_unlock(&s->lock);
+        if (item == NULL)
+            return NULL;
+        s->calls->run(s->calls->ctx, item);
+    }
+}
+
+void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count)
+{
+    struct spread s = {.calls = calls};
+    pthread_t threads[THREADS_MAX];
+    size_t started = 0, wanted = st->opt.parallel ? count / PER_THREAD : 0;
+    pthread_mutex_init(&s.lock, NULL);
+    while (started + 1 < wanted && started < THREADS_MAX &&
+           pthread_create(&threads[started], NULL, serve, &s) == 0)
+        started++;
+    serve(&s);
+    while (started > 0)
+        pthread_join(threads[--started], NULL);
+    pthread_mutex_destroy(&s.lock);
+}

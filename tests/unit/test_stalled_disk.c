@@ -1,0 +1,309 @@
+/* A server with real threads, on a disk that stalls: only those who need the stalled files wait.
+ *
+ * The disk holds every call that changes a path with "SLOW" in it until the test releases it. No test
+ * measures time: a reply that waited for the disk would never come. */
+#include "net/env_uv.h"
+#include "server/server_i.h"
+#include "sim/sim_server.h"
+#include "store/files.h"
+#include "unit.h"
+
+#include <arpa/inet.h>
+#include <semaphore.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { AT_ONCE = 20, PATIENCE_S = 120 };
+
+/* ---- the disk ---- */
+
+static struct {
+    struct disk base;
+    struct disk_ops ops;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool stalls;
+    unsigned held;
+} gate = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+
+static int gated_mkdir(struct disk *d, const char *path)
+{
+    (void)d;
+    blocking_call("mkdir");
+    pthread_mutex_lock(&gate.lock);
+    if (strstr(path, "SLOW") != NULL) {
+        gate.held++;
+        pthread_cond_broadcast(&gate.changed);
+        while (gate.stalls)
+            pthread_cond_wait(&gate.changed, &gate.lock);
+        gate.held--;
+    }
+    pthread_mutex_unlock(&gate.lock);
+    return disk_mkdir(disk_posix(), path);
+}
+
+static void stall(bool on)
+{
+    pthread_mutex_lock(&gate.lock);
+    gate.stalls = on;
+    pthread_cond_broadcast(&gate.changed);
+    pthread_mutex_unlock(&gate.lock);
+}
+
+static void await_held(unsigned count)
+{
+    pthread_mutex_lock(&gate.lock);
+    while (gate.held < count)
+        pthread_cond_wait(&gate.changed, &gate.lock);
+    pthread_mutex_unlock(&gate.lock);
+}
+
+/* ---- the server, with one connection loop and one shard ---- */
+
+static struct {
+    char dir[32], config[256];
+    struct env *env;
+    struct log *log;
+    struct server *server;
+    sem_t ready;
+} world;
+
+static void on_ready(void *ctx)
+{
+    (void)ctx;
+    sem_post(&world.ready);
+}
+
+static void on_done(void *ctx, int exit_code)
+{
+    (void)ctx, (void)exit_code;
+    abort();
+}
+
+static void ignore_line(void *ctx, enum log_level level, int64_t wall_ns, slice text)
+{
+    (void)ctx, (void)level, (void)wall_ns, (void)text;
+}
+
+static void begin(void)
+{
+    char err[512];
+    alarm(PATIENCE_S);
+    gate.ops = *disk_posix()->ops;
+    gate.ops.mkdir = gated_mkdir;
+    gate.base.ops = &gate.ops;
+    snprintf(world.dir, sizeof world.dir, "/tmp/midge-stall-XXXXXX");
+    CU_ASSERT_FATAL(mkdtemp(world.dir) != NULL);
+    snprintf(world.config, sizeof world.config,
+             "listen: \"127.0.0.1:-1\"\nhttp: \"127.0.0.1:-1\"\njetstream { store_dir: \"%s\" }\n",
+             world.dir);
+    world.env = env_uv_new();
+    world.env->disk = &gate.base;
+    world.log = log_new(world.env);
+    log_to_fn(world.log, ignore_line, NULL);
+    sem_init(&world.ready, 0, 0);
+    const struct server_config config = {.env = world.env,
+                                         .log = world.log,
+                                         .options = sim_options_of(world.config),
+                                         .loops = 1,
+                                         .program = "midge",
+                                         .ready = on_ready,
+                                         .done = on_done};
+    world.server = server_new(&config, err);
+    CU_ASSERT_FATAL(world.server != NULL);
+    server_start(world.server);
+    while (sem_wait(&world.ready) != 0)
+        continue;
+}
+
+static void end(void)
+{
+    stall(false);
+    server_free(world.server);
+    log_free(world.log);
+    env_uv_free(world.env);
+    sem_destroy(&world.ready);
+    CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), world.dir), STORE_OK);
+}
+
+/* ---- clients ---- */
+
+struct peer {
+    int fd;
+    size_t len;
+    char text[65536];
+};
+
+static void dial(struct peer *p, int port)
+{
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    p->len = 0;
+    p->text[0] = '\0';
+    p->fd = socket(AF_INET, SOCK_STREAM, 0);
+    CU_ASSERT_FATAL(connect(p->fd, (const struct sockaddr *)&to, sizeof to) == 0);
+}
+
+/* Reads until `wanted` has come, and consumes through it. Returns false at the end of the connection. */
+static bool expect(struct peer *p, const char *wanted)
+{
+    const char *at;
+    while ((at = strstr(p->text, wanted)) == NULL) {
+        ssize_t n = read(p->fd, p->text + p->len, sizeof p->text - 1 - p->len);
+        if (n <= 0)
+            return false;
+        p->len += (size_t)n;
+        p->text[p->len] = '\0';
+    }
+    at += strlen(wanted);
+    p->len -= (size_t)(at - p->text);
+    memmove(p->text, at, p->len + 1);
+    return true;
+}
+
+static void ping(struct peer *p)
+{
+    dprintf(p->fd, "PING\r\n");
+    CU_ASSERT(expect(p, "PONG"));
+}
+
+static void connect_client(struct peer *p)
+{
+    dial(p, server_port(world.server));
+    dprintf(p->fd, "CONNECT {\"verbose\":false}\r\nSUB r 1\r\n");
+    ping(p);
+}
+
+static void request(struct peer *p, const char *subject, const char *body)
+{
+    dprintf(p->fd, "PUB %s r %zu\r\n%s\r\n", subject, strlen(body), body);
+}
+
+static void create_stream(struct peer *p, const char *name)
+{
+    char subject[64], body[64];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.%s", name);
+    snprintf(body, sizeof body, "{\"name\":\"%s\"}", name);
+    request(p, subject, body);
+}
+
+static void create_consumer(struct peer *p, const char *name, bool durable)
+{
+    char subject[64], body[128];
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.%s", name);
+    snprintf(body, sizeof body, "{\"stream_name\":\"S\",\"config\":{\"%s\":\"%s\",\"ack_policy\":\"none\"}}",
+             durable ? "durable_name" : "name", name);
+    request(p, subject, body);
+}
+
+static void begin_with_stream(struct peer *p)
+{
+    begin();
+    connect_client(p);
+    create_stream(p, "S");
+    CU_ASSERT(expect(p, "\"did_create\":true"));
+    stall(true);
+}
+
+static bool page_has(const char *path, const char *status, const char *text)
+{
+    static struct peer p;
+    dial(&p, monitor_port(world.server->monitor));
+    dprintf(p.fd, "GET %s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", path);
+    bool has = expect(&p, status) && expect(&p, text);
+    close(p.fd);
+    return has;
+}
+
+/* ---- tests ---- */
+
+static struct peer first, second;
+
+static void streams_are_created_together_and_beside_the_others(void)
+{
+    char name[16];
+    begin_with_stream(&first);
+    for (int i = 0; i < AT_ONCE; i++) {
+        snprintf(name, sizeof name, "SLOW%d", i);
+        create_stream(&first, name);
+    }
+    await_held(AT_ONCE);
+    request(&first, "S", "x");
+    CU_ASSERT(expect(&first, "\"seq\":1"));
+    create_stream(&first, "T");
+    CU_ASSERT(expect(&first, "\"name\":\"T\""));
+    stall(false);
+    for (int i = 0; i < AT_ONCE; i++)
+        CU_ASSERT(expect(&first, "\"did_create\":true"));
+    close(first.fd);
+    end();
+}
+
+static void consumers_are_created_together_and_in_order(void)
+{
+    char name[16];
+    begin_with_stream(&first);
+    for (int i = 0; i < AT_ONCE; i++) {
+        snprintf(name, sizeof name, "SLOW%d", i);
+        create_consumer(&first, name, true);
+    }
+    request(&first, "$JS.API.CONSUMER.DELETE.S.SLOW0", "");
+    create_consumer(&first, "SLOW0", true);
+    request(&first, "$JS.API.STREAM.INFO.S", "");
+    await_held(AT_ONCE);
+    request(&first, "S", "x");
+    CU_ASSERT(expect(&first, "\"seq\":1"));
+    stall(false);
+    CU_ASSERT(expect(&first, "\"success\":true"));
+    CU_ASSERT(expect(&first, "\"consumer_count\":20"));
+    close(first.fd);
+    end();
+}
+
+static void a_stop_ends_creations_that_wait(void)
+{
+    char name[16];
+    begin_with_stream(&first);
+    for (int i = 0; i < 5 * AT_ONCE; i++) {
+        snprintf(name, sizeof name, "SLOW%d", i);
+        create_consumer(&first, name, true);
+        create_stream(&first, name);
+    }
+    await_held(AT_ONCE);
+    close(first.fd);
+    end();
+}
+
+/* The shard itself creates the directory of an ephemeral consumer, which needs no fsync. */
+static void a_stalled_shard_holds_up_no_client_probe_or_reload(void)
+{
+    char err[512];
+    begin_with_stream(&first);
+    create_consumer(&first, "SLOW", false);
+    await_held(1);
+    ping(&first);
+    connect_client(&second);
+    request(&second, "$JS.API.STREAM.NAMES", "");
+    CU_ASSERT(expect(&second, "\"streams\":[\"S\"]"));
+    CU_ASSERT(page_has("/healthz?js-server-only=true", " 200 ", "\"ok\""));
+    CU_ASSERT(page_has("/healthz?js-enabled-only=true", " 200 ", "\"ok\""));
+    CU_ASSERT(page_has("/varz", " 200 ", "reserved_storage"));
+    CU_ASSERT(page_has("/healthz", " 503 ", "stalled"));
+    CU_ASSERT(page_has("/jsz", " 503 ", "stalled"));
+    CU_ASSERT(page_has("/metrics", " 200 ", "varz_connections"));
+    CU_ASSERT(server_reload(world.server, sim_options_of(world.config), err));
+    server_await_reload(world.server);
+    stall(false);
+    CU_ASSERT(expect(&first, "\"name\":\"SLOW\""));
+    close(first.fd);
+    close(second.fd);
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(streams_are_created_together_and_beside_the_others),
+    UNIT_TEST(consumers_are_created_together_and_in_order),
+    UNIT_TEST(a_stop_ends_creations_that_wait),
+    UNIT_TEST(a_stalled_shard_holds_up_no_client_probe_or_reload),
+};
+UNIT_MAIN("a stalled disk", tests)
