@@ -27,13 +27,16 @@ for arch; do
     else
         tools/static/rootfs.sh "$out/midge-$version-linux-$arch" "build/static/sysroot-$arch" "$work/$arch/files"
     fi
-    builder build --quiet --isolation chroot --platform "$platform" --manifest midge --identity-label=false \
+    builder build --quiet --isolation chroot --platform "$platform" --tag "midge-$arch" --identity-label=false \
         --timestamp "${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}" \
         --label "org.opencontainers.image.version=$version" --build-context "build=$work/$arch" \
         --file "$work/Containerfile" "$work/empty" >/dev/null
+    # Only the push of a single image takes a compression level, which is worth 7% of the size.
+    builder push --quiet --compression-format gzip --compression-level 9 "midge-$arch" "oci:$work/$arch/image"
+    builder manifest add midge "oci:$work/$arch/image" >/dev/null
 done
 file=$out/midge-$version-image.tar
 rm -f "$file"
-builder manifest push --quiet --all --compression-format gzip --compression-level 9 midge "oci-archive:$file:localhost/midge:latest"
+builder manifest push --quiet --all midge "oci-archive:$file:localhost/midge:latest"
 write_checksums "$out"
 printf '%s\n' "$file"
