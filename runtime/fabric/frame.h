@@ -1,11 +1,12 @@
-/* frame.h: messages as servers write them to each other, and what becomes of them here. Private to this
- * folder. */
+/* frame.h: converts between a struct message and a frame, the form in which a message travels over a
+ * route, gateway or leaf connection. The functions run on the loop that delivers the message. Private to
+ * this directory. */
 #ifndef FABRIC_FRAME_H
 #define FABRIC_FRAME_H
 
 #include "fabric/link.h"
 
-/* Texts that are made for one frame. */
+/* Strings that frame_fill allocates for one frame. */
 struct frame_texts {
     char *queues, *reply;
 };
@@ -26,13 +27,15 @@ static inline slice frame_via(const struct origin *from)
     return marked ? from->groups[0] : SLICE_EMPTY;
 }
 
-/* Fill in subject, reply, the mark `via` (may be empty), queue groups and sizes; the caller adds the verb and
- * what its dialect has before the subject. false without memory. Free the texts in any case. */
+/* Fills `e` with the subject, reply, mark `via` (may be empty), queue groups and sizes. The caller adds
+ * the verb and the fields that its dialect puts before the subject. `e` borrows from `m` and `texts`.
+ * Returns false on allocation failure. The caller must call frame_texts_free in either case. */
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 slice via, const struct message *m);
+/* Frees the strings after the frame has been encoded. */
 void frame_texts_free(struct frame_texts *texts);
 
-/* Count a message in the statistics of its account. */
+/* Counts a message sent to a peer in the account's statistics. */
 static inline void frame_count_out(const struct delivery *d, struct account *a, enum account_peer to,
                                    const struct message *m)
 {
@@ -41,6 +44,7 @@ static inline void frame_count_out(const struct delivery *d, struct account *a, 
     account_add(&cell->out_bytes, message_size(m));
 }
 
+/* Counts a message received from a peer in the account's statistics. */
 static inline void frame_count_in(const struct delivery *d, struct account *a, enum account_peer from,
                                   const struct message *m)
 {
@@ -49,16 +53,19 @@ static inline void frame_count_in(const struct delivery *d, struct account *a, e
     account_add(&cell->in_bytes, message_size(m));
 }
 
-/* What a frame from a peer says, ready to be published. Its slices are the frame's. */
+/* A received message, ready to be published. Its slices point into the frame. */
 struct frame_message {
     struct message message;
     struct message_sizes sizes;
-    slice here[16]; /* the names of a few queue groups need no memory */
+    slice here[16]; /* holds a few queue group names without an allocation */
 };
 
-/* Fills in from->groups, too. false without memory. */
+/* Builds `f` from a parsed frame and sets from->groups and from->group_count. Splits a gateway reply
+ * prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is the buffer that
+ * holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
 bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
                 slice payload, struct body *body);
+/* Frees the queue group list that frame_read may have allocated. */
 void frame_read_free(struct frame_message *f, struct origin *from);
 
 #endif

@@ -1,4 +1,7 @@
-/* gateway_view.h: the connections to other clusters, as monitoring and events show them. */
+/* gateway_view.h: read-only snapshots of the gateway connections, for monitoring and system events.
+ *
+ * "Online" means that the calling thread is an online epoch reader (base/epoch.h). Callbacks run before
+ * the function returns and must not keep the view. */
 #ifndef FABRIC_GATEWAY_VIEW_H
 #define FABRIC_GATEWAY_VIEW_H
 
@@ -7,12 +10,12 @@
 struct account;
 struct epoch_reader;
 
-/* Slices are good until the turn ends. */
+/* One gateway connection. Its slices are valid until the end of the loop's current turn. */
 struct gateway_view {
     uint64_t gid;
     bool outbound;
     bool is_configured;           /* outbound: the configuration names the cluster */
-    slice cluster, remote_id, ip; /* cluster: the other one */
+    slice cluster, remote_id, ip; /* of the remote cluster and server */
     uint16_t port;
     int64_t started, last_activity; /* ns of Unix time */
     int64_t rtt;                    /* ns; 0: not measured yet */
@@ -21,28 +24,31 @@ struct gateway_view {
     const void *gateway;           /* for gateway_each_account */
 };
 
-/* What is known of one account on a gateway. */
+/* The interest state of one account on a gateway connection. */
 struct gateway_account_view {
     slice name;
-    const char *mode;              /* "Interest-Only" ... */
-    size_t misses;                 /* subjects that are known to be unwanted */
-    size_t plain, groups;          /* outbound: subscriptions */
-    const struct account *account; /* outbound: where they stand; NULL: this server has no such account */
+    const char *mode;              /* "Optimistic", "Transitioning" or "Interest-Only" */
+    size_t misses;                 /* subjects known to have no interest */
+    size_t plain, groups;          /* outbound: numbers of plain and of queue subscriptions */
+    const struct account *account; /* outbound: the account that holds them; NULL: unknown to this server */
 };
 
-/* This cluster's name, host and port for others. false: there are no gateways; f may be NULL. */
+/* Stores this cluster's gateway name and its advertised host and port; the slices are borrowed from the
+ * fabric. Returns false if `f` is NULL or has no gateways. */
 bool fabric_gateway_self(const struct fabric *f, slice *name, slice *host, int *port);
-/* [any, online] */
+/* [any, online] Calls `fn` for each inbound and outbound gateway connection. `f` may be NULL. */
 void fabric_each_gateway(const struct fabric *f, void (*fn)(void *ctx, const struct gateway_view *v),
                          void *ctx);
-/* [any, online] All accounts, or the one of that name. */
+/* [any, online] Calls `fn` for the account `name` on that connection, or for every account if `name` is
+ * empty. `fn` may run under the connection's lock. */
 void gateway_each_account(const struct gateway_view *v, slice name,
                           void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx);
-/* [any] Where the servers of that cluster are, as far as is known; `fn` must be short. */
+/* [any] Calls `fn` for each known URL of `cluster`. `fn` runs under a lock and must be short. `f` may be
+ * NULL. */
 void gateway_each_url(const struct fabric *f, slice cluster, void (*fn)(void *ctx, slice url), void *ctx);
-/* The port that it listens on. */
+/* [any] Returns the gateway listen port, or 0 if there is none. `f` must not be NULL. */
 int gateway_view_port(const struct fabric *f);
-/* [any, online] Outbound gateways. */
+/* [any, online] Returns the number of outbound gateway connections. `f` may be NULL. */
 size_t fabric_gateways(const struct fabric *f);
 
 #endif

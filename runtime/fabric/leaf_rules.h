@@ -1,11 +1,12 @@
-/* leaf_rules.h: what may cross a leaf connection. Private to this folder.
+/* leaf_rules.h: decides which messages and interest may cross a leaf node connection. Private to this
+ * directory.
  *
- * Two kinds of rules. What the hub grants to the user as whom a spoke has come in is guarded by the hub: a
- * breach ends the connection. All else (what the spoke knows of that, what configurations deny, and
- * JetStream's own subjects) is observed by this side without a word.
+ * There are two kinds of rules. The hub enforces the permissions of the user as which the spoke
+ * authenticated, and a violation closes the connection. All other rules filter silently: the spoke's copy
+ * of those permissions, configured deny lists, and JetStream's own subjects.
  *
- * "The peer" is always the other side. Immutable, so any thread may ask; the replies that a connection may
- * give are its own. Facts: docs/spec/fabric.md 5.6 and 5.12. */
+ * "The peer" is always the other side. Rules are immutable, so any thread may query them. The state of
+ * allow_responses is kept by the connection. See docs/spec/fabric.md 5.6 and 5.12. */
 #ifndef FABRIC_LEAF_RULES_H
 #define FABRIC_LEAF_RULES_H
 
@@ -15,37 +16,44 @@
 #include <midge/info.h>
 
 struct leaf_rules_config {
-    struct permissions *user;                    /* of the peer, when we are its hub; NULL: it may do all */
-    const struct codec_permission *sends, *gets; /* ... what our hub says of us, turned round; NULL: all */
-    bool accepted; /* by this server: `deny_sends` is about interest alone, its peer may ask JetStream */
-    const slice *deny_sends, *deny_gets; /* patterns that do not cross */
+    struct permissions *user; /* the peer's permissions when this server is its hub; NULL: unrestricted */
+    /* What the peer may send and receive: our hub's permissions for us, reversed; NULL: all. */
+    const struct codec_permission *sends, *gets;
+    /* This server accepted the connection: `deny_sends` then filters only interest, so the peer may send
+     * JetStream requests. */
+    bool accepted;
+    /* Subject patterns that the peer may not send, and may not receive. */
+    const slice *deny_sends, *deny_gets;
     size_t deny_sends_count, deny_gets_count;
-    uint64_t seed; /* random */
+    uint64_t seed; /* a random hash seed */
 };
 
 struct leaf_rules;
 
-/* Keeps nothing of the configuration but a reference to `user`. NULL without memory or with a subject that is
- * none. */
+/* Compiles the rules; the caller owns the result. Copies the lists and takes a reference to `user`.
+ * Returns NULL on allocation failure or an invalid subject. */
 struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c);
-void leaf_rules_free(struct leaf_rules *r); /* NULL is allowed, as below */
-/* Others may still be asking them. */
+void leaf_rules_free(struct leaf_rules *r); /* Frees the rules at once. NULL is allowed. */
+/* Frees the rules after all epoch readers have stopped using them. NULL is allowed. */
 void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r);
 
 enum leaf_verdict {
     LEAF_FINE,
+    /* drop silently */
     LEAF_IGNORE,
     LEAF_BAD_TOPIC, /* drop and log: the peer may not know that the lists cover MQTT topics */
-    LEAF_BREACH,    /* tell the peer, and close */
+    LEAF_BREACH,    /* a permissions violation: send an error to the peer and close */
 };
 
 /* MQTT stores and delivers messages under subjects of its own. Returns the subject of the MQTT topic that
- * such a message is about; empty for any other message. The lists are asked about that subject, too. */
+ * such a message is about, borrowed from `m`, or an empty slice for any other message. The functions below
+ * take it as `topic` and check it too. */
 slice leaf_rules_topic(const struct message *m);
 
-/* Judges a message from the peer. LEAF_BREACH may still be a response that allow_responses permits. */
+/* Authorizes a message from the peer. LEAF_BREACH may still be a response that allow_responses permits. */
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic);
-/* Judges interest of the peer. `queue` is empty for plain interest, as below. */
+/* Authorizes a subscription of the peer. Wildcards always pass, because each message is checked later.
+ * `queue` is empty for plain interest, here and below. */
 enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject, slice queue);
 /* Returns whether the peer may get the message, for its plain subscribers or for a queue group. */
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic);
@@ -58,9 +66,11 @@ bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice top
 /* Returns whether the peer could send anything for this interest of ours. If not, it is not advertised. */
 bool leaf_rules_tell(const struct leaf_rules *r, slice subject, slice queue);
 
-/* What the user may do, as the hub's INFO says it: empty lists without one. */
+/* Return the user's publish (`sends`) and subscribe (`gets`) permissions as the hub's INFO states them.
+ * The lists belong to `r` and are empty if there is no user. */
 const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r);
 const struct codec_permission *leaf_rules_gets(const struct leaf_rules *r);
+/* Returns the `user` of the configuration, or NULL, without taking a reference. */
 struct permissions *leaf_rules_user(const struct leaf_rules *r);
 
 #endif

@@ -1,17 +1,21 @@
-/* pack.h: S2 as a layer of a connection (net/layer.h): what a turn has queued goes out as one stream, and
- * what comes in is unpacked. Private to this folder.
+/* pack.h: S2 compression as a connection layer (net/layer.h). The layer compresses the output queued
+ * during a turn of the loop as one S2 stream and decompresses the input. Private to this directory.
  *
- * Owner: the connection's loop. Bounds: blocks of 4 MiB, as s2.h has them. A broken stream ends the
- * connection by NET_DOWN_READ. */
+ * The layer belongs to the connection's loop. A block holds at most 4 MiB (base/s2.h). A corrupt stream
+ * closes the connection with NET_DOWN_READ. */
 #ifndef FABRIC_PACK_H
 #define FABRIC_PACK_H
 
 #include "net/layer.h"
 
-/* `plain`: frames only, for a peer that is near. NULL without memory. */
+/* Creates the layer; the caller passes it to net_conn_layer, and the connection then owns it. With
+ * `plain`, output is framed but not compressed, which suits a nearby peer. Returns NULL on allocation
+ * failure. */
 struct net_layer *pack_new(bool plain);
+/* Turns compression of later output off (`plain`) or on. The framing stays. */
 void pack_set_plain(struct net_layer *layer, bool plain);
-/* Bytes of the peer that were read before the layer was there. false without memory. */
+/* Copies compressed bytes that were read before the layer was installed into its input. Returns false on
+ * allocation failure. */
 bool pack_feed(struct net_layer *layer, slice in);
 
 #endif

@@ -1,8 +1,9 @@
-/* told.h: the interest that a peer was told, so that it hears of each change once, whoever tells it first:
- * the account's hook, or the walk over what was there when the peer came.
+/* told.h: records the interest that has been advertised to one peer. Both the account's interest hook and
+ * the initial walk over existing subscriptions consult it, so the peer receives each change once.
  *
- * A key is (account, subject, queue, origin); its number is the members of a queue group, or 1. Owner:
- * whoever holds the peer's lock. A struct of zeroes with a random seed is empty. */
+ * A key is (account, subject, queue, origin). Its value is the number of members of a queue group, or 1
+ * for plain interest. The caller must hold the peer's lock. A zeroed struct with a random table.seed is
+ * empty. */
 #ifndef FABRIC_TOLD_H
 #define FABRIC_TOLD_H
 
@@ -17,15 +18,17 @@ struct told {
 struct told_key {
     uint64_t account;
     slice subject, queue;
-    slice origin; /* routes: the cluster of the leaf nodes that want it; else empty */
+    slice origin; /* routes: the cluster of the leaf nodes with this interest; otherwise empty */
 };
 
-/* Set the number (0: forget the key). *before gets the one that it had. false without memory: nothing has
- * changed. */
+/* Sets the key's value to `now`; 0 removes the key. The key is copied. Stores the previous value, or 0, in
+ * `*before`. Returns false on allocation failure, with nothing changed. */
 bool told_set(struct told *t, const struct told_key *key, uint64_t now, uint64_t *before);
+/* Returns the key's value, or 0 if it is absent. */
 uint64_t told_get(const struct told *t, const struct told_key *key);
-/* Forget all keys whose subjects are part of a pattern. */
+/* Removes every key whose subject is a subset of `pattern`. */
 void told_forget(struct told *t, slice pattern);
+/* Frees all entries, but not `t` itself. */
 void told_free(struct told *t);
 
 #endif

@@ -1,4 +1,6 @@
-/* view.h: the connections to other servers, as monitoring and events show them. */
+/* view.h: read-only snapshots of route and leaf node connections, for monitoring and system events.
+ *
+ * "Online" means that the calling thread is an online epoch reader (base/epoch.h). */
 #ifndef FABRIC_VIEW_H
 #define FABRIC_VIEW_H
 
@@ -11,57 +13,62 @@
 struct fabric;
 struct sub;
 
-/* Slices are good until the turn ends. */
+/* One route connection. Its slices are valid until the end of the loop's current turn. */
 struct route_view {
     uint64_t rid;
     slice remote_id, remote_name, ip;
     uint16_t port;
-    bool did_solicit;               /* this side has dialled */
-    bool is_configured;             /* ... because the configuration names it */
+    bool did_solicit;               /* this server dialled the connection */
+    bool is_configured;             /* it did so because the configuration names the peer */
     int64_t started, last_activity; /* ns of Unix time */
     int64_t rtt;                    /* ns; 0: not measured yet */
     uint64_t pending, in_msgs, in_bytes, out_msgs, out_bytes, subscriptions;
-    slice account, compression;   /* of the only account that it serves; empty: none */
-    slice may_import, may_export; /* what the other side asks for and gives, as JSON; empty: all */
+    slice account, compression;   /* the pinned account (empty: none); the compression mode */
+    slice may_import, may_export; /* the peer's route permissions as JSON; empty: unrestricted */
 };
 
-/* A leaf node, or a hub that this server has joined: a copy. */
+/* A copy of the state of one leaf node connection, accepted or solicited. */
 struct leaf_view {
     uint64_t lid;
     char name[256], ip[64];
-    char user[256], version[32]; /* of a leaf node that came in */
+    char user[256], version[32]; /* of an accepted leaf node */
     char *jwt, *issuer;          /* of its user; NULL: none to show */
     char *tags;                  /* of its user, as a JSON array; NULL: none */
-    char proxy[64];              /* the key of a trusted one, through which it came */
-    int64_t started, last;       /* ns of Unix time: its begin, and the last bytes that came */
+    char proxy[64];              /* the key of the trusted proxy through which it connected */
+    int64_t started, last;       /* ns of Unix time: when it connected, and when it last sent bytes */
     uint64_t pending;            /* bytes to be sent */
-    slice account;               /* of this server; good while the fabric lives */
+    slice account;               /* the local account; valid while the fabric lives */
     uint16_t port;
-    bool is_spoke;    /* this side is */
-    bool is_isolated; /* it hears of no other leaf nodes */
+    bool is_spoke;    /* this server is the spoke */
+    bool is_isolated; /* it receives no interest of other leaf nodes */
     bool websocket;
     slice compression;
     int64_t rtt; /* ns; 0: not measured yet */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, subscriptions;
-    struct codec_out subjects; /* that it wants, each with a NUL behind it, if they were asked for */
+    struct codec_out subjects; /* the peer's subscribed subjects, each ended by NUL, if requested */
 };
 
-/* [any thread] Those of one account (empty: of all). false: there was no memory for all of them. The caller
- * frees the list, in either case. f may be NULL. */
+/* [any thread] Stores a new array of the leaf connections of `account` (empty: all accounts) in `*list`
+ * and `*count`. `subjects` requests their subscriptions too. Returns false if an allocation failure left
+ * the list incomplete. In either case the caller calls fabric_free_leaf_views. `f` may be NULL. */
 bool fabric_leaf_views(const struct fabric *f, slice account, bool subjects, struct leaf_view **list,
                        size_t *count);
-/* [any] That leaf nodes connect to; 0: none. */
+/* [any] Returns the leaf node listen port, or 0 if there is none. */
 int fabric_leaf_port(const struct fabric *f);
+/* Frees a list from fabric_leaf_views and what its entries own. */
 void fabric_free_leaf_views(struct leaf_view *list, size_t count);
 
-/* [any, online] f may be NULL. */
+/* [any, online] Calls `fn` for each route connection; `fn` must not keep the view. `f` may be NULL. */
 void fabric_each_route(const struct fabric *f, void (*fn)(void *ctx, const struct route_view *v), void *ctx);
-/* [any] Under the lock of its sublist: how a subscription that a route has brought is called. */
+/* [any] Appends the sid that monitoring shows for a subscription received over a route. The caller holds
+ * the lock of the subscription's sublist. */
 void route_put_sid(struct codec_out *out, const struct sub *s);
-/* Connections, and servers at their other ends. */
+/* [any, online] Returns the number of route connections. `f` may be NULL. */
 size_t fabric_routes(const struct fabric *f);
+/* [any, online] Returns the number of distinct servers connected by routes. `f` may be NULL. */
 size_t fabric_remotes(const struct fabric *f);
-/* The cluster's present name, into a text of `size` bytes; empty without a fabric. */
+/* Copies the cluster's current name into `name`, truncated to `size` bytes with the NUL. The name is empty
+ * if `f` is NULL. */
 void fabric_cluster_name(const struct fabric *f, char *name, size_t size);
 
 #endif
