@@ -1,14 +1,18 @@
-/* fabric.h: this server among others: the connections between the servers of a cluster.
+/* fabric.h: the routes between the servers of a cluster. "Fabric" is the name for routes, gateways and
+ * leaf nodes together; gateways.h and leaf_nodes.h attach to the struct fabric created here.
  *
- * A route tells the other side which subjects are wanted here, by account,
- * and carries messages that somebody there wants; a message from a route is never sent on inside the cluster.
- * Facts: docs/spec/fabric.md, sections 1, 3 and 6.
+ * A route advertises this server's interest (the subjects that have subscribers, per account) and forwards
+ * messages that match the peer's interest. A message received from a route is never forwarded to another
+ * route. If both servers enable pooling, the accounts are spread over a pool of connections, and each
+ * pinned account has a connection of its own. See docs/spec/fabric.md, sections 1, 3 and 6.
  *
- * Threads. A route belongs to the loop of its connection. Interest is told by whoever changes it, under the
- * lock of the account's sublist and then of the route; messages are written by whoever publishes, into the
- * route's outbox. Dialling, and which servers are known, is the first loop's.
+ * Threads: a route belongs to the loop of its connection. The thread that changes interest advertises it,
+ * holding the lock of the account's sublist and then that of the route. The publisher's thread writes
+ * messages to the route's outbox. The first loop dials and keeps the list of known servers. "Online" means
+ * that the caller is an online epoch reader (base/epoch.h).
  *
- * Where both ends want it, a pool of connections shares the accounts, and some have one of their own. */
+ * The fabric_set functions apply a configuration reload. They copy the strings they are given. Those that
+ * return bool return false on allocation failure and leave the setting unchanged. */
 #ifndef FABRIC_FABRIC_H
 #define FABRIC_FABRIC_H
 
@@ -18,93 +22,92 @@
 
 struct fabric;
 
-/* Texts live as long as the fabric. */
+/* The strings and arrays must live as long as the fabric. */
 struct fabric_options {
     struct link_terms terms;
-    const char *host; /* to listen on; NULL: it only dials */
-    uint16_t port;    /* 0: any free one */
+    const char *host; /* the listen address; NULL: the server only dials */
+    uint16_t port;    /* 0: any free port */
     struct fabric_url *urls;
     size_t url_count;
-    slice cluster; /* empty: if there are routes, a name is made, and given up for a peer's */
+    slice cluster; /* empty: if there are routes, a name is generated, which may yield to a peer's */
     struct peer_login login;
-    unsigned pool_size;    /* connections to each server that share the accounts; 0: one, without a pool */
-    const slice *accounts; /* with a pool: those that have one of their own */
+    unsigned pool_size;    /* pooled connections to each server; 0: one connection, no pooling */
+    const slice *accounts; /* with a pool: the pinned accounts */
     size_t account_count;
     bool backoff;                /* double the time between attempts, up to 30 s */
-    unsigned retries;            /* further attempts to reach a server that was only heard of */
-    struct codec_info info;      /* what a route's INFO says of this server */
-    struct client_host *clients; /* they hear where else they may go */
-    /* Subjects that this server asks others for, and that it gives them; NULL: all. In INFO as import and
-     * export. */
+    unsigned retries;            /* further attempts to reach a server that was discovered, not configured */
+    struct codec_info info;      /* this server's INFO on routes */
+    struct client_host *clients; /* is given the URLs of other servers for its clients */
+    /* Route permissions: the subjects that this server accepts from peers and that it sends to them. NULL
+     * allows all. INFO carries them as import and export. */
     const struct codec_permission *import, *export;
-    bool advertised;   /* `info` has the host, and perhaps the port, for others */
-    bool no_advertise; /* clients of other servers do not hear of this one, nor ours of those */
-    /* [any] The first route to a server of that name is there, or its last one has ended. Must not call back.
-     */
+    bool advertised;   /* `info` holds an advertised host, and perhaps a port */
+    bool no_advertise; /* client URLs are neither sent to other servers nor passed on to our clients */
+    /* [any] Called with `there` true when the first route to a server is established, and with false when
+     * the last one closes. Must not call back into the fabric. */
     void (*linked)(void *ctx, slice server_name, bool there);
     void *linked_ctx;
 };
 
-/* Owns the TLS context from here on. NULL without memory. */
+/* Creates the fabric, which takes ownership of the TLS context even on failure. Returns NULL on allocation
+ * failure. */
 struct fabric *fabric_new(const struct fabric_options *);
-/* [first loop] Listen and dial: 0 or -errno. `urls`: where clients find this server; they live as long as it.
- */
+/* [first loop] Starts listening and dialling. Returns 0 or -errno. `urls` are this server's client URLs;
+ * they must live as long as the fabric. */
 int fabric_start(struct fabric *, const struct client_places *urls);
-/* [first loop] Neither listen nor dial any more; connections end with their loops. */
+/* [first loop] Stops listening and dialling. Open connections close when their loops end. */
 void fabric_stop(struct fabric *);
-/* When the loops are gone; NULL is allowed. */
+/* Frees the fabric after the loops have ended. `r` is the calling thread's epoch reader. A NULL fabric is
+ * allowed. */
 void fabric_free(struct fabric *, struct epoch_reader *r);
 
-/* [any, online] A reload has brought new accounts: their interest is told, too. */
+/* [any, online] Starts to advertise and serve the interest of accounts that have been added. */
 void fabric_accounts_changed(struct fabric *);
 
-/* [first loop] A reload has brought other URLs; they need not live on. */
+/* [first loop] Replaces the configured route URLs. Does nothing after fabric_stop. */
 void fabric_set_urls(struct fabric *, const struct fabric_url *urls, size_t count);
 
-/* [first loop] A reload lets in others: who came in and may not any more is told so and goes. Who was dialled
- * stays. The texts need not live on. false without memory: as before. */
+/* [first loop] Replaces the credentials required of inbound routes. Accepted routes that no longer qualify
+ * get an authorization error and are closed. Dialled routes stay. */
 bool fabric_set_login(struct fabric *, const struct peer_login *asked);
 
-/* [first loop] The cluster has another name from here on. */
+/* [first loop] Renames the cluster. An empty or unchanged name is ignored. */
 void fabric_set_cluster(struct fabric *, slice name);
 
-/* [first loop] It asks the others for other subjects, or gives them others; NULL: all. The texts need not
- * live on. false without memory: as before. */
+/* [first loop] Replaces the route permissions, also on open routes. NULL allows all subjects. */
 bool fabric_set_rights(struct fabric *, const struct codec_permission *import,
                        const struct codec_permission *export);
-/* [first loop] Routes compress in another way. Those that must agree on it anew go, and come back. */
+/* [first loop] Changes the compression. Routes that must negotiate it again close and reconnect. */
 void fabric_set_compression(struct fabric *, const struct compression *);
 
-/* [first loop] More or fewer connections to each server share the accounts, and these have one of their own:
- * what is not as it was goes, and others come when fabric_set_urls is called next. The texts need not live
- * on. false without memory: as before. */
+/* [first loop] Changes the pool size and the pinned accounts. Routes that no longer fit are closed; the
+ * next fabric_set_urls dials their replacements. */
 bool fabric_set_pool(struct fabric *, unsigned size, const slice *accounts, size_t count);
 
-/* [first loop] Connections from here on are made with TLS by that context, or without (NULL); those that
- * there are stay. Of `terms` these count: tls, with a reference that is taken over, tls_name, auth_timeout.
- * The texts need not live on. false without memory: as before. */
+/* [first loop] Changes TLS for new connections; open ones stay. Uses only `tls` (NULL: no TLS), `tls_name`
+ * and `auth_timeout` of `terms`. Takes over the reference to `tls`, even on failure. */
 bool fabric_set_tls(struct fabric *, const struct link_terms *terms);
 
-/* [first loop] From here on clients hear of other servers, and clients of other servers of this one; or
- * neither. Peers that are connected are not told again. */
+/* [first loop] Turns the exchange of client URLs on or off (the inverse of `no_advertise`). Peers that are
+ * already connected are not notified. */
 void fabric_set_advertise(struct fabric *, bool on);
 
-/* [first loop] Servers that connect from here on hear that they find this one there: `port` 0 is the one that
- * it listens on. `host` need not live on. false without memory: as before. */
+/* [first loop] Sets the route address announced to servers that connect from now on. A `port` of 0 means
+ * the listen port. */
 bool fabric_set_address(struct fabric *, slice host, int64_t port, bool advertised);
-/* [first loop] As `backoff` and `retries` of the options. */
+/* [first loop] Changes the options `backoff` and `retries`. */
 void fabric_set_dialling(struct fabric *, bool backoff, unsigned retries);
-/* [first loop] Each route looks at what a reload has changed. */
+/* [first loop] Makes each route apply the reloaded settings on its own loop. */
 void fabric_renew_routes(struct fabric *);
 
-/* [first loop] This server is about to leave: the others send no more clients. */
+/* [first loop] Announces lame duck mode to each server, so that it stops directing clients here. */
 void fabric_lame_duck(struct fabric *);
 
-/* [any] The port that servers connect to; 0: none. */
+/* [any] Returns the route listen port, or 0 if there is none. */
 int fabric_port(const struct fabric *);
-/* By which routes are secured, for a renewal; NULL: none. */
+/* [any] Returns the routes' current TLS context, for certificate renewal, or NULL. It is borrowed. */
 struct net_tls_context *fabric_tls(const struct fabric *);
 
-extern const struct delivery_ops route_delivery_ops; /* of DELIVERY_ROUTE */
+extern const struct delivery_ops route_delivery_ops; /* the delivery operations for DELIVERY_ROUTE */
 
 #endif

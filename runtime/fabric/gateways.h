@@ -1,11 +1,11 @@
-/* gateways.h: connections to other clusters.
+/* gateways.h: the gateway connections that join clusters into a super-cluster.
  *
- * Each server has one connection of its own to each other cluster, over which it sends what is wanted there,
- * and takes any number of connections from servers of other clusters, which it tells what is wanted in its
- * own. A message crosses one gateway at most. Clusters that are not configured are heard of from others.
- * Facts: docs/spec/fabric.md, sections 1, 4 and 6.
+ * Each server has one outbound connection to every other cluster, over which it forwards messages that
+ * have interest there. It accepts any number of inbound connections, over which it advertises its own
+ * cluster's interest. A message crosses at most one gateway. Clusters that are not configured are
+ * discovered through gossip. See docs/spec/fabric.md, sections 1, 4 and 6.
  *
- * Threads: as fabric.h, whose accounts and routes it uses. */
+ * The threading rules are those of fabric.h, whose accounts and routes the gateways use. */
 #ifndef FABRIC_GATEWAYS_H
 #define FABRIC_GATEWAYS_H
 
@@ -16,48 +16,49 @@ struct opt_tls;
 
 struct gateways;
 
-/* A cluster to connect to. Texts live as long as the gateways. */
+/* A configured remote cluster. Its strings must live as long as the gateways. */
 struct gateway_remote {
     slice name;
     struct fabric_url *urls;
     size_t url_count;
-    const struct opt_tls *tls_block; /* as configured; NULL: that of all gateways. The server makes of it: */
+    const struct opt_tls *tls_block; /* the remote's tls block; NULL: that of the gateway block */
+    /* the context that the server builds from `tls_block` */
     struct net_tls_context *tls;
 };
 
 struct gateways_options {
-    struct link_terms terms; /* its TLS, if any, is for both directions */
-    const char *host;        /* to listen on */
-    uint16_t port;           /* 0: any free one */
+    struct link_terms terms; /* its TLS context, if any, serves both directions */
+    const char *host;        /* the listen address */
+    uint16_t port;           /* 0: any free port */
     slice name;              /* of this cluster */
-    struct peer_login login; /* whom to let in, and as whom to come */
+    struct peer_login login; /* the credentials required of peers and presented to them */
     const struct gateway_remote *remotes;
     size_t remote_count;
-    bool reject_unknown;    /* of clusters, those that are not configured */
+    bool reject_unknown;    /* refuse clusters that are not configured */
     bool backoff;           /* double the time between rounds of attempts, up to 30 s */
-    unsigned retries;       /* further rounds of attempts to reach a cluster that was only heard of */
-    struct codec_info info; /* what INFO says of this server; a port of 0 is the one that it listens on */
+    unsigned retries;       /* further rounds of attempts to reach a discovered cluster */
+    struct codec_info info; /* this server's INFO; a port of 0 means the listen port */
 };
 
-/* Owns the TLS contexts from here on. Must be made before the fabric is started, and freed before it. NULL
- * without memory. */
+/* Creates the gateways and attaches them to the fabric. They take ownership of the TLS contexts. Create
+ * them before fabric_start and free them before fabric_free. Returns NULL on allocation failure. */
 struct gateways *gateways_new(const struct gateways_options *, struct fabric *);
-/* [first loop] Before the fabric is started: listen, and dial a second later. 0 or -errno. */
+/* [first loop] Starts listening, and dialling one second later. Call it before fabric_start. Returns 0 or
+ * -errno. */
 int gateways_start(struct gateways *);
-/* [first loop] Neither listen nor dial any more; connections end with their loops. */
+/* [first loop] Stops listening and dialling. Open connections close when their loops end. */
 void gateways_stop(struct gateways *);
-/* When the loops are gone; NULL is allowed. */
+/* Frees the gateways after the loops have ended. NULL is allowed. */
 void gateways_free(struct gateways *);
 
-/* [any] The port that other clusters connect to; 0: none. */
+/* [any] Returns the gateway listen port, or 0 if there is none. */
 int gateways_port(const struct gateways *);
-/* [any] Connections from here on are made with TLS by that context, whose reference is taken over, or without
- * (NULL): to that remote; or, `remote` empty, all that come in and those to clusters without a context of
- * their own. */
+/* [any] Sets the TLS context (NULL: no TLS) of new connections to `remote`, and takes over its reference.
+ * An empty `remote` means all inbound connections and those to clusters without a context of their own. */
 void gateways_set_tls(struct gateways *, slice remote, struct net_tls_context *tls);
-/* [any loop] Is another cluster connected? NULL is allowed. */
+/* [any loop] Returns whether any gateway connection exists. NULL is allowed. */
 bool gateways_connected(const struct gateways *);
 
-extern const struct delivery_ops gateway_delivery_ops; /* of DELIVERY_GATEWAY */
+extern const struct delivery_ops gateway_delivery_ops; /* the delivery operations for DELIVERY_GATEWAY */
 
 #endif

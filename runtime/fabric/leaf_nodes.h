@@ -1,10 +1,11 @@
-/* leaf_nodes.h: connections that bind one account of this server to one of another system.
+/* leaf_nodes.h: leaf node connections, each of which binds one account of this server to an account of
+ * another NATS system.
  *
- * Whoever dials is the spoke and the other side the hub, unless the remote says otherwise. A hub tells its
- * spokes all that is wanted at its end; a spoke tells its hub what is wanted by its own clients and by leaf
- * nodes of its own. Facts: docs/spec/fabric.md, sections 1, 5 and 6.
+ * The side that dials is the spoke and the other is the hub, unless the remote sets `hub`. A hub
+ * advertises all interest on its side to its spokes. A spoke advertises the interest of its own clients
+ * and leaf nodes to its hub. See docs/spec/fabric.md, sections 1, 5 and 6.
  *
- * Threads: as fabric.h, whose accounts it uses. */
+ * The threading rules are those of fabric.h, whose accounts the leaf nodes use. */
 #ifndef FABRIC_LEAF_NODES_H
 #define FABRIC_LEAF_NODES_H
 
@@ -17,123 +18,131 @@ struct opt_compression;
 
 struct leaf_nodes;
 
-/* A system to join. Texts live as long as the leaf nodes. */
+/* A configured remote to dial. The strings of those in leaf_options must outlive the leaf_nodes. */
 struct leaf_remote {
     struct fabric_url *urls;
     size_t url_count;
-    slice account;          /* of this server */
+    slice account;          /* the local account */
     slice seed;             /* of a user nkey that signs the nonce; empty: none */
-    slice creds;            /* ... or the file with that user's token and seed */
+    slice creds;            /* alternatively, the path of a file with the user's JWT and seed */
     bool hub;               /* this side is the hub */
-    bool isolate;           /* this end hears of no other leaf nodes */
-    bool request_isolation; /* ... nor the other one */
-    bool no_randomize;      /* take the urls in their order */
-    bool ignore_discovered; /* no other ones, that INFO names */
+    bool isolate;           /* this side receives no interest of other leaf nodes */
+    bool request_isolation; /* ask the peer to isolate its side likewise */
+    bool no_randomize;      /* try the URLs in their configured order */
+    bool ignore_discovered; /* ignore the URLs that the hub's INFO lists */
     bool disabled;
     struct codec_json_strings deny_imports, deny_exports;
-    bool migrate;                    /* while the hub is out of reach others lead the account's streams ... */
-    int64_t migrate_delay;           /* ns: ... after so long; 0: from the second attempt on */
-    int64_t first_info_timeout;      /* ns; 0: 1 s */
-    int64_t dial_timeout;            /* ns; 0: that of the block */
-    const struct opt_tls *tls_block; /* as configured: the server makes of it: */
-    struct net_tls_context *tls;     /* NULL: the default one, when the hub demands it */
-    struct fabric_url proxy;         /* connect through it, by HTTP; without a host: none */
-    const struct opt_tls *proxy_tls_block; /* of an https proxy, as `tls_block` */
-    struct net_tls_context *proxy_tls;     /* NULL: the proxy is spoken to in clear text */
+    bool migrate;               /* while the hub is unreachable, other servers lead the account's streams */
+    int64_t migrate_delay;      /* ns before that migration; 0: at the second attempt */
+    int64_t first_info_timeout; /* ns; 0: 1 s */
+    int64_t dial_timeout;       /* ns; 0: that of leaf_options */
+    const struct opt_tls *tls_block;       /* the configured block, from which the server builds `tls` */
+    struct net_tls_context *tls;           /* NULL: `tls_default`, if the hub requires TLS */
+    struct fabric_url proxy;               /* an HTTP proxy to connect through; empty host: none */
+    const struct opt_tls *proxy_tls_block; /* like `tls_block`, for an https proxy */
+    struct net_tls_context *proxy_tls;     /* NULL: no TLS to the proxy */
     slice proxy_user, proxy_password;
     int64_t proxy_timeout;                     /* ns; 0: dial_timeout */
-    bool ws_no_masking;                        /* ask the hub to do without masks */
+    bool ws_no_masking;                        /* ask the hub to accept unmasked frames */
     bool ws_compression;                       /* ask the hub for compressed frames */
-    bool tls_first;                            /* it comes before INFO */
+    bool tls_first;                            /* the TLS handshake precedes INFO */
     const struct opt_compression *compression; /* as configured; NULL: the default */
-    struct compression packing;                /* ... and what that means */
+    struct compression packing;                /* the settings derived from `compression` */
 };
 
-/* Who may come in as a leaf node, and into which account. */
+/* Credentials that admit a leaf node, and the account to which it is bound. */
 struct leaf_login {
     slice user, password; /* plain or bcrypt */
-    slice nkey;           /* instead of both */
+    slice nkey;           /* replaces user and password */
     slice account;        /* empty: $G */
     bool proxy_required;
 };
 
-/* What a reload may change for those who come in. */
+/* The reloadable settings for inbound leaf node connections. */
 struct leaf_door {
     struct net_tls_context *tls; /* NULL: none */
-    bool tls_first;              /* it comes before INFO ... */
-    int64_t tls_wait;            /* ns: ... if it begins so soon; 0: always */
+    bool tls_first;              /* the TLS handshake precedes INFO */
+    int64_t tls_wait;            /* ns to wait for that handshake before INFO is sent; 0: no fallback */
     int64_t tls_timeout;         /* ns for the handshake; 0: only the login has a timeout */
     bool tls_map;                /* the certificate names the user */
     struct compression compression;
 };
 
 struct leaf_options {
-    struct link_terms terms; /* but for what stands in: */
+    struct link_terms terms; /* `door` overrides its TLS and compression */
     struct leaf_door door;
-    const char *host; /* to listen on; NULL: it only dials */
-    uint16_t port;    /* 0: any free one */
+    const char *host; /* the listen address; NULL: the server only dials */
+    uint16_t port;    /* 0: any free port */
     const struct leaf_remote *remotes;
     size_t remote_count;
-    const struct leaf_login *logins; /* none: the users of the server may come in */
+    const struct leaf_login *logins; /* if there are none, the server's users may connect */
     size_t login_count;
-    slice account;                       /* of those who need not say who they are; empty: $G */
-    slice min_version;                   /* of leaf nodes; empty: any */
-    bool isolate;                        /* no leaf node hears of another one */
-    bool advertised;                     /* info has the host and port for others */
-    bool no_advertise;                   /* INFO names no URL */
-    struct net_tls_context *tls_default; /* towards hubs that demand TLS of a remote without; may be NULL */
-    struct client_host *client_host;     /* who knows how accounts are fetched */
-    int64_t reconnect;                   /* ns between two attempts */
-    int64_t dial_timeout;                /* ns for one */
-    slice cluster;                       /* the name for other systems; may be empty */
-    struct codec_info info;              /* what a leaf node's INFO says of this server */
-    /* Accounts whose JetStream is the other side's, without a domain: everything crosses. With any of them
-     * the JetStream of the system is not extended. */
+    slice account;     /* for leaf nodes that need no credentials; empty: $G */
+    slice min_version; /* of leaf nodes; empty: any */
+    bool isolate;      /* no leaf node receives the interest of another */
+    bool advertised;   /* `info` holds an advertised host and port */
+    bool no_advertise; /* INFO names no URL */
+    /* For a remote without a context whose hub requires TLS; may be NULL. */
+    struct net_tls_context *tls_default;
+    struct client_host *client_host; /* provides the fetching of accounts */
+    int64_t reconnect;               /* ns between two attempts */
+    int64_t dial_timeout;            /* ns for one attempt */
+    slice cluster;                   /* the cluster name announced to peers; may be empty */
+    struct codec_info info;          /* this server's INFO on leaf connections */
+    /* Accounts that use the peer's JetStream without a domain, so that no JetStream subject is blocked. If
+     * there are any, the system account does not extend the peer's JetStream. */
     const slice *open_accounts;
     size_t open_account_count;
-    bool no_extension; /* neither: there is no JetStream here, and nothing says that its cluster has it */
-    /* [any loop] The hub of the system account is there, with our JetStream domain or another one: is its
-     * JetStream ours? NULL: the domain tells. */
+    /* Also prevents extension: this server has no JetStream, and nothing indicates that its cluster has. */
+    bool no_extension;
+    /* [any loop] Called when the system account has connected to a hub. Returns whether this server
+     * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);
     void *joins_ctx;
-    /* [first loop] The hub of an account whose remote has `migrate` is out of reach, or there again. It may
-     * be said more than once. NULL: there is no JetStream. */
+    /* [first loop] Reports that the hub of a remote with `migrate` is unreachable or, with `there`,
+     * reachable again. The same state may be reported more than once. NULL if there is no JetStream. */
     void (*reached)(void *ctx, slice account, bool there);
     void *reached_ctx;
 };
 
-/* Must be made before the fabric is started, and freed before it. NULL without memory. */
+/* Creates the leaf nodes and attaches them to the fabric. They take ownership of the TLS contexts. Create
+ * them before fabric_start and free them before fabric_free. Returns NULL on allocation failure. */
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *, struct fabric *);
-/* [first loop] Listen and dial: 0 or -errno. */
+/* [first loop] Starts listening and dialling. Returns 0 or -errno. */
 int leaf_nodes_start(struct leaf_nodes *);
 struct websocket_door;
 struct websocket_request;
-/* [the door's loop] A leaf node comes by WebSocket. false: nobody may. */
+/* [loop of `d`] Accepts a leaf node over WebSocket. Returns false if the argument is NULL or the server
+ * has no leaf node listener. */
 bool leaf_nodes_accept_websocket(struct leaf_nodes *, struct websocket_door *d,
                                  const struct websocket_request *r);
-/* [first loop] Neither listen nor dial any more; connections end with their loops. */
+/* [first loop] Stops listening and dialling. Open connections close when their loops end. */
 void leaf_nodes_stop(struct leaf_nodes *);
-/* [first loop] The hubs to dial from now on: connections to others are closed. Nothing of it need live on;
- * owns the TLS contexts. */
+/* [first loop] Replaces the remotes and closes connections to those no longer listed. Copies what it needs
+ * and takes ownership of the TLS contexts. */
 void leaf_nodes_set(struct leaf_nodes *, const struct leaf_remote *remotes, size_t count);
-/* [first loop] Leaf nodes come in so from now on; owns the TLS context. Those that are in stay, unless both
- * ends must agree anew on compression. false without memory: it is as before. */
+/* [first loop] Replaces the settings for inbound connections and takes ownership of the TLS context. Open
+ * connections stay, unless compression must be negotiated again. Returns false on allocation failure, with
+ * nothing changed. */
 bool leaf_nodes_set_door(struct leaf_nodes *, const struct leaf_door *door);
-/* [loop l] The accounts have changed: those that came in on this loop are asked again who they are. */
+/* [loop l] Has the leaf connections of this loop reauthenticated after the accounts have changed. On the
+ * first loop it also enforces each account's connection limits. */
 void leaf_nodes_loop_reloaded(struct leaf_nodes *, struct net_loop *l);
-/* Do both name the same remote, whatever else is set for it? */
+/* Returns whether both are the same remote: equal URLs, account, credentials file and seed. */
 bool leaf_remote_same(const struct leaf_remote *a, const struct leaf_remote *b);
-/* When the loops are gone; NULL is allowed. */
+/* Frees the leaf nodes after the loops have ended. NULL is allowed. */
 void leaf_nodes_free(struct leaf_nodes *);
 
-/* [any, online] The cluster has another name: hubs are to hear it. */
+/* [any, online] Call this after the cluster was renamed, so that the hubs learn the new name. The caller
+ * flushes `t`. */
 void leaf_nodes_renamed(struct leaf_nodes *, struct touched *t);
-/* [any, online] Servers of the cluster have come or gone: leaf nodes hear where they may go. */
+/* [any, online] Sends the cluster's current leaf node URLs to the leaf nodes in an INFO, after servers
+ * have joined or left. The caller flushes `t`. */
 void leaf_nodes_tell_urls(struct leaf_nodes *, struct touched *t);
-/* [any] The port that leaf nodes connect to; 0: none. */
+/* [any] Returns the leaf node listen port, or 0 if there is none. */
 int leaf_nodes_port(const struct leaf_nodes *);
 
-extern const struct delivery_ops leaf_delivery_ops; /* of DELIVERY_LEAF */
+extern const struct delivery_ops leaf_delivery_ops; /* the delivery operations for DELIVERY_LEAF */
 
 /* [any loop, online] Closes the account's newest leaf connections until they alone fit its limits. Returns
  * how many are closing; a call that is repeated meanwhile picks the same ones. */
