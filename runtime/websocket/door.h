@@ -1,10 +1,11 @@
-/* door.h: a connection to the WebSocket port until it is upgraded: TLS, and one HTTP request or several.
+/* door.h: a connection to the WebSocket port before its upgrade, called a door. It performs the TLS
+ * handshake and reads one or more HTTP requests.
  *
- * It belongs to its loop. When a request may go on, `open` makes a connection of the right kind, which takes
- * the pipe over (websocket_enter); the door is gone then. Errors are answered, logged, and another request
- * may follow.
+ * A door belongs to its loop and frees itself. For a valid upgrade request it calls `open`, which creates
+ * a client, leaf node or MQTT connection that takes over the socket with websocket_enter. An invalid
+ * request is logged and gets an HTTP error; with keep-alive another request may follow.
  *
- * Bounds: 64 KiB of a head; WEBSOCKET_DOOR_NS until the upgrade, unless the block says less. */
+ * Limits: a request head has at most 64 KiB, and the upgrade must complete within the configured timeout. */
 #ifndef WEBSOCKET_DOOR_H
 #define WEBSOCKET_DOOR_H
 
@@ -19,24 +20,29 @@ struct websocket_door;
 struct websocket_door_config {
     struct websocket_settings s;
     struct net_tls_context *tls; /* NULL: none */
-    int64_t timeout;             /* ns, 0: WEBSOCKET_DOOR_NS */
+    int64_t timeout;             /* ns from accept to upgrade; 0: WEBSOCKET_DOOR_NS */
 };
 
+/* The server's callbacks and state. The struct must outlive all doors. */
 struct websocket_door_host {
     struct log *log;
-    /* [the door's loop] What holds now; good for this turn. */
+    /* [the door's loop] Returns the current configuration, which must stay valid for this turn of the
+     * loop. */
     const struct websocket_door_config *(*config)(void *ctx);
-    /* [the door's loop] The request may go on: call websocket_enter, or leave it, and it is closed. */
+    /* [the door's loop] Handles a valid upgrade request. The connection is closed unless the callback
+     * calls websocket_enter successfully. `d` and `r` are valid only during the call. */
     void (*open)(void *ctx, struct websocket_door *d, const struct websocket_request *r);
     void *ctx;
-    struct websocket_loop **loops; /* by index */
+    struct websocket_loop **loops; /* one slot per loop index, filled on first use; the host frees them */
 };
 
-/* [the loop that is to own it] Take over an accepted pipe. */
+/* [loop l] Creates a door that takes ownership of an accepted pipe. A failure is logged and closes the
+ * pipe. */
 void websocket_accept(const struct websocket_door_host *h, struct net_loop *l, struct env_pipe *pipe);
 
-/* [from `open`] `to`, not initialised, takes the connection over as net_conn_move says, answers the request,
- * and speaks WebSocket from here on. false: it has not, and its memory is the caller's. */
+/* [from `open`] Sends the 101 response, moves the connection into the uninitialized `to` (see
+ * net_conn_move) and installs the WebSocket layer. Returns false on failure; the caller then still owns
+ * the memory of `to`. */
 bool websocket_enter(struct websocket_door *d, const struct websocket_request *r, struct net_conn *to,
                      const struct net_conn_handler *handler, size_t max_pending);
 

@@ -1,6 +1,7 @@
-/* handshake.h: is this HTTP request a WebSocket upgrade that may go on, and what are its terms?
+/* handshake.h: validates an HTTP request as a WebSocket upgrade, negotiates its options and builds the
+ * response. The "head" is the request line and the headers, up to and including the empty line.
  *
- * Pure; any thread. Facts: docs/spec/client-protocol.md, 24.2 to 24.4. */
+ * The functions keep no state and may run on any thread. See docs/spec/client-protocol.md, 24.2 to 24.4. */
 #ifndef WEBSOCKET_HANDSHAKE_H
 #define WEBSOCKET_HANDSHAKE_H
 
@@ -20,30 +21,30 @@ enum websocket_cookie {
     WEBSOCKET_COOKIES,
 };
 
-/* An absolute URL as far as origins are compared by it. */
+/* The parts of an absolute URL by which origins are compared. */
 struct websocket_origin {
     slice scheme; /* "http", "https" or another */
-    slice host;   /* as written: compare it in any letter case */
+    slice host;   /* as written; compare it case-insensitively */
     uint32_t port;
 };
 
-/* What the websocket block asks for; strings are its owner's. */
+/* The settings of the websocket configuration block. The strings are borrowed. */
 struct websocket_settings {
     bool same_origin;
-    const struct websocket_origin *origins; /* allowed ones; none: all */
+    const struct websocket_origin *origins; /* the allowed origins; an empty list allows all */
     size_t origin_count;
     bool compress;
     bool mqtt;                        /* there is an mqtt block */
-    slice cookies[WEBSOCKET_COOKIES]; /* their names; empty: not looked at */
-    slice headers;                    /* lines to add to the answer, each with its CR LF */
+    slice cookies[WEBSOCKET_COOKIES]; /* the cookie names; an empty name is ignored */
+    slice headers;                    /* extra response header lines, each ending in CR LF */
     uint32_t max_payload;
 };
 
 #define WEBSOCKET_REASON_MAX 512
 
-/* A head that was judged; slices point into it. */
+/* The result of validating a request. Its slices point into the head. */
 struct websocket_request {
-    int status;                        /* 101: it may go on; else that of the error; 0: this is no HTTP */
+    int status;                        /* 101: valid; 0: not HTTP; otherwise the HTTP error status */
     char reason[WEBSOCKET_REASON_MAX]; /* of an error, for the log */
     bool keep_alive;                   /* another request may follow an error */
     enum websocket_path path;
@@ -51,30 +52,35 @@ struct websocket_request {
     bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
     struct websocket_terms terms;
-    slice forwarded; /* X-Forwarded-For when it is an address; or empty */
+    slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
 };
 
-/* Where the head ends, behind its empty line; 0: not there yet. `from`: bytes looked at before. */
+/* Returns the length of the head at the start of `in`, or 0 if it is incomplete. `from` is the number of
+ * bytes that an earlier call has searched. */
 size_t websocket_head_end(slice in, size_t from);
 
-/* Can more bytes make a request of what has come? */
+/* Returns whether `begun` is a valid prefix of an HTTP request. */
 bool websocket_may_begin(slice begun);
 
-/* `head` is a whole one; `tls`: it came over TLS. */
+/* Validates the complete `head` against `s` and fills `*out`. `tls` says whether it arrived over TLS. */
 void websocket_judge(slice head, bool tls, const struct websocket_settings *s, struct websocket_request *out);
 
-/* The answer that switches protocols; the bytes needed, written when they are at most cap. */
+/* Writes the 101 response for a valid request to `out`. Returns its length, or 0 if the accept key cannot
+ * be computed. The output is complete only if that length is at most `cap`. */
 size_t websocket_answer(const struct websocket_request *r, const struct websocket_settings *s, uint8_t *out,
                         size_t cap);
 
 #define WEBSOCKET_ACCEPT_TEXT 28
-/* What answers a Sec-WebSocket-Key. */
+/* Writes the Sec-WebSocket-Accept value for a Sec-WebSocket-Key, without a NUL. Returns false if the key
+ * is too long or SHA-1 fails. */
 bool websocket_accept_key(slice key, uint8_t text[WEBSOCKET_ACCEPT_TEXT]);
 
-/* NULL, or why it is no absolute URL, in words that follow `parse "TEXT": `. */
+/* Parses an absolute URL into `*out`, which borrows from `text`. Returns NULL, or an error text worded to
+ * follow `parse "TEXT": `. */
 const char *websocket_origin_read(slice text, struct websocket_origin *out);
-/* The same of "host", "host:port" or "[v6]:port", as a Host header has it. */
+/* Like websocket_origin_read, for a Host header: "host", "host:port" or "[v6]:port". `tls` selects the
+ * scheme and the default port. */
 const char *websocket_origin_of_host(slice host, bool tls, struct websocket_origin *out);
 
 #endif

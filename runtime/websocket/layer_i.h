@@ -1,4 +1,5 @@
-/* layer_i.h: what the files of runtime/websocket share; nobody else includes it. */
+/* layer_i.h: the state of the WebSocket layer (websocket.h), shared by layer.c, frames.c and inflate.c.
+ * Private to this directory. Everything here belongs to the connection's loop. */
 #ifndef WEBSOCKET_LAYER_I_H
 #define WEBSOCKET_LAYER_I_H
 
@@ -8,7 +9,7 @@
 
 enum {
     WEBSOCKET_FRAME_BROWSER = 4096,
-    WEBSOCKET_COMPRESS_MIN = 64,    /* as much goes out as it is */
+    WEBSOCKET_COMPRESS_MIN = 64,    /* output up to this size is sent uncompressed */
     WEBSOCKET_COMPRESS_MAX = 32768, /* plain bytes in one compressed message that this side sends */
     WEBSOCKET_PONGS_MAX = 65536,    /* bytes of pongs that may wait for a peer that does not read */
 };
@@ -19,12 +20,14 @@ struct websocket_loop {
     uint8_t raw[NET_READ_SIZE]; /* a read, before it is unmasked */
 };
 
-/* Bytes that grow at the end and leave at the front. */
+/* A byte queue: the bytes from `at` to `len` are unread. */
 struct websocket_bytes {
     uint8_t *ptr;
     size_t at, len, cap;
 };
+/* Appends a copy of the bytes. Returns false on allocation failure. */
 bool websocket_bytes_add(struct websocket_bytes *b, const void *bytes, size_t len);
+/* Empties the queue and frees its buffer. */
 void websocket_bytes_clear(struct websocket_bytes *b);
 
 struct websocket {
@@ -32,10 +35,10 @@ struct websocket {
     struct websocket_loop *shared;
     struct codec_ws parser;
     struct websocket_terms terms;
-    const char *error;              /* a sentence; the connection ends */
-    char number[48];                /* ... with a number in it */
-    struct websocket_bytes raw;     /* read, to be parsed with what comes */
-    struct websocket_bytes plain;   /* parsed, to be read */
+    const char *error;              /* the protocol error that ends the connection, or NULL */
+    char number[48];                /* storage for an `error` that contains a number */
+    struct websocket_bytes raw;     /* input that has been read but not parsed */
+    struct websocket_bytes plain;   /* payload that has been parsed but not yet returned */
     struct websocket_bytes packed;  /* compressed bytes of the last read that are not inflated yet */
     struct websocket_bytes control; /* frames that wait to be sent */
     struct websocket_bytes bye;     /* the close frame, sent last */
@@ -49,12 +52,13 @@ struct websocket {
     bool close_sent;
 };
 
+/* Returns whether this side masks the frames that it sends. */
 static inline bool websocket_masks(const struct websocket *w)
 {
     return w->terms.dials != NULL && !w->terms.unmasked;
 }
 
-/* Where a read puts the bytes of the stream. */
+/* The caller's buffer, into which a read puts payload bytes. */
 struct websocket_target {
     uint8_t *at;
     size_t room;
@@ -67,7 +71,8 @@ const char *websocket_inflate_add(struct websocket *w, const struct codec_ws_eve
 const char *websocket_inflate(struct websocket *w, struct websocket_target *to);
 void websocket_inflater_free(z_stream *z);
 
-/* frames.c */
+/* frames.c. The layer's `wrap` operation: replaces the chunks of `*list` with WebSocket frames. Returns
+ * false on allocation failure. */
 bool websocket_wrap(struct net_layer *layer, struct net_conn *c, struct chunk **list);
 
 #endif

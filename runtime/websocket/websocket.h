@@ -1,43 +1,48 @@
-/* websocket.h: WebSocket as a layer of a connection (net/layer.h), the server's side or the client's.
+/* websocket.h: WebSocket framing as a connection layer (net/layer.h), for the server or the client side.
  *
- * Payloads of data frames are one stream of bytes for whoever reads the connection; message boundaries mean
- * nothing. What a turn has queued goes out as one binary frame, as several of 4096 bytes to a browser, or
- * compressed. Ping is answered, close is echoed, and the end of the connection is told by a close frame.
+ * The reader of the connection sees the payloads of data frames as one byte stream, without message
+ * boundaries. The output queued during a turn of the loop is sent as one binary frame, as 4096-byte frames
+ * to a browser, or compressed. The layer replies to pings, echoes a close frame, and sends one when the
+ * connection ends. Its functions run on the connection's loop.
  *
- * Bounds: a connection holds one read of input, one inflater and 64 KiB of pongs, however large a message is.
- * Facts: docs/spec/client-protocol.md, section 24. */
+ * Limits: a connection holds one read of input, one inflater and 64 KiB of pongs, however large a message
+ * is. See docs/spec/client-protocol.md, section 24. */
 #ifndef WEBSOCKET_WEBSOCKET_H
 #define WEBSOCKET_WEBSOCKET_H
 
 #include "net/layer.h"
 
-/* What the connections of one loop share. */
+/* The read buffer and zlib state shared by the connections of one loop. It must outlive them. */
 struct websocket_loop;
-struct websocket_loop *websocket_loop_new(void); /* NULL when out of memory */
+struct websocket_loop *websocket_loop_new(void); /* returns NULL on allocation failure */
 void websocket_loop_free(struct websocket_loop *l);
 
-/* What the handshake has settled. */
+/* The options negotiated in the handshake. */
 struct websocket_terms {
     bool compress; /* permessage-deflate */
     bool unmasked; /* Nats-No-Masking */
-    bool browser;  /* frames of 4096 bytes */
-    bool whole;    /* ... but not of compressed messages: Safari */
+    bool browser;  /* split output into frames of 4096 bytes */
+    bool whole;    /* do not split compressed messages (for Safari) */
     uint32_t max_payload;
-    struct env *dials; /* this side has dialled, and masks by its random bytes unless `unmasked`; else NULL */
+    /* On the client side, the source of random masks (unused if `unmasked`); NULL on the server side. */
+    struct env *dials;
 };
 
-/* NULL when out of memory. It belongs to the connection that it is given to by net_conn_layer. */
+/* Creates the layer and copies `terms`. The connection owns it after net_conn_layer. Returns NULL on
+ * allocation failure. */
 struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_terms *terms);
 
-/* Bytes that were read behind the handshake. false without memory. */
+/* Copies bytes that were read after the handshake into the layer's input. Returns false on allocation
+ * failure. */
 bool websocket_feed(struct net_layer *layer, slice in);
 
-/* Are messages compressed? */
+/* Returns whether permessage-deflate was negotiated. */
 bool websocket_compresses(const struct net_layer *layer);
 
-/* Why net_conn's `down` was told -EPROTO: a sentence; NULL: another reason. */
+/* Returns the WebSocket error for which net_conn's `down` received -EPROTO, or NULL if the layer has none.
+ * The text belongs to the layer. */
 const char *websocket_error(const struct net_layer *layer);
-/* [owner] The close frame that will be the last, unless one was sent before. */
+/* Prepares the close frame that is sent after all other output, unless one has been sent already. */
 void websocket_say_close(struct net_layer *layer, unsigned code, slice text);
 
 #endif
