@@ -1,7 +1,9 @@
-/* check.h: do the claims of a token make sense? The rules between them, and the Go server's words for what
- * breaks them (docs/spec/accounts-auth.md, section 4).
+/* check.h: validates the claims of a JWT and reports problems in the Go server's wording
+ * (docs/spec/accounts-auth.md, section 4).
  *
- * Pure; any thread. Activations inside an account's imports are tokens themselves, 0.1 ms each. */
+ * The functions add their findings to the caller's struct check and may run on any thread. Each activation
+ * in an account's imports is itself a JWT and takes 0.1 ms. A time zone in user limits is loaded from the
+ * system's zone database. */
 #ifndef IDENTITY_CHECK_H
 #define IDENTITY_CHECK_H
 
@@ -9,28 +11,31 @@
 
 enum { CHECK_TEXT_MAX = 4096 };
 
-/* What was found. Start with {0}. */
+/* The findings of a validation. Initialize it with {0}. */
 struct check {
-    unsigned blocking; /* the claims are no good */
-    unsigned time;     /* they are, but not now */
+    unsigned blocking; /* number of errors that make the claims invalid */
+    unsigned time;     /* number of findings that the JWT has expired or is not yet valid */
     unsigned warnings;
-    bool lines; /* as the caller wants it: a line for each sentence */
+    bool lines; /* input: separate the messages by newlines instead of spaces */
     size_t len;
-    char text[CHECK_TEXT_MAX]; /* the sentences with blanks between, NUL-terminated; cut when too long */
+    char text[CHECK_TEXT_MAX]; /* the messages, NUL-terminated and truncated to fit */
 };
 
-/* Everything but the clock; then the clock, too. */
+/* Validates everything except the validity period. */
 void check_token(struct check *c, const struct token *t);
+/* Validates the validity period at `now`, in Unix seconds. */
 void check_time(struct check *c, const struct token *t, int64_t now);
 
-/* For the files of this folder. */
+/* The rest is private to this directory. check_blocking records one blocking error. */
 __attribute__((format(printf, 2, 3))) void check_blocking(struct check *c, const char *fmt, ...);
-/* "before %q after" */
+/* Records a blocking error made of `before`, `text` quoted as by Go's %q, and `after`. */
 void check_quoted(struct check *c, const char *before, slice text, const char *after);
+/* Each of these validates one part of the claims. */
 void check_subject(struct check *c, slice subject);
 void check_permissions(struct check *c, const struct claim_permissions *p);
 void check_user_limits(struct check *c, const struct claim_user_limits *l);
 void check_account(struct check *c, const struct token *t);
-bool check_is_subset(slice subject, slice of); /* as tokens of a claim are compared */
+/* Returns whether the pattern `of` matches every subject that `subject` matches. */
+bool check_is_subset(slice subject, slice of);
 
 #endif

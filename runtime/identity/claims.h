@@ -1,8 +1,8 @@
-/* claims.h: what a token says: the claims of operators, accounts, users, activations and of auth callouts.
+/* claims.h: the claims in the JWTs of operators, accounts, users, activations and auth callout responses.
  *
- * Plain data, read by token.h and owned by its token. Strings are slices. Absent numbers are 0 unless said
- * otherwise; -1 is "no limit". Times are Unix seconds, durations nanoseconds.
- * Facts: docs/spec/accounts-auth.md, section 4. */
+ * These are plain data, filled by token_read (token.h) and owned by their struct token. An absent number
+ * is 0 unless noted, and -1 means no limit. Times are Unix seconds and durations are nanoseconds. See
+ * docs/spec/accounts-auth.md, section 4. */
 #ifndef IDENTITY_CLAIMS_H
 #define IDENTITY_CLAIMS_H
 
@@ -19,17 +19,17 @@ struct claim_responses {
 };
 
 struct claim_permissions {
-    struct claim_rules publish, subscribe; /* subscribe: "subject queue", too */
+    struct claim_rules publish, subscribe; /* a subscribe entry may also be "subject queue" */
     bool has_responses;
     struct claim_responses responses;
 };
 
-/* HH:MM:SS each. */
+/* A daily time window; both times are HH:MM:SS. */
 struct claim_window {
     slice start, end;
 };
 
-/* What a user may do; also the template of a scoped signing key. */
+/* A user's permissions and limits; also the template of a scoped signing key. */
 struct claim_user_limits {
     struct claim_permissions permissions;
     struct codec_json_strings sources; /* CIDR */
@@ -40,7 +40,7 @@ struct claim_user_limits {
     struct codec_json_strings connection_types;
 };
 
-/* Key (or "*") to the second up to which what was issued is void. Sorted by nothing. */
+/* Revokes the JWTs of `key` ("*": of all keys) issued at or before `at`. Lists of these are unsorted. */
 struct claim_revocation {
     slice key;
     int64_t at;
@@ -60,7 +60,7 @@ struct operator_claims {
 
 /* ---- accounts ---- */
 
-enum claim_share { CLAIM_STREAM = 1, CLAIM_SERVICE = 2 }; /* 0: not said */
+enum claim_share { CLAIM_STREAM = 1, CLAIM_SERVICE = 2 }; /* the type of an import or export; 0: absent */
 
 struct claim_export {
     slice name, subject;
@@ -71,7 +71,7 @@ struct claim_export {
     int64_t response_threshold;
     bool has_latency;
     struct claim_latency {
-        int64_t sampling; /* percent; 0: by headers */
+        int64_t sampling; /* percent; 0: trace headers decide */
         slice results;
     } latency;
     uint64_t token_position;
@@ -101,17 +101,17 @@ struct claim_account_limits {
     size_t tier_count;
 };
 
-/* Who may sign users. Without a scope the key signs whatever the account could. */
+/* A signing key of an account. A key without a scope may sign whatever the account's own key may. */
 struct claim_signer {
     slice key;
     bool scoped;
-    slice scope; /* its JSON: a change in it ends the connections of its users */
+    slice scope; /* the scope's JSON; a change in it disconnects the key's users */
     slice role;
     struct claim_user_limits template;
 };
 
 struct claim_mapping {
-    slice subject;                   /* from */
+    slice subject;                   /* the source subject */
     struct codec_json_array targets; /* struct claim_target */
 };
 struct claim_target {
@@ -157,12 +157,12 @@ struct activation_claims {
     slice issuer_account;
 };
 
-/* What an auth callout service answers: a user token or an error. */
+/* The response of an auth callout service: a user JWT or an error. */
 struct response_claims {
     slice jwt, error, issuer_account;
 };
 
-/* Any other kind: the `nats` object as it stands. */
+/* The claims of any other kind of JWT: the unparsed `nats` object. */
 struct generic_claims {
     slice json;
 };

@@ -1,9 +1,10 @@
-/* ocsp.h: is a certificate revoked? The question to its authority, and what the answer says (RFC 6960).
+/* ocsp.h: builds OCSP requests and verifies OCSP responses (RFC 6960), which say whether a certificate is
+ * revoked.
  *
- * An answer counts when the authority that issued the certificate has signed it, or somebody to whom that
- * authority gave a certificate for this purpose. Whether it is still fresh is the caller's to judge. Pure but
- * for the clock, by which the certificate of such a delegate is judged; any thread. The answer is untrusted
- * bytes. Errors are sentences without a full stop. */
+ * A response is accepted if it is signed by the certificate's issuer or by a responder to which the issuer
+ * delegated OCSP signing. The caller checks that it is still fresh. Responses are untrusted input. The
+ * functions may run on any thread, borrow their certificates, and read the clock only to validate a
+ * delegate's certificate. Error texts have no final period. */
 #ifndef IDENTITY_OCSP_H
 #define IDENTITY_OCSP_H
 
@@ -11,37 +12,39 @@
 #include <openssl/x509.h>
 
 enum {
-    OCSP_ANSWER_MAX = 64 * 1024, /* bytes that are read */
+    OCSP_ANSWER_MAX = 64 * 1024, /* bytes; a larger response is rejected */
     OCSP_ERROR_MAX = 160,
 };
 
 enum ocsp_status { OCSP_GOOD, OCSP_REVOKED, OCSP_UNKNOWN };
-const char *ocsp_status_text(enum ocsp_status s); /* "good" ... */
+const char *ocsp_status_text(enum ocsp_status s); /* returns "good", "revoked" or "unknown" */
 
-/* Unix seconds. Times are in 1970 to 2262, whatever the answer says, so that they can be had in ns. */
+/* A verified response. Times are Unix seconds, clamped to the years 1970 to 2262 so that they fit in ns. */
 struct ocsp_answer {
     enum ocsp_status status;
-    int64_t since, until; /* between which it holds; until 0: not said */
+    int64_t since, until; /* thisUpdate and nextUpdate; `until` is 0 if absent */
 };
 
 enum ocsp_rc {
     OCSP_OK,
-    OCSP_UNREADABLE,  /* no answer, not about this certificate, or not signed by whom it should be */
-    OCSP_UNDELEGATED, /* signed by somebody of the authority's who may not */
+    OCSP_UNREADABLE,  /* malformed, unsuccessful, about another certificate, or badly signed */
+    OCSP_UNDELEGATED, /* signed with a certificate of the issuer that lacks the OCSP signing usage */
 };
 
-/* The question in DER, to be freed; empty when out of memory. */
+/* Returns the DER request for `cert`, which the caller frees. Returns an empty slice on allocation
+ * failure. */
 slice ocsp_question(X509 *cert, X509 *issuer);
 
-/* What the answer says of `cert`. */
+/* Parses and verifies the DER response `answer` about `cert`. Fills `*out` on OCSP_OK, and `err`
+ * otherwise. */
 enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_answer *out,
                        char err[OCSP_ERROR_MAX]);
 
-/* The i-th address over HTTP where the authority answers about a certificate, to be freed; NULL behind the
- * last. */
+/* Returns the certificate's i-th HTTP or HTTPS responder URL, counted from 0, or NULL if there are no
+ * more. The caller frees it. */
 char *ocsp_responder(X509 *cert, int i);
 
-/* Does the certificate demand that who shows it shows an answer, too ("must staple", RFC 7633)? */
+/* Returns whether the certificate requires a stapled OCSP response (Must-Staple, RFC 7633). */
 bool ocsp_must_staple(X509 *cert);
 
 #endif

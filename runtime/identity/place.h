@@ -1,7 +1,7 @@
-/* place.h: when and from where somebody may connect: hours of the day in a time zone, and networks.
+/* place.h: checks a user's connection restrictions: source networks and daily time windows.
  *
- * Facts: docs/spec/accounts-auth.md, 6.8 and 6.9. Pure but for place_is_hour, which reads a file of the
- * system's zone database. */
+ * The functions may run on any thread. They are pure except place_is_hour, which reads a file of the
+ * system's time zone database. See docs/spec/accounts-auth.md, 6.8 and 6.9. */
 #ifndef IDENTITY_PLACE_H
 #define IDENTITY_PLACE_H
 
@@ -10,23 +10,24 @@
 /* ---- networks ---- */
 
 struct place_net {
-    uint8_t address[16]; /* IPv4 in its IPv6 form */
-    unsigned bits;       /* of these 16 bytes */
+    uint8_t address[16]; /* IPv4 is stored as an IPv4-mapped IPv6 address */
+    unsigned bits;       /* prefix length within these 16 bytes */
     bool v4;
 };
 
-/* "10.0.0.0/8"; false: it is none. */
+/* Parses a CIDR block such as "10.0.0.0/8". Returns false if it is invalid. */
 bool place_net_read(slice cidr, struct place_net *net);
-/* Is that address (as text) in one of them? An empty list has everybody. */
+/* Returns whether the textual IP `address` is in one of the CIDR blocks. An empty list allows every
+ * address. */
 bool place_is_source(const struct codec_json_strings *cidrs, const char *address);
 
 /* ---- hours ---- */
 
-/* "HH:MM:SS" as seconds of the day. */
+/* Parses "HH:MM:SS" into seconds since midnight. Returns false if it is invalid. */
 bool place_clock(slice text, int *seconds);
 
-/* May somebody connect at `now` (Unix seconds)? Then *left is for how many seconds he may stay; 0: without
- * end. The zone is unknown: nobody may. */
+/* Returns whether the time windows allow a connection at `now` (Unix seconds). If so, `*left` is the
+ * number of seconds until the window ends, or 0 if there are no windows. An unknown time zone allows none. */
 bool place_is_hour(const struct claim_user_limits *l, int64_t now, int64_t *left);
 
 #endif

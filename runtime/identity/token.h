@@ -1,14 +1,16 @@
-/* token.h: signed tokens (JWT), by which operators, accounts and users prove what they may do.
+/* token.h: reads and writes the JWTs of operators, accounts and users. A struct token is a parsed JWT.
  *
- * token_read takes the text apart, checks the signature by the key that the token names as its issuer, and
- * reads its claims. Whether that issuer is anybody to be trusted is another question, for trust.h and those
- * who ask; so are time (token_time_fault) and the rules between claims (check.h).
+ * token_read decodes the text, verifies the signature with the key that the JWT names as its issuer, and
+ * parses the claims. It does not check that the issuer is trusted (trust.h), the validity period
+ * (token_time_fault) or the consistency of the claims (check.h).
  *
- * A token never changes and is counted; any thread may read it. Reading takes 0.06 ms and more (a signature
- * and JSON): outside of start and tests do it in a job.
+ * A token is immutable and reference-counted, and any thread may use it. A function that creates one gives
+ * the caller one reference. Reading takes at least 0.06 ms, so do it in a background job except at startup
+ * and in tests.
  *
- * Bounds: TOKEN_MAX bytes of text, TOKEN_GROWTH times as much memory for the claims; JSON is read without
- * recursion, to the depth of midge/json.h. Facts: docs/spec/accounts-auth.md, section 3. */
+ * Limits: TOKEN_MAX bytes of text, and TOKEN_GROWTH times the text's size in memory for the claims. JSON
+ * is parsed without recursion, to the depth limit of midge/json.h. See docs/spec/accounts-auth.md, section
+ * 3. */
 #ifndef IDENTITY_TOKEN_H
 #define IDENTITY_TOKEN_H
 
@@ -19,7 +21,7 @@
 enum {
     TOKEN_MAX = 1 << 20,
     TOKEN_GROWTH = 16,
-    TOKEN_ERROR_MAX = 1200, /* of a sentence about what is wrong */
+    TOKEN_ERROR_MAX = 1200, /* bytes of an error message */
     TOKEN_HASH = 32,
 };
 
@@ -29,7 +31,7 @@ enum token_kind {
     TOKEN_ACCOUNT,
     TOKEN_USER,
     TOKEN_ACTIVATION,
-    TOKEN_REQUEST, /* of a server to an auth callout service: read by others */
+    TOKEN_REQUEST, /* an auth callout request; its claims are left in `generic` */
     TOKEN_RESPONSE,
 };
 
@@ -39,7 +41,7 @@ struct token {
     int version;
     uint8_t hash[TOKEN_HASH]; /* SHA-256 of the text */
     slice audience, id, issuer, name, subject;
-    int64_t expires, issued, not_before; /* 0: not said */
+    int64_t expires, issued, not_before; /* Unix seconds; 0: absent */
     struct codec_json_strings tags;
     union {
         struct operator_claims operator;
@@ -51,51 +53,58 @@ struct token {
     };
 };
 
-/* NULL with a sentence in err (the Go server's), NUL-terminated; nothing secret is in it. */
+/* Parses and verifies a JWT; the token keeps no pointer into `text`. On failure returns NULL and writes
+ * the Go server's message to `err`, NUL-terminated and free of secrets. */
 struct token *token_read(slice text, char err[TOKEN_ERROR_MAX]);
-/* The same of one kind alone: another one is refused. */
+/* Like token_read, but fails unless the JWT is of that kind. */
 struct token *token_read_kind(slice text, enum token_kind kind, char err[TOKEN_ERROR_MAX]);
-/* As who keeps tokens for others reads them: the claims are generic whatever the kind. */
+/* Like token_read, but leaves the claims generic whatever the kind, for code that only stores JWTs. */
 struct token *token_read_generic(slice text, char err[TOKEN_ERROR_MAX]);
 
-/* The claims of an account that nobody has signed, without limits: for the system account of an operator
- * whose own token is not to be had yet. Its key may sign users. */
+/* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
+ * available. The account's key may sign users. Returns NULL for an invalid key or on allocation failure. */
 struct token *token_of_bootstrap(slice operator_key, slice account);
 
+/* Adds a reference and returns `t`. */
 struct token *token_ref(struct token *t);
-void token_unref(struct token *t); /* NULL is fine */
+void token_unref(struct token *t); /* Drops a reference; the last one frees the token. NULL is allowed. */
 
-/* The text of a token that was good when it was read: for who keeps thousands that nobody uses, since it
- * takes half as much memory. Immutable and counted. */
+/* The text of a JWT that has already been verified. It takes half the memory of a token, which matters
+ * when thousands are kept unused. Immutable and reference-counted. */
 struct token_text {
     _Atomic int64_t refs; /* private */
     size_t len;
     uint8_t bytes[];
 };
 
-struct token_text *token_text_new(slice text); /* NULL when out of memory */
+/* Copies `text`, which the caller must have verified. Returns one reference, or NULL on allocation
+ * failure. */
+struct token_text *token_text_new(slice text);
 struct token_text *token_text_ref(struct token_text *t);
-void token_text_unref(struct token_text *t); /* NULL is fine */
-/* Its token, without checking the signature again: 0.01 ms. NULL when out of memory. */
+void token_text_unref(struct token_text *t); /* NULL is allowed */
+/* Parses the text into a new token without verifying the signature again, in 0.01 ms. Returns NULL on
+ * allocation failure. */
 struct token *token_text_read(const struct token_text *t);
 
-/* NULL, or why it does not hold at that second: "claim is expired", "claim is not yet valid". */
+/* Returns NULL if the JWT is valid at `now` (Unix seconds), otherwise "claim is expired" or "claim is not
+ * yet valid". */
 const char *token_time_fault(const struct token *t, int64_t now);
 
-/* The token in a file, which may stand between lines of dashes; `seed` (may be NULL) gets the second block of
- * a credentials file, or nothing. */
+/* Returns the JWT in a file's contents: the first block between lines of dashes, or else the whole trimmed
+ * text. `*seed`, unless `seed` is NULL, receives the second block of a credentials file, or an empty
+ * slice. Both point into `text`. */
 slice token_in_file(slice text, slice *seed);
 
 /* ---- writing ---- */
 
-/* Everything but `nats`; issuer and id are made. */
+/* The standard claims of a JWT to write. token_write derives the issuer and the id. */
 struct token_head {
     slice audience, name, subject;
     int64_t expires, issued, not_before;
 };
 
-/* Signs with a seed of that kind; `nats` is the JSON of the claims. Appended to `out`, which says whether
- * there was room. false when the library fails. */
+/* Appends a JWT to `out`, signed with `seed`, an NKey of that kind. `nats` is the JSON of its `nats`
+ * object. Returns false if allocation or signing fails. The caller must also check codec_out_ok(out). */
 bool token_write(struct codec_out *out, const struct token_head *head, slice nats, enum codec_nkey_kind kind,
                  const uint8_t seed[CODEC_NKEY_KEY]);
 

@@ -1,40 +1,45 @@
-/* trust.h: whose word counts: the operators of a server, and what they ask of keys.
+/* trust.h: the operator keys that a server trusts, with its pinned accounts and default sentinel.
  *
- * Made once from configuration, never changed, counted. Pure; any thread.
- * Facts: docs/spec/accounts-auth.md, section 13. */
+ * A struct trust is built from the configuration and is reference-counted. It is immutable except for the
+ * counter in trust_count.h, and any thread may use it. See docs/spec/accounts-auth.md, section 13. */
 #ifndef IDENTITY_TRUST_H
 #define IDENTITY_TRUST_H
 
 #include "identity/token.h"
 
 struct trust_config {
-    struct token *const *operators; /* tokens of operators ... */
+    struct token *const *operators; /* operator JWTs */
     size_t operator_count;
-    const slice *keys; /* ... or public keys alone */
+    const slice *keys; /* trusted public keys without a JWT */
     size_t key_count;
-    const slice *pinned; /* the only accounts that may be used; none: all */
+    const slice *pinned; /* the only accounts that may be used; an empty list allows all */
     size_t pinned_count;
-    slice system_account; /* is always pinned */
-    slice sentinel;       /* user token for who brings none; empty: he is refused */
+    slice system_account; /* is allowed even if `pinned` omits it */
+    slice sentinel;       /* the user JWT for clients that present none; empty: they are refused */
 };
 
 struct trust;
 
-/* NULL with a sentence in err. */
+/* Copies what it needs from `cfg` and returns one reference. Returns NULL with a message in `err` if the
+ * sentinel is invalid or an allocation fails. */
 struct trust *trust_new(const struct trust_config *cfg, char err[TOKEN_ERROR_MAX]);
 struct trust *trust_ref(struct trust *t);
-void trust_unref(struct trust *t); /* NULL is fine */
+void trust_unref(struct trust *t); /* the last reference frees it; NULL is allowed */
 
-/* May that key sign accounts? */
+/* Returns whether `key` may sign account JWTs. */
 bool trust_has(const struct trust *t, slice key);
-/* Must users of accounts that it has signed be signed by a signing key of the account? */
+/* Returns whether `key` belongs to an operator with strict signing key usage. Users of the accounts that
+ * it signs must be issued by a signing key of the account. */
 bool trust_is_strict(const struct trust *t, slice key);
+/* Returns whether `account` is pinned, or no account is. */
 bool trust_admits(const struct trust *t, slice account);
-struct token *trust_sentinel(const struct trust *t); /* NULL: none */
-slice trust_sentinel_text(const struct trust *t);    /* as long as t */
+/* Returns the sentinel, borrowed from `t`, or NULL if there is none. */
+struct token *trust_sentinel(const struct trust *t);
+/* Returns the sentinel's text, which lives as long as `t`, or an empty slice. */
+slice trust_sentinel_text(const struct trust *t);
 
-/* May this account be used: signed by a trusted key, without blocking faults, and in its time? NULL, or why
- * not. */
+/* Returns NULL if the account JWT has a trusted issuer, has valid claims and is valid at `now` (Unix
+ * seconds). Otherwise returns a static text with the reason. */
 const char *trust_account_fault(const struct trust *t, const struct token *account, int64_t now);
 
 #endif

@@ -1,6 +1,8 @@
-/* xkey.h: messages that only the holder of a curve key reads (docs/spec/accounts-auth.md, section 2).
+/* xkey.h: encrypts and decrypts messages with XKeys, the Curve25519 NKeys (docs/spec/accounts-auth.md,
+ * section 2). `own` is the raw private key and `peer` the other side's encoded public key.
  *
- * Pure but for the random nonce, which is the caller's. A call takes 0.1 ms: run it as a job. */
+ * The functions are pure; the caller supplies the random nonce. A call takes 0.1 ms, so run it in a
+ * background job. Both return NULL on success, or a static error text in the Go library's wording. */
 #ifndef IDENTITY_XKEY_H
 #define IDENTITY_XKEY_H
 
@@ -9,10 +11,10 @@
 
 enum { XKEY_NONCE = 24, XKEY_MORE = 4 + XKEY_NONCE + 16 }; /* bytes that sealing adds */
 
-/* `to` has room for plain.len + XKEY_MORE bytes. NULL, or the Go library's words for what is wrong. */
+/* Encrypts `plain` for `peer` and writes plain.len + XKEY_MORE bytes to `to`. */
 const char *xkey_seal(const uint8_t own[CODEC_NKEY_KEY], slice peer, const uint8_t nonce[XKEY_NONCE],
                       slice plain, uint8_t *to);
-/* `to` has room for sealed.len bytes. */
+/* Decrypts a message from `peer` into `to`, which has room for sealed.len bytes, and sets `*len`. */
 const char *xkey_open(const uint8_t own[CODEC_NKEY_KEY], slice peer, slice sealed, uint8_t *to, size_t *len);
 
 #endif
