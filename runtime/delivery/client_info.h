@@ -1,7 +1,7 @@
-/* client_info.h: who a client is, as the server tells it to others: in the header Nats-Request-Info of
- * requests that cross accounts, in service latency metrics, in events and advisories.
+/* client_info.h: the description of a client in the Nats-Request-Info header of requests that cross
+ * accounts, in service latency metrics, and in events and advisories.
  *
- * Strings belong to whoever filled them in. */
+ * The struct borrows its strings from the code that fills it. Any thread may use this module. */
 #ifndef DELIVERY_CLIENT_INFO_H
 #define DELIVERY_CLIENT_INFO_H
 
@@ -24,16 +24,16 @@ struct client_info {
     struct codec_json_strings tags;
     slice kind, client_type, client_id, nonce, reply;
     slice checked;     /* CLIENT_INFO_CHECKED of a JetStream request, as it entered this server */
-    slice permissions; /* JSON of what it may do, or empty; not among the members */
-    int64_t stays;     /* ns until its login runs out, 0: it does not; the same */
-    char start_text[TIME_TEXT_MAX]; /* where `start` may stand */
+    slice permissions; /* the client's permissions as JSON, or empty; not serialized */
+    int64_t stays;     /* ns until the login expires, 0: never; not serialized */
+    char start_text[TIME_TEXT_MAX]; /* optional storage for `start` */
 };
 
-/* Members that are empty are left out. */
+/* The JSON form of the struct. Empty fields are omitted. */
 extern const struct codec_json_table client_info_table;
 
-/* What the header of a request that came through an import says; strings lie in `room` or in the header.
- * false: there is none, or it makes no sense. */
+/* client_info_read parses the Nats-Request-Info header in the header block `hdr`. The strings of `*info`
+ * point into `room` or `hdr`. It returns false if the header is missing or invalid. */
 enum { CLIENT_INFO_ROOM = 8192 };
 bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM]);
 

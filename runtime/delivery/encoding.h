@@ -1,23 +1,22 @@
-/* encoding.h: texts of the server packed as their reader accepts (docs/spec/monitoring-events.md 20.4). Pure.
- *
- * Answers of the system account and message traces are packed so. */
+/* encoding.h: compresses system account responses and message traces as the requester's Accept-Encoding
+ * header allows (docs/spec/monitoring-events.md 20.4). The functions may run on any thread. */
 #ifndef DELIVERY_ENCODING_H
 #define DELIVERY_ENCODING_H
 
 #include <midge/memory.h>
 
 enum encoding {
-    ENCODING_NONE,     /* nothing is asked for: the text as it is, without headers */
-    ENCODING_IDENTITY, /* nothing that we have is accepted: as it is, and a header says so */
+    ENCODING_NONE,     /* none requested: uncompressed, without a header */
+    ENCODING_IDENTITY, /* no supported one requested: uncompressed, with a header that says so */
     ENCODING_SNAPPY,   /* Snappy's framing format */
     ENCODING_GZIP,
 };
 
-/* By the value of an Accept-Encoding header; empty when there is none. */
+/* Returns the encoding for the value of an Accept-Encoding header, which is empty if there is none. */
 enum encoding encoding_accepted(slice value);
 
-/* Packs the text in place, where that can be done. The result is the block of headers that goes with it, or
- * empty; it is constant. */
+/* Compresses `text`, freeing and replacing its buffer, which must come from malloc. If compression fails,
+ * the text stays as it is. Returns the static header block to send with it, empty for ENCODING_NONE. */
 slice encoding_pack(enum encoding encoding, struct codec_out *text);
 
 #endif

@@ -1,5 +1,5 @@
-/* latency_metric.h: the JSON in which service latency is told, to whom an export names and between servers.
- */
+/* latency_metric.h: the service latency metric, as published on an export's results subject and exchanged
+ * between servers. */
 #ifndef DELIVERY_LATENCY_METRIC_H
 #define DELIVERY_LATENCY_METRIC_H
 
@@ -8,9 +8,9 @@
 #include <midge/json.h>
 
 struct latency_metric {
-    slice type, id, timestamp; /* latency_metric_send's */
+    slice type, id, timestamp; /* set by latency_metric_send */
     int64_t status;
-    slice description;                  /* empty: none; the same for all that follow */
+    slice description;                  /* omitted if empty, like the next three */
     slice requestor, responder, header; /* JSON */
     slice start;                        /* RFC 3339 */
     int64_t service, system, total;     /* ns */
@@ -18,7 +18,8 @@ struct latency_metric {
 
 extern const struct codec_json_table latency_metric_table;
 
-/* [loop, online] */
+/* [loop, online] Sets the type, id and timestamp of `m`, which are valid only during the call, and
+ * publishes it on `subject` in the exporting account. */
 void latency_metric_send(struct delivery *d, struct account *exporter, slice subject,
                          struct latency_metric *m);
 

@@ -1,9 +1,10 @@
-/* latency_remote.h: service latency of a request that another server answers (docs/spec/accounts-auth.md,
- * section 20).
+/* latency_remote.h: measures service latency when the responder is on another server
+ * (docs/spec/accounts-auth.md, section 20).
  *
- * The server of the requestor knows how long the answer took in all; that of the responder measures the
- * service, and tells it in the system account. Whoever comes first at the requestor's server waits there for
- * the other, for LATENCY_REMOTE_LIFE and as long as there is room; then nothing is told. */
+ * The requestor's server measures the total time. The responder's server measures the service time and
+ * sends it through the system account. The requestor's server keeps whichever half arrives first and
+ * publishes the metric when the other arrives. If the first half is older than LATENCY_REMOTE_LIFE or was
+ * evicted for space, no metric is published. */
 #ifndef DELIVERY_LATENCY_REMOTE_H
 #define DELIVERY_LATENCY_REMOTE_H
 
@@ -15,20 +16,21 @@
 
 /* ---- the responder's server ---- */
 
-/* [loop, online] This client gets a message of another server: remember it when it is a request that is
- * measured there. */
+/* [loop, online] Call this when `taker` receives a message from another server. Records the time if it is
+ * a client and the message is a request that the other server measures. */
 void latency_remote_asked(struct delivery *d, const struct sub *taker, const struct message *m);
-/* [loop, online] This client publishes: tell how long it took when that is an answer. */
+/* [loop, online] Call this when a client publishes on `subject`. If that is the reply to a recorded
+ * request, sends the service time to the requestor's server. */
 void latency_remote_answered(struct delivery *d, const struct origin *from, const struct account *a,
                              slice subject);
 
 /* ---- the requestor's ---- */
 
-/* [loop, online] The answer has come from elsewhere. `reply` is the subject that it came on, `subject` that
- * of the metric. */
+/* [loop, online] Supplies the local half `m` after a response has arrived from another server on `reply`.
+ * `subject` is where the metric is to be published. The arguments are copied. */
 void latency_remote_came(struct delivery *d, struct account *exporter, slice reply, slice subject,
                          const struct latency_metric *m);
-/* [loop, online] What the responder's server tells. */
+/* [loop, online] Supplies the half that the responder's server sent. Invalid JSON is ignored. */
 void latency_remote_told(struct delivery *d, slice json);
 
 #endif

@@ -1,21 +1,22 @@
-/* letters.h: a loop of this server as a subscriber: messages are copied into its mailbox as letters.
+/* letters.h: internal subscriptions, through which streams, consumers and services receive messages.
  *
- * Streams, consumers and services receive so. A full box refuses a message as a closed client does: its
- * publisher is told that nobody took it, or the next member of the queue group is asked. */
+ * A letterbox is a bounded queue (net/mailbox.h) owned by one loop. Publishers on any loop copy matching
+ * messages into it; a queued message is a letter. A full letterbox refuses a message as a closed client
+ * does: the publisher sees no receiver, or another member of the queue group is tried. */
 #ifndef DELIVERY_LETTERS_H
 #define DELIVERY_LETTERS_H
 
 #include "delivery/import_stream.h"
 #include "net/mailbox.h"
 
-enum { LETTERS_A_TURN = 256 }; /* read before others of the loop get their turn */
+enum { LETTERS_A_TURN = 256 }; /* letters read before the loop does other work */
 
-/* What came. Good until the next letter is taken. */
+/* A queued message. It is valid until the next letter is taken. */
 struct letter {
     uint32_t tag; /* of the subscription that matched */
     enum delivery_from from;
     uint64_t client; /* cid of the publisher on this server; 0: none */
-    int64_t came;    /* monotonic ns */
+    int64_t came;    /* arrival time in monotonic ns */
     slice subject, shown, reply, hdr, data;
     struct msg_trace_part *traced; /* `read` ends it before it returns true (msg_trace.h); NULL: none */
     struct body *body;             /* private */
@@ -26,30 +27,32 @@ struct letterbox {
     struct delivery *delivery; /* of the owner */
     bool (*read)(struct letterbox *box, const struct letter *l);
     void (*gone)(struct letterbox *box);
-    /* [any loop] NULL, or: does it want this one at all? A pure function. */
+    /* [any loop] An optional filter that returns whether to queue the message. It must be pure. */
     bool (*wants)(const struct message *m);
-    struct letter *held;    /* refused by `read`: it comes first */
+    struct letter *held;    /* the letter that `read` deferred; it is offered first */
     struct shadows shadows; /* of subscriptions that follow imported streams */
 };
 
-/* `read` is called on the owner for each letter, in the order of arrival; false: not now, it comes again in
+/* Initializes a letterbox that holds up to `max_count` letters and `max_bytes` bytes. `read` is called on
+ * the owner's loop for each letter, in arrival order. If it returns false, the letter is offered again in
  * the next turn. */
 void letterbox_init(struct letterbox *box, struct delivery *owner, size_t max_count, size_t max_bytes,
                     bool (*read)(struct letterbox *box, const struct letter *l));
 
-/* [owner] Subscribe in an account; its letters carry the tag. NULL when out of memory. */
+/* [owner] Subscribes in account `a`; the resulting letters carry `tag`. Returns the subscription, to be
+ * ended with letterbox_unsubscribe, or NULL on allocation failure. */
 struct sub *letterbox_subscribe(struct letterbox *box, struct account *a, slice subject, slice queue,
                                 uint32_t tag);
-/* [owner] Let it hear the streams that the account imports, too; once more after a reload. false when out of
- * memory. */
+/* [owner] Extends `sub` to the account's stream imports. Call it again after a reload. Returns false on
+ * allocation failure. */
 bool letterbox_follow(struct letterbox *box, struct account *a, struct sub *sub);
-/* [owner] Nothing more comes from this subscription but what lies in the box. */
+/* [owner] Removes the subscription. Letters that are already queued are still read. */
 void letterbox_unsubscribe(struct letterbox *box, struct account *a, struct sub *sub);
 
-/* [owner] All its subscriptions are removed: end it. `gone` retires the memory by epoch: a match under way
- * may still see the box. What is left in it is dropped unread. */
+/* [owner] Closes the letterbox after all its subscriptions were removed, and drops unread letters. `gone`
+ * must retire the memory by epoch, because a concurrent match may still see the letterbox. */
 void letterbox_close(struct letterbox *box, void (*gone)(struct letterbox *box));
 
-extern const struct delivery_ops letterbox_ops; /* of DELIVERY_MAILBOX */
+extern const struct delivery_ops letterbox_ops; /* the delivery operations for DELIVERY_MAILBOX */
 
 #endif

@@ -1,11 +1,11 @@
-/* message.h: a message on its way through the server.
+/* message.h: a message while the server routes it, and its encoding for clients.
  *
- * It has two subjects. `subject` is the one that is matched; `shown` the one that a subscriber sees, which
- * differs for deliveries of JetStream consumers (matched on the deliver subject, shown as the stored one).
+ * `subject` is matched against subscriptions, and `shown` is the subject that subscribers see. They differ
+ * for JetStream consumers, whose deliveries match on the deliver subject and show the stored one.
  *
- * All slices belong to whoever publishes and live until delivery_publish returns; whoever keeps a message
- * copies it. Headers and data may stand anywhere: only with a `body` do they stand in it, one behind the
- * other, with room for CRLF behind them. */
+ * A message is used on the publisher's loop. Its slices belong to the publisher and are valid until
+ * delivery_publish returns, so a receiver that keeps it must copy it. Headers and data need not be
+ * adjacent, unless there is a `body`: it holds the headers, then the data, then room for CRLF. */
 #ifndef DELIVERY_MESSAGE_H
 #define DELIVERY_MESSAGE_H
 
@@ -16,45 +16,50 @@ struct msg_trace_part;
 
 struct message {
     slice subject;
-    slice shown;      /* empty: the subject */
+    slice shown;      /* empty: same as `subject` */
     slice reply;      /* empty: none */
-    slice way_back;   /* the reply as another cluster needs it (way_back.h); empty: the same */
-    bool blank_reply; /* it stands in the line even so, as an empty word: Go's events have it */
+    slice way_back;   /* the reply with its gateway prefix (way_back.h); empty: same as `reply` */
+    bool blank_reply; /* write an empty reply field in the MSG line, as Go does for events */
     slice hdr;        /* the whole block with its empty line, or empty */
     slice data;
-    slice hdr_text, size_text;     /* decimal: length of hdr, and of both; message_sizes makes them */
-    const struct share *share;     /* under which its subject was mapped; NULL: the account's present one */
-    struct body *body;             /* shares the payload when it is large; made at the first need */
-    struct msg_trace_part *traced; /* for letters.h: whoever reads the letter ends it; NULL: none */
+    slice hdr_text, size_text; /* decimal header size and total size, set by message_sizes */
+    /* The imports and exports under which the subject was mapped; NULL: the account's current ones. */
+    const struct share *share;
+    struct body *body; /* shared buffer of a large payload, created on demand */
+    /* For letters.h: the trace part that the letter's reader ends; NULL: none. */
+    struct msg_trace_part *traced;
 };
 
+/* Returns the subject that subscribers see. */
 static inline slice message_shown(const struct message *m)
 {
     return m->shown.len > 0 ? m->shown : m->subject;
 }
 
+/* Returns the size of headers and data together. */
 static inline size_t message_size(const struct message *m)
 {
     return m->hdr.len + m->data.len;
 }
 
-/* Room for the two texts. */
+/* Storage for hdr_text and size_text. It must live as long as the message. */
 struct message_sizes {
     char text[2][11];
 };
 
-/* Set hdr_text and size_text for the present hdr and data, whose lengths are below 4 GiB. */
+/* Sets hdr_text and size_text from the current hdr and data, whose lengths must be below 4 GiB. */
 void message_sizes(struct message *m, struct message_sizes *room);
 
-/* The payload in a body of its own that outboxes share: made from hdr and data, which then point into it,
- * unless there is one. NULL when it is too small to be worth it or there is no memory: copy instead.
- * delivery_publish drops it at its end. */
+/* Returns the reference-counted body that outboxes share. The first call copies hdr and data into it and
+ * points them there. Returns NULL if there is none and the payload is below 16 KiB or allocation fails;
+ * the caller then copies the payload. delivery_publish drops the message's reference when it ends. */
 struct body *message_share(struct message *m);
 
 /* ---- frames for clients ---- */
 
-/* Append "MSG shown sid [reply] size" or, with `hmsg`, its HMSG form, and the payload to a client's outbox,
- * whose lock is held. Counts it there. Without memory the outbox closes itself. */
+/* Appends "MSG shown sid [reply] size", or HMSG if `hmsg`, and the payload to a client's outbox, and
+ * counts the message there. The caller holds the outbox lock. On allocation failure the outbox closes
+ * itself. */
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t);
 
 #endif

@@ -1,5 +1,5 @@
-/* msg_trace_ask.h: do the headers of a message ask for it to be traced? Pure.
- * Facts: docs/spec/client-protocol.md, 23.1. */
+/* msg_trace_ask.h: parses the headers that request message tracing. The functions are pure and may run on
+ * any thread. See docs/spec/client-protocol.md, 23.1. */
 #ifndef DELIVERY_MSG_TRACE_ASK_H
 #define DELIVERY_MSG_TRACE_ASK_H
 
@@ -9,25 +9,26 @@
 #define MSG_TRACE_DEST     "Nats-Trace-Dest"
 #define MSG_TRACE_HOP      "Nats-Trace-Hop"
 #define MSG_TRACE_HOP_MAX  256              /* bytes */
-#define MSG_TRACE_DISABLED "trace disabled" /* as a destination: not here and nowhere else */
+#define MSG_TRACE_DISABLED "trace disabled" /* as the destination, disables tracing on every server */
 
-/* Slices point into the headers. */
+/* A trace request. Its slices point into the headers. */
 struct msg_trace_ask {
-    slice dest;     /* the subject for the trace; empty: the account says where */
-    bool only;      /* trace it, and deliver nothing */
-    slice obsolete; /* value of the header that ends tracing, or empty */
-    slice hop;      /* the way that it came, of a server; empty: none is named, or a longer one than
-                       MSG_TRACE_HOP_MAX */
+    slice dest;     /* the subject for trace events; empty: the account's destination */
+    bool only;      /* trace the message without delivering it */
+    slice obsolete; /* value of Nats-Trace-Origin-Account, which disables tracing; or empty */
+    slice hop;      /* the Nats-Trace-Hop of the sending server; empty if absent or above MSG_TRACE_HOP_MAX */
     enum encoding encoding;
 };
 
-/* A quick look; `external`: W3C headers count, too. */
+/* A fast prefilter: returns false if `hdr` cannot request a trace. With `external`, a W3C traceparent
+ * header counts too. */
 bool msg_trace_may_ask(slice hdr, bool external);
 
-/* false: they ask for nothing. */
+/* Fills `*out` and returns whether the headers request a trace, by a destination or a sampled traceparent. */
 bool msg_trace_asks(slice hdr, struct msg_trace_ask *out);
 
-/* The headers (at most 4,096) as an object of lists of values, in the order of their names. */
+/* Writes the first 4,096 headers as a JSON object that maps each name, in sorted order, to a list of
+ * values. */
 void msg_trace_put_headers(struct codec_json_writer *w, slice hdr);
 
 #endif

@@ -1,13 +1,15 @@
-/* peers.h: which connections to other servers get a message, each once.
+/* peers.h: decides which routes, gateways and leaf connections receive a message, and sends it once to
+ * each.
  *
- * The rules are those of docs/spec/fabric.md, section 6: a route's message is never forwarded inside its
- * cluster, one of a gateway never to another gateway, and a leaf node's never back to where it came from. */
+ * The rules are in docs/spec/fabric.md, section 6: a message from a route is not forwarded within the
+ * cluster, one from a gateway not to another gateway, and one from a leaf node not back to its origin. The
+ * functions run on the publisher's loop. */
 #ifndef DELIVERY_PEERS_H
 #define DELIVERY_PEERS_H
 
 #include "delivery/delivery.h"
 
-/* May a message from there go on to this connection? */
+/* Returns whether a message on `subject` from the origin `from` may be forwarded to `to`. */
 bool peers_may(const struct origin *from, const struct delivery_peer *to, slice subject);
 
 /* Requeueing. A server that was chosen for a queue group may have no member that takes the message: the last
@@ -26,17 +28,20 @@ static inline bool peers_is_tried_mark(slice group)
  * members of the group, which have refused the message. */
 bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here);
 
-/* The connections collected for one message. Belongs to one loop; used again for the next message. */
+/* The connections collected for one message. A list belongs to one loop and is reused for the next
+ * message. */
 struct peer_list;
 
+/* Returns an empty list, or NULL on allocation failure. */
 struct peer_list *peer_list_new(void);
+/* Frees the list. NULL is allowed. */
 void peer_list_free(struct peer_list *p);
 
-/* Plain interest (`group` is NULL), or the member chosen for a queue group, whose name must live until
- * peer_list_send. false when out of memory. */
+/* Adds `to` for plain interest (`group` is NULL) or as the chosen member of a queue group, whose name must
+ * stay valid until peer_list_send. Returns false on allocation failure. */
 bool peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *group);
 
-/* Send to all, and empty the list. The number that took it. */
+/* Sends the message to each connection and empties the list. Returns the number that accepted it. */
 uint32_t peer_list_send(struct peer_list *p, struct delivery *d, struct origin *from, struct account *a,
                         struct message *m);
 

@@ -1,10 +1,10 @@
-/* reply_notes.h: what is to be remembered about a reply subject until its answer comes.
+/* reply_notes.h: a bounded table that remembers a value, called a note, about a reply subject until the
+ * response is published.
  *
- * A note stands for who may answer (a client, or the server itself), an account and the subject, and goes
- * after a time that is the same for all notes of a table. Values are plain bytes, so nobody misses one that
- * went.
+ * The key is the expected responder, the account and the reply subject. All notes of a table have the same
+ * TTL. Keys and values are copied as plain bytes, so an expired note needs no cleanup.
  *
- * Threads: any loop. */
+ * Any loop may use the table, which locks internally. `now` is monotonic time in ns. */
 #ifndef DELIVERY_REPLY_NOTES_H
 #define DELIVERY_REPLY_NOTES_H
 
@@ -17,26 +17,28 @@
 struct reply_notes;
 
 struct reply_key {
-    const void *who; /* the client; NULL: the server itself */
+    const void *who; /* the responding client; NULL: the server itself */
     uint64_t account;
     slice reply;
 };
 
-/* `life`: ns. `room`: bytes of all notes together; where more come, the oldest go before their time. `count`
- * goes up and down with their number; tables may share it. NULL without memory. */
+/* Creates a table with a TTL of `life` ns and at most `room` bytes, beyond which the oldest notes are
+ * evicted. `*count` tracks the number of notes and may be shared between tables. Returns NULL on
+ * allocation failure. */
 struct reply_notes *reply_notes_new(struct env *env, int64_t life, size_t room, _Atomic uint64_t *count);
 void reply_notes_free(struct reply_notes *n); /* NULL is allowed */
 
-/* Without memory there is none, nor of what needs more than a small part of the room. */
+/* Adds a note. It is silently dropped on allocation failure or if it needs more than 1/16 of `room`. */
 void reply_notes_put(struct reply_notes *n, const struct reply_key *key, slice value, int64_t now);
 
-/* The newest one, copied to `value` from its beginning; it stays. */
+/* Replaces the contents of `value` with the newest note for `key`. Returns false if there is none or
+ * `value` cannot hold it. */
 bool reply_notes_find(struct reply_notes *n, const struct reply_key *key, struct codec_out *value,
                       int64_t now);
-/* The same, and it goes. */
+/* Like reply_notes_find, and removes the note. */
 bool reply_notes_take(struct reply_notes *n, const struct reply_key *key, struct codec_out *value,
                       int64_t now);
-/* The same; if there is none, `mine` is put for who comes next. */
+/* Like reply_notes_take, but if there is no note, atomically adds `mine` for the next caller. */
 bool reply_notes_meet(struct reply_notes *n, const struct reply_key *key, slice mine, struct codec_out *value,
                       int64_t now);
 

@@ -1,14 +1,15 @@
-/* trace_headers.h: do the trace headers of a request ask for it to be measured? Pure.
+/* trace_headers.h: decides from a request's distributed tracing headers whether its latency is sampled.
+ * The function is pure and may run on any thread.
  *
- * Known are those of Jaeger, Zipkin (B3, in several or in one) and the W3C, in that order: the first that is
- * there decides (docs/spec/accounts-auth.md, section 20). Names are compared without regard to case. */
+ * It recognizes Jaeger, Zipkin (B3, as several headers or one) and W3C headers, in that order, and the
+ * first one present decides (docs/spec/accounts-auth.md, section 20). Names are case-insensitive. */
 #ifndef DELIVERY_TRACE_HEADERS_H
 #define DELIVERY_TRACE_HEADERS_H
 
 #include <midge/memory.h>
 
-/* When they do, appends the JSON object of the headers that decided it: names in canonical letters to lists
- * of their values. `block` is a message's whole header or empty. */
+/* Returns whether the headers request sampling. If so, appends to `json` an object that maps the canonical
+ * names of the deciding headers to lists of their values. `block` is a whole header block, or empty. */
 bool trace_headers_ask(slice block, struct codec_out *json);
 
 #endif
