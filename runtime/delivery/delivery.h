@@ -1,22 +1,20 @@
-/* delivery.h: one way through the server, for a message from whoever publishes to everybody who gets it.
+/* delivery.h: routes a message from its publisher to all its receivers.
  *
- * Clients, peers, MQTT, streams, consumers and the server itself publish by delivery_publish and by nothing
- * else. In order: the account's mappings, the match, plain subscribers, one member of each queue group, then
- * one frame for each route, leaf connection and gateway.
+ * Clients, peers (routes, gateways, leaf nodes), MQTT, streams, consumers and the server itself all
+ * publish through this module. The order is: the account's mappings, the sublist match, plain subscribers,
+ * one member of each queue group, then one frame for each peer. Which peers may receive a message depends
+ * on its origin (peers.h; docs/spec/fabric.md, section 6).
  *
- * Who may get it depends on where it came from (docs/spec/fabric.md, section 6): peers.h has the table.
+ * A subscription's flags give its kind (enum delivery_kind). A higher module implements each kind and
+ * registers its operations before the first message. A local kind accepts or refuses a message at once.
+ * Peers are collected first, because a connection gets one frame however many subscriptions match.
  *
- * A subscription says by its flags what stands behind it (enum delivery_kind). Each kind is served by a
- * module above this one, which registers its functions before the first message. A local kind answers one
- * question, at once: do you take this message? Remote ones are collected first, since a connection gets one
- * frame however many subscriptions match.
+ * Threads: each loop that publishes has its own struct delivery; "[loop]" means that loop, and "online"
+ * that it is an online epoch reader. The epoch keeps a subscription's target alive, and the target has its
+ * own short lock. When delivery_publish returns, the message is in the outbox or mailbox of every receiver
+ * that accepted it, so a later PONG, +OK or 503 may rely on that.
  *
- * Threads. Each loop that publishes has a `struct delivery` of its own. The target of a subscription is
- * reached under its own short lock and kept alive by the epoch that the loop is in. When delivery_publish
- * returns, the message lies in the outbox or mailbox of everybody who took it: who is told of that (PONG,
- * +OK, 503) may rely on it.
- *
- * Limits. DELIVERY_DEPTH_MAX: publishing inside a delivery (imports). */
+ * Limit: publishes nest (through imports) at most DELIVERY_DEPTH_MAX deep. */
 #ifndef DELIVERY_DELIVERY_H
 #define DELIVERY_DELIVERY_H
 
@@ -27,22 +25,22 @@
 
 enum { DELIVERY_DEPTH_MAX = 16 };
 
-/* What stands behind a subscription. */
+/* The kind of receiver that a subscription's `target` points to. */
 enum delivery_kind {
     DELIVERY_CLIENT,
     DELIVERY_MQTT,
-    DELIVERY_MAILBOX,        /* a thread of this server: letters.h */
-    DELIVERY_SERVICE_IMPORT, /* another account answers */
+    DELIVERY_MAILBOX,        /* an internal subscription: letters.h */
+    DELIVERY_SERVICE_IMPORT, /* a service exported by another account */
     DELIVERY_STREAM_IMPORT,  /* a subscriber in another account */
-    DELIVERY_SERVICE, /* a function of this server, called at once: `target` is a struct delivery_service */
-    DELIVERY_ROUTE,   /* the last two: `target` is a struct delivery_peer */
+    DELIVERY_SERVICE, /* a server function that is called at once; `target` is a struct delivery_service */
+    DELIVERY_ROUTE,   /* for this and DELIVERY_LEAF, `target` is a struct delivery_peer */
     DELIVERY_LEAF,
-    DELIVERY_GATEWAY, /* of peers alone: their subscriptions say DELIVERY_ROUTE */
+    DELIVERY_GATEWAY, /* used only in delivery_peer; gateway subscriptions have DELIVERY_ROUTE */
     DELIVERY_KINDS
 };
 
-/* The kind stands in bits 1 to 3 of sub.flags; bit 4 is of remote subscriptions, bits 5 to 7 are the kind's
- * own. */
+/* Bits 1 to 3 of sub.flags hold the kind, bit 4 is for remote subscriptions, and each kind may use bits 5
+ * to 7. */
 #define DELIVERY_KIND_SHIFT 1
 #define DELIVERY_SUB_LEAF_ORIGIN                                                       \
     0x10 /* a route's, for a leaf node of that server; the sid begins with its cluster \
@@ -57,7 +55,8 @@ static inline enum delivery_kind delivery_kind(const struct sub *s)
     return (enum delivery_kind)(s->flags >> DELIVERY_KIND_SHIFT & 7);
 }
 
-/* From now on other clusters hear of it; until they have, answers must know their way (way_back.h). */
+/* Records the subscription's creation time. Until its interest has reached other clusters, replies to it
+ * need gateway reply mapping (way_back.h). */
 static inline void delivery_set_born(struct sub *s, struct env *env)
 {
     s->born = sub_time(env_mono_ns(env));
@@ -69,78 +68,81 @@ enum delivery_from {
     FROM_INTERNAL, /* the server itself: services, streams, consumers */
     FROM_ROUTE,
     FROM_GATEWAY,
-    FROM_LEAF,  /* a connection on which we are the hub */
-    FROM_SPOKE, /* ... or the spoke */
+    FROM_LEAF,  /* a leaf connection on which this server is the hub */
+    FROM_SPOKE, /* a leaf connection on which this server is the spoke */
     FROM_KINDS
 };
 
 struct client_info; /* client_info.h */
 
-/* A client as a publisher, for those who ask who it is. */
+/* Identifies a publishing client. */
 struct origin_client {
     uint64_t cid;
-    /* [the client's loop] What is known of it, but for the server's own names. Good for this turn. */
+    /* [the client's loop] Describes the client, without the server's own names. The strings are valid for
+     * this turn of the loop. */
     void (*tell)(const struct origin_client *c, struct client_info *out);
 };
 
-/* Who publishes. Lives during the call; a publisher may keep one and use it again. */
+/* The publisher of a message. It must be valid during the call, and the publisher may reuse it. */
 struct origin {
     enum delivery_from from;
-    const void *self; /* the target that its own subscriptions have; NULL: it has none */
-    bool no_echo;     /* those get nothing */
-    bool patient;     /* can try again: DELIVERY_NOT_NOW instead of filling an outbox (FROM_INTERNAL) */
+    const void *self; /* the target of the publisher's own subscriptions; NULL: none */
+    bool no_echo;     /* the publisher's own subscriptions receive nothing */
+    bool patient;     /* FROM_INTERNAL: can retry, so it gets DELIVERY_NOT_NOW instead of filling an outbox */
     bool imported;    /* it came from another account through an import */
-    /* Of peers: the origin cluster, and the queue groups that the frame serves. */
+    /* For peers: the origin cluster, and the queue groups that the frame names. */
     slice cluster;
     const slice *groups;
     size_t group_count;
-    bool mapped; /* the frame was about another subject: nobody has served the groups of this one */
-    bool answer; /* to a request of this cluster, from another one: it may go wherever it is wanted */
+    bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
+    /* Another cluster's response to a request of this one; it may go wherever there is interest. */
+    bool answer;
     bool
         requeued; /* another server had no member for it: only its queue groups are left to serve (peers.h) */
-    /* A client that may be asked who it is (imports that share, latency), or NULL. */
+    /* The publishing client, for imports that share client info and for latency tracking; or NULL. */
     const struct origin_client *client;
-    /* Or NULL: other servers of the cluster get it behind the subscriptions of this account that they were
-     * told of, so that who uses at once what the message is about finds it. */
+    /* If not NULL, other servers of the cluster receive the message after the interest already advertised
+     * for this account, so that a receiver that acts on it at once finds those subscriptions. */
     const struct account *after;
-    int64_t stall; /* out: ns for which it should not be read, since who takes its messages is behind */
+    int64_t stall; /* output, for backpressure: ns for which to stop reading from the publisher */
 };
 
-/* A stall up to here only keeps a client in step with another server: it rests when it has been read. */
+/* A stall up to this length only paces a client to another server: the client pauses after its input has
+ * been read. */
 #define ORIGIN_REST 1000000 /* ns */
 
 enum delivery_verdict {
-    DELIVERY_NO,      /* closed, full, or not for it: the next member of a group is asked */
-    DELIVERY_YES,     /* it has it */
-    DELIVERY_NOT_NOW, /* only to who is `patient`: its reader is behind */
+    DELIVERY_NO,      /* closed, full or filtered; the next member of a queue group is tried */
+    DELIVERY_YES,     /* accepted */
+    DELIVERY_NOT_NOW, /* backpressure, only for a `patient` publisher: retry later */
 };
 
 /* A connection to another server, as the target of subscriptions. */
 struct delivery_peer {
     enum delivery_kind kind;
-    atomic_bool traces; /* it tells what becomes of traced messages, and delivers none that is only traced */
-    uint64_t number;    /* as the log and monitoring have it: "rid", "gid", "lid" */
-    const char *name;   /* of the server; NULL or empty: not known */
-    const char *id;     /* routes, and gateways, whose servers say a name only when they were given one */
+    atomic_bool traces;   /* the peer supports message tracing, including trace-only messages */
+    uint64_t number;      /* the rid, gid or lid in the log and monitoring */
+    const char *name;     /* of the server; NULL or empty: not known */
+    const char *id;       /* the server id, for routes and gateways, which may have no name */
     atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
     bool spoke;           /* a leaf connection on which we are the spoke */
     slice cluster;        /* of the leaf node; may be empty */
-    /* It stands for this leaf connection, which hears a stream of another account: import_stream.h. NULL: it
-     * is a connection itself. */
+    /* If not NULL, this struct is a proxy for that leaf connection in the account of a stream's exporter
+     * (import_stream.h). */
     struct delivery_peer *behind;
     /* Gateways. */
-    bool answers; /* it takes what way_back.h is about, and nothing else, and finds the cluster itself */
+    bool answers; /* this peer takes only mapped replies (way_back.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
 };
 
-/* For who reads a trace. */
+/* Returns the peer's name for a message trace, else its id, else an empty slice. */
 static inline slice delivery_peer_name(const struct delivery_peer *p)
 {
     const char *name = p->name != NULL && p->name[0] != '\0' ? p->name : p->id;
     return name == NULL ? SLICE_EMPTY : slice_str(name);
 }
 
-/* What a collected peer gets: plain interest, members chosen in queue groups, or both. */
+/* What one frame to a peer serves: plain interest, the queue groups chosen for it, or both. */
 struct delivery_frame {
     struct delivery_peer *peer;
     bool plain;
@@ -153,12 +155,12 @@ struct delivery;
 struct msg_trace;
 struct permissions;
 
-/* The functions of one kind. */
+/* The operations of one kind. */
 struct delivery_ops {
-    /* [any loop] Local kinds. m may get a body. */
+    /* [any loop] Local kinds: offers the message to `sub`. May set m->body. */
     enum delivery_verdict (*take)(struct delivery *d, struct origin *from, struct sub *sub,
                                   struct message *m);
-    /* [any loop] Remote kinds: false when the connection takes nothing any more. */
+    /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
@@ -166,15 +168,15 @@ struct delivery_ops {
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
 };
 
-/* A question about its publisher that the server answers on the spot, on the publisher's loop. */
+/* A server function that handles a request at once, on the publisher's loop. */
 struct delivery_service {
     enum delivery_verdict (*take)(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m);
-    bool traces; /* it tells traces itself, and takes messages that are only traced (msg_trace_part_new) */
+    bool traces; /* it adds its own trace events and takes trace-only messages (msg_trace_part_new) */
 };
 extern const struct delivery_ops delivery_service_ops; /* of DELIVERY_SERVICE */
 
-/* Gateways that get a message though no subscription says so: delivery_collect them. */
+/* Calls delivery_collect for each gateway that receives the message without a matching subscription. */
 typedef void (*delivery_gateways_fn)(void *ctx, struct delivery *d, struct account *a, slice subject);
 
 /* A client or a leaf connection whose message is screened. */
@@ -184,11 +186,12 @@ struct delivery_publisher {
     void *ctx;
 };
 
-/* What all loops share; set up before they start. */
+/* The state that all loops share. It is set up before they start. */
 struct delivery_host {
     struct env *env;
     const struct delivery_ops *ops[DELIVERY_KINDS];
-    /* Asked about each message while `gateways_guess` is set: the peer does not say all that it wants. */
+    /* Called for each message while `gateways_guess` is set, because a gateway has not advertised all its
+     * interest. */
     delivery_gateways_fn gateways;
     void *gateways_ctx;
     atomic_bool gateways_guess;
@@ -201,87 +204,95 @@ struct delivery_host {
      * has published the message itself, with more headers (jetstream/api/screen.h). May be NULL. */
     bool (*screen)(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                    const struct delivery_publisher *, uint32_t *takers);
-    /* `"server": {...}`, for what the server tells; may be NULL. */
+    /* Writes the `"server": {...}` field of the server's own messages. May be NULL. */
     void (*put_server)(void *ctx, struct codec_json_writer *w);
     void *put_server_ctx;
     struct delivery *per_loop; /* by net_loop.slot */
     unsigned count;
 };
 
-/* Memory of one publish. */
+/* Scratch memory for one level of nested publishes. */
 struct delivery_level {
     struct sublist_result result;
-    struct peer_list *peers;               /* peers.h; made when the first remote subscription is met */
-    struct codec_out subject, mapped, hdr; /* texts made for it: mapped.c, import_*.c */
+    struct peer_list *peers;               /* peers.h; created at the first remote subscription */
+    struct codec_out subject, mapped, hdr; /* strings built by mapped.c and import_*.c */
 };
 
-/* One loop's. Private but for the first lines. */
+/* The delivery state of one loop. All but the first fields are private. */
 struct delivery {
     struct delivery_host *host;
     struct net_loop *loop; /* set when it starts */
-    unsigned slot;         /* of counters and scratches: the loop's index */
+    unsigned slot;         /* the loop's index, for counters and scratch memory */
     struct sublist_scratch *scratch;
     uint64_t rng;
-    struct account *account; /* whose message is being delivered, for who counts; NULL: none is */
-    unsigned depth;          /* of publishes inside deliveries */
-    uint64_t generation;     /* of the table of accounts whose imports count for the message in hand */
-    const struct import_step *steps;       /* the imports that it has come through */
+    struct account *account; /* the account of the current message, for statistics; NULL: none */
+    unsigned depth;          /* the number of enclosing publishes */
+    /* The generation of the accounts table whose imports apply to the current message. */
+    uint64_t generation;
+    const struct import_step *steps;       /* the imports that the message has passed */
     struct codec_out local_subject;        /* of a stream import */
-    struct codec_out way_back;             /* the subject of an answer to another cluster */
-    const struct delivery_ops *const *ops; /* by kind: the host's, or those of: */
-    struct msg_trace *trace;               /* msg_trace.h; NULL: the message in hand is not traced */
-    /* [read by any loop] Messages that this loop took from, and gave to, routes, gateways and leaf nodes. */
+    struct codec_out way_back;             /* the mapped reply of a response to another cluster */
+    const struct delivery_ops *const *ops; /* by kind: those of the host, or of `trace` */
+    struct msg_trace *trace;               /* msg_trace.h; NULL: the current message is not traced */
+    /* [read by any loop] This loop's traffic from and to routes, gateways and leaf nodes. */
     _Atomic uint64_t peer_in_msgs, peer_in_bytes, peer_out_msgs, peer_out_bytes;
     struct delivery_level levels[DELIVERY_DEPTH_MAX];
 };
 
-/* false when out of memory; free it in any case. */
+/* Initializes a zeroed host for `loops` loops. Returns false on allocation failure. The caller must call
+ * delivery_host_free in either case, after the loops have ended. */
 bool delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops);
 void delivery_host_free(struct delivery_host *h);
 
-/* [loop] */
+/* [loop] Returns the delivery state of loop `l`. */
 static inline struct delivery *delivery_on(struct delivery_host *h, const struct net_loop *l)
 {
     return &h->per_loop[l->slot];
 }
 
+/* Returns whether a message on `subject` must be passed to host->screen. */
 static inline bool delivery_screens(const struct delivery *d, slice subject)
 {
     return subject.len > 0 && subject.ptr[0] == '$' && d->host->screen != NULL;
 }
 
-/* [loop, online] Publish into an account; the number of takers (a peer counts as one). Permissions are the
- * publisher's to check, before. m->hdr_text and size_text are set. Out of memory counts as nobody. */
+/* [loop, online] Publishes `m` in account `a` and returns the number of receivers that accepted it; a peer
+ * counts as one. The caller has already applied mappings (delivery_map), checked permissions and called
+ * message_sizes, and keeps `m`. An allocation failure counts as no receiver. */
 uint32_t delivery_publish(struct delivery *d, struct origin *from, struct account *a, struct message *m);
-/* The same from inside a `take`; 0 at the depth that no sensible configuration reaches. */
+/* [loop, online] Like delivery_publish, from inside a `take`. Returns 0 at DELIVERY_DEPTH_MAX, which no
+ * sensible configuration reaches. */
 uint32_t delivery_publish_inside(struct delivery *d, struct origin *from, struct account *a,
                                  struct message *m);
 
-/* The same in two steps, for a publisher whose messages may find nobody: is there anybody to give it to? If
- * so, delivery_give must follow at once. `share`: the account's, as the subject was mapped under it. */
+/* [loop, online] delivery_publish in two steps, for a publisher whose messages may have no receiver.
+ * delivery_wanted matches the subject and returns whether there may be one. If so, delivery_give must
+ * follow at once, and returns their number. `share` is the account's, under which the subject was mapped. */
 bool delivery_wanted(struct delivery *d, const struct origin *from, struct account *a,
                      const struct share *share, slice subject);
 uint32_t delivery_give(struct delivery *d, struct origin *from, struct account *a, struct message *m);
 
-/* [loop, online] To one subscription, found before in this turn (a push consumer's deliver subject). */
+/* [loop, online] Offers the message to one local subscription that was matched in this turn, such as that
+ * of a push consumer's deliver subject. */
 static inline enum delivery_verdict delivery_take(struct delivery *d, struct origin *from, struct sub *sub,
                                                   struct message *m)
 {
     return d->ops[delivery_kind(sub)]->take(d, from, sub, m);
 }
 
-/* [loop, online] What matches in the account; empty when there is no memory to find out. Good until the next
- * match or publish of this depth. */
+/* [loop, online] Returns the account's subscriptions that match `subject`, or an empty result on
+ * allocation failure. It is valid until the next match or publish at this depth. */
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
 
-/* [loop, online] To this peer alone, whatever it wants. */
+/* [loop, online] Sends the message to this peer only, regardless of its interest. Returns whether the peer
+ * accepted it. */
 bool delivery_send(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
                    struct message *m);
 
-/* [inside delivery_gateways_fn] The message in hand is for this one, too. */
+/* [inside delivery_gateways_fn] Adds a peer to the receivers of the current message. */
 void delivery_collect(struct delivery *d, struct delivery_peer *to);
 
-/* A random number of the loop's. */
+/* [loop] Returns a pseudo-random number from the loop's generator, which is not cryptographic. */
 uint32_t delivery_random(struct delivery *d);
 static inline uint64_t delivery_random64(struct delivery *d)
 {
@@ -291,23 +302,24 @@ static inline uint64_t delivery_random64(struct delivery *d)
 
 /* ---- mappings: mapped.c ---- */
 
-/* The subject that the mappings of a share (may be NULL) make of this one; empty: the message is lost. Good
- * until the next publish of that depth. */
+/* [loop] Returns `subject` as the mappings of `share` (may be NULL) transform it, or an empty slice if the
+ * message is dropped. The result is valid until the next publish at that depth. */
 slice delivery_mapped(struct delivery *d, const struct share *share, slice subject, unsigned depth);
 
-/* [loop, online] For who publishes as a client or leaf node, before permissions are asked: they are about the
- * mapped subject. */
+/* [loop, online] Returns the mapped subject for a client or leaf node that publishes. Call it before the
+ * permission check, which applies to the mapped subject. */
 static inline slice delivery_map_subject(struct delivery *d, const struct share *share, slice subject)
 {
     return share != NULL && share->mappings != NULL ? delivery_mapped(d, share, subject, d->depth) : subject;
 }
+/* [loop, online] Maps m->subject with the account's current mappings and sets m->share. */
 static inline void delivery_map(struct delivery *d, struct account *a, struct message *m)
 {
     m->share = account_share(a);
     m->subject = delivery_map_subject(d, m->share, m->subject);
 }
 
-/* codec_out.grow for texts that are freed by free(). */
+/* A codec_out.grow function for buffers that the caller releases with free(). */
 bool delivery_text_grow(struct codec_out *out, size_t need);
 
 #endif

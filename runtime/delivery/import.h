@@ -1,16 +1,17 @@
-/* import.h: messages that cross from one account to another.
+/* import.h: service imports, which carry requests and responses between accounts.
  *
- * Requests. Each service import stands in the importer's sublist as a subscription of the kind
- * DELIVERY_SERVICE_IMPORT, whose target is the immutable `struct service_import`. Taking a message means to
- * publish it in the exporting account, under its own subject, with a reply subject `_R_...` in place of the
- * requestor's and a header that says who asks; the verdict is what came of it there. Answers come in through
- * one subscription to `_R_.AAAAAA.>` in each account that was asked, and go to whom account/answers.h says.
+ * Requests: each service import is a subscription of kind DELIVERY_SERVICE_IMPORT in the importer's
+ * sublist, whose target is the immutable struct service_import. It republishes a request in the exporting
+ * account under the exporter's subject, with a `_R_...` reply subject and a header that identifies the
+ * requestor, and returns the verdict of that publish. Responses arrive on one subscription to
+ * `_R_.AAAAAA.>` in each account that has received a request, and account/answers.h maps them back to the
+ * requestor.
  *
- * Reload. All subscriptions of a new table are in place before it is published, and those of the old one stay
- * until every loop has passed the change. A publish looks at one generation from its beginning to its end
- * (struct delivery), and imports of any other do not take. So no request is lost or doubled.
+ * Reload: all subscriptions of a new accounts table are inserted before the table is published, and those
+ * of the old one stay until every loop has seen the change. A publish uses one generation from start to
+ * end (struct delivery), and imports of other generations refuse it. So no request is lost or duplicated.
  *
- * Streams: import_stream.h. Facts: docs/spec/accounts-auth.md 18 to 21. */
+ * For stream imports see import_stream.h. See docs/spec/accounts-auth.md 18 to 21. */
 #ifndef DELIVERY_IMPORT_H
 #define DELIVERY_IMPORT_H
 
@@ -21,41 +22,43 @@
 
 enum {
     IMPORT_HASH_CHARS = 8,
-    IMPORT_SWEEP_MS = 100, /* between looks at answers that are due; none while nothing is */
+    /* Interval of the sweep for expired responses; it runs only while some are pending. */
+    IMPORT_SWEEP_MS = 100,
 };
 
 struct import_set;
 
-/* What all loops share. Set up before they start; lives until the epochs are over. */
+/* The state that all loops share. It is set up before they start and must outlive all epochs. */
 struct imports {
     struct delivery_host *host;
     struct accounts_ref *accounts;
-    struct import_set *now; /* the subscriptions of the present table; the control thread's */
+    struct import_set *now; /* the current table's subscriptions; owned by the control thread */
     slice server_name;
-    char server_hash[IMPORT_HASH_CHARS]; /* in the reply subject of requests that are measured */
-    pthread_mutex_t answering;           /* held while an account's answer subscription is made */
-    _Atomic bool sweeping;               /* a loop has the timer */
-    struct net_loop *sweeper;            /* that one */
-    struct net_task arm;                 /* a worker leaves the timer to a connection loop */
+    char server_hash[IMPORT_HASH_CHARS]; /* in the reply subject of requests with latency tracking */
+    pthread_mutex_t answering;           /* held while an account's response subscription is created */
+    _Atomic bool sweeping;               /* a loop runs the sweep timer */
+    struct net_loop *sweeper;            /* that loop */
+    struct net_task arm;                 /* hands the timer from a worker to a connection loop */
     struct net_timer timer;
-    size_t sweep_at; /* the account where it goes on */
+    size_t sweep_at; /* the account at which the sweep resumes */
 };
 
-/* false when out of memory. */
+/* Initializes `im`. Returns false on allocation failure. */
 bool imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
                   slice server_name);
 
-/* [control thread] Put up the imports of a new table, without effect yet. NULL when out of memory: the table
- * is still the caller's. */
+/* [control thread] Inserts the import subscriptions of the new table `t`, which stay inactive until
+ * imports_publish. Returns NULL on allocation failure; the caller then still owns the table. */
 struct import_set *imports_prepare(struct imports *im, struct accounts *t, struct epoch_reader *r);
 
-/* [control thread] Publish that table with its imports; the one before it goes when all loops have passed.
- * `loops` may be NULL the first time. */
+/* [control thread] Makes the prepared table and its imports current. The previous ones are released after
+ * all loops have seen the change. `loops` may be NULL in the first call. */
 void imports_publish(struct imports *im, struct import_set *set, struct net_loops *loops);
 
-/* [control thread, all loops have ended] Drop what is pending, and the last table. */
+/* [control thread, after all loops have ended] Drops pending responses and releases the last table. */
 void imports_end(struct imports *im, struct epoch_reader *r);
 
+/* The delivery operations for DELIVERY_SERVICE_IMPORT. */
 extern const struct delivery_ops import_service_ops;
 
 /* Returns the header CLIENT_INFO_CHECKED of a message that comes straight from a client or a leaf connection.

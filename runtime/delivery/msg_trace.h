@@ -1,23 +1,24 @@
-/* msg_trace.h: follow one message through the server, and tell what became of it
- * (docs/spec/client-protocol.md, section 23).
+/* msg_trace.h: message tracing, which records what happens to one message in this server and publishes
+ * those events (docs/spec/client-protocol.md, section 23).
  *
- * A traced message is published like any other, while `delivery.trace` is set and `delivery.ops` are those of
- * the trace: they note who gets it. Other messages pay nothing for this.
+ * A traced message is published like any other, but with `delivery.trace` set and `delivery.ops` replaced
+ * by operations that record each receiver. Other messages pay nothing for this.
  *
- * Everything but a part is the publisher's loop's. Slices that a trace is begun with live until its end. */
+ * A trace belongs to the publisher's loop; only a msg_trace_part may move to another. The slices in
+ * msg_trace_start must stay valid until msg_trace_end. */
 #ifndef DELIVERY_MSG_TRACE_H
 #define DELIVERY_MSG_TRACE_H
 
 #include "delivery/delivery.h"
 #include "delivery/msg_trace_ask.h"
 
-/* How the message came in. */
+/* The ingress of the message, and the trace options from its headers. */
 struct msg_trace_start {
     struct account *account;
-    enum delivery_kind kind; /* of who has sent it */
+    enum delivery_kind kind; /* of the sender's connection */
     uint64_t cid;
     slice name; /* of the client or server; may be empty */
-    slice hop;  /* which way it came from there; empty: it is a client's */
+    slice hop;  /* its Nats-Trace-Hop; empty: it came from a client */
     slice subject;
     slice hdr;
     size_t size;
@@ -31,44 +32,49 @@ struct msg_trace {
     const struct delivery_ops *ops[DELIVERY_KINDS];
     int64_t began;               /* Unix time in ns */
     struct codec_out fault;      /* why it was refused; empty: it was not */
-    struct codec_out events;     /* the JSON of those behind the first, each with a comma before it */
-    unsigned hops;               /* other servers that got it: each tells a trace of its own */
-    slice dest;                  /* that the message names in the account in which it is now */
-    struct msg_trace_rest *rest; /* NULL: all is known when the message has been published */
+    struct codec_out events;     /* the JSON of the events after ingress, each preceded by a comma */
+    unsigned hops;               /* servers that it was forwarded to; each publishes its own trace */
+    slice dest;                  /* the trace destination in the message's current account */
+    struct msg_trace_rest *rest; /* NULL: no parts, so the trace is complete after the publish */
     /* While a stream import delivers: */
     const struct account *subscriber;
     slice subscription;
 };
 
+/* Initializes `t` and makes it the active trace of `d`. */
 void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_trace_start *start);
-/* Publish it, and free what it holds. */
+/* Deactivates the trace, publishes it and frees its contents. With unfinished parts, it is published when
+ * the last one ends. On allocation failure nothing is published. */
 void msg_trace_end(struct msg_trace *t, struct delivery *d);
 
-/* The message was refused, for that reason. */
+/* Records that the message was refused at ingress. `why` is copied. */
 void msg_trace_refused(struct msg_trace *t, slice why);
+/* Records that the subject was mapped to `subject`. */
 void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject);
-/* It goes to another account by a service import (or as an answer), ... */
+/* Records that a service import carried the message, or its response, to `account`. */
 void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to);
-/* ... or by a stream import. */
+/* Records that a stream import carried the message to `account`. */
 void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to);
-/* It reached the client that has this subscription, or `error` (may be NULL) says why not. */
+/* Records the delivery to a client's subscription. `error` is NULL, or the reason why it failed. */
 void msg_trace_left(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name, const struct sub *sub,
                     const char *error);
 
-/* What becomes of the message later, on another loop: a stream has taken it, and tells what came of that. The
- * trace goes out when that is known, too. */
+/* An event that another loop supplies later, such as the result of storing the message in a stream. The
+ * trace is published after all its parts have ended. */
 struct msg_trace_part;
-/* While it is delivered; NULL without memory: then that part is missing. */
+/* Creates a part during the delivery. Returns NULL on allocation failure; the trace then lacks that event. */
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
-/* Trace it, and do nothing else with it. */
+/* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);
-/* [any loop, online] Once for each. `event` is a JSON object with its type and time; empty: there is none. */
+/* [any loop, online] Ends the part; call it exactly once. `event` is a JSON object with a type and time,
+ * or empty for no event. */
 void msg_trace_part_end(struct msg_trace_part *p, struct delivery *d, slice event);
 
-/* For msg_trace_end: the publisher's part is this text, which is taken over. */
+/* Used by msg_trace_end: supplies the publisher's part of the trace and takes ownership of `text`. */
 void msg_trace_rest_end(struct msg_trace_rest *r, struct delivery *d, struct codec_out *text);
 
-/* Publish something else, or the same where nobody may look; then go on. */
+/* Suspends tracing, to publish another message or to enter an account that does not allow traces. Returns
+ * the active trace, or NULL, for msg_trace_resume. */
 static inline struct msg_trace *msg_trace_pause(struct delivery *d)
 {
     struct msg_trace *t = d->trace;
@@ -76,6 +82,7 @@ static inline struct msg_trace *msg_trace_pause(struct delivery *d)
     d->ops = d->host->ops;
     return t;
 }
+/* Makes `t`, which may be NULL, the active trace again. */
 static inline void msg_trace_resume(struct delivery *d, struct msg_trace *t)
 {
     d->trace = t;
