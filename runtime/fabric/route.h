@@ -103,7 +103,7 @@ struct account_link {
     atomic_uint slot;                   /* otherwise, its slot in the pool */
     struct leaf_account *_Atomic leafs; /* leaf.h; NULL without leaf nodes */
     struct gateway_account *gateways;   /* gateway.h; NULL without gateways */
-    /* The remote interest was known when the account was added; read by the thread that set it. */
+    /* The gateways have seen the existing remote interest; read by the thread that set it. */
     bool gateways_know;
 };
 
