@@ -569,7 +569,7 @@ static void ask_consumer(struct work *w)
         step_down(w, consumer_replica_group(c->replica));
         return;
     }
-    if (done && (kind == JS_CONSUMER_INFO || kind == JS_CONSUMER_UPDATE))
+    if (c != NULL && done && (kind == JS_CONSUMER_INFO || kind == JS_CONSUMER_UPDATE))
         answer_consumer_info(w, c);
     else
         finish_as(w, done);

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#define PAGE 4096u
+#define PAGE ((size_t)4096)
 /* A disk can take seconds to give up on a sector. After so many pages the peers supply the rest of the block.
  */
 #define BAD_PAGES_MAX 16u
