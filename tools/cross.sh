@@ -32,6 +32,8 @@ build_target amd64 midge-static
 for arch; do
     build_target "$arch" midge-static "${unit_tests[@]}"
     dir=$PWD/build/static/$arch/cross
+    # qemu's default arm64 processor authenticates pointers, which it emulates very slowly.
+    if [ "$arch" = arm64 ]; then export QEMU_CPU=cortex-a72; else unset QEMU_CPU; fi
     mkdir -p "$dir"
     # Tests that start a server find it here.
     printf '#!/bin/sh\nexec %s "%s" "$@"\n' "$qemu" "$dir/../static/midge" >"$dir/midge"

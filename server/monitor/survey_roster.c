@@ -186,7 +186,7 @@ void survey_choose_details(struct survey *s)
             double more = detail == SURVEY_ONLY_STREAMS ? streams : consumers;
             double all = detail == SURVEY_ONLY_STREAMS ? streams : streams + consumers;
             if (!v->queried || !v->jetstream || (int)v->requested != detail - 1 ||
-                all > SURVEY_REPLICAS_EACH || more > budget)
+                all > (double)SURVEY_REPLICAS_EACH || more > budget)
                 continue;
             v->requested = (enum survey_detail)detail;
             budget -= more;
