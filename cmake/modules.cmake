@@ -89,11 +89,15 @@ endfunction()
 
 include(${CMAKE_CURRENT_LIST_DIR}/allocator.cmake)
 
-# midge_program(NAME FOLDER DEPENDS targets...): FOLDER/*.c but main.c, and those of monitor and system in it, are a library
+# midge_program(NAME FOLDER DEPENDS targets...): FOLDER/*.c but main.c, and those of its parts, are a library
 # that tests link, too.
 function(midge_program name folder)
     cmake_parse_arguments(M "" "" "DEPENDS" ${ARGN})
-    file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.c ${folder}/monitor/*.c ${folder}/system/*.c)
+    file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.c)
+    foreach(part config http monitor ocsp operator process system wiring)
+        file(GLOB part_sources CONFIGURE_DEPENDS ${folder}/${part}/*.c)
+        list(APPEND sources ${part_sources})
+    endforeach()
     list(REMOVE_ITEM sources ${CMAKE_SOURCE_DIR}/${folder}/main.c)
     file(GLOB pages CONFIGURE_DEPENDS ${folder}/monitor/*.html)
     foreach(page ${pages}) # PAGE.html as PAGE_html[]

@@ -5,9 +5,9 @@
 #include "base/config_lex.h"
 #include "base/config_tree.h"
 #include "fuzz.h"
-#include "server/flags.h"
-#include "server/options_diff.h"
-#include "server/options_report.h"
+#include "server/config/flags.h"
+#include "server/config/options_diff.h"
+#include "server/config/options_report.h"
 #include <errno.h>
 #include <midge/memory.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 #include "server/cull.h"
 
 #include "client/client.h"
-#include "fabric/leaf_nodes.h"
+#include "fabric/leaf/leaf_nodes.h"
 #include <pthread.h>
 #include <stdlib.h>
 

@@ -7,7 +7,7 @@
 
 #include "base/env.h"
 #include "base/log.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 struct server;
 

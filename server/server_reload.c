@@ -5,11 +5,11 @@
 #include "base/errtext.h"
 #include "net/await.h"
 #include "server/cull.h"
-#include "server/files.h"
-#include "server/log_open.h"
-#include "server/options_diff.h"
-#include "server/peer_tls.h"
-#include "server/peer_watch.h"
+#include "server/process/files.h"
+#include "server/process/log_open.h"
+#include "server/config/options_diff.h"
+#include "server/wiring/peer_tls.h"
+#include "server/wiring/peer_watch.h"
 
 #include <errno.h>
 #include <semaphore.h>

@@ -3,8 +3,8 @@
 
 #include "base/errtext.h"
 #include "net/addr.h"
-#include "server/files.h"
-#include "server/preloads.h"
+#include "server/process/files.h"
+#include "server/operator/preloads.h"
 
 #include <errno.h>
 #include <stdio.h>

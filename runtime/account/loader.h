@@ -6,8 +6,8 @@
  *     accounts_fetch    when it waits for the outcome (a login, an API request);
  *     accounts_lookup   when it keeps what it was told and looks again after the table has changed.
  *
- * Without an operator there is nothing to load, and both only consult the table. server/tenants.c implements
- * the loader. Threads: any loop, online. */
+ * Without an operator there is nothing to load, and both only consult the table. server/operator/tenants.c
+ * implements the loader. Threads: any loop, online. */
 #ifndef ACCOUNT_LOADER_H
 #define ACCOUNT_LOADER_H
 

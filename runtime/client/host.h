@@ -140,14 +140,14 @@ struct client_host {
     /* Of the attempts in a row to connect to another server that fail, every how manieth is an error in the
      * log: before there ever was a connection, and after one ended. */
     _Atomic uint32_t dial_reports[2];
-    _Atomic(struct link_watch *) peer_watch[PEER_KINDS]; /* fabric/link.h */
+    _Atomic(struct link_watch *) peer_watch[PEER_KINDS]; /* fabric/link/link.h */
     const uint8_t *seed, *xseed;                         /* of the server's own keys: Ed25519 and X25519 */
     _Atomic int callouts;             /* logins that the auth callout service is asked about */
     _Atomic int reload_checks;        /* password hashes under way because of a reload */
     _Atomic int64_t tls_window_start; /* the rate limit's fixed window */
     _Atomic int64_t tls_window_count, tls_rejected;
     struct client_loop *per_loop; /* one for each loop of the group */
-    struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp.h */
+    struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp/ocsp.h */
 };
 
 static inline const struct client_settings *client_settings(struct client_host *h)

@@ -1,5 +1,5 @@
-#include "fabric/gateway.h"
-#include "fabric/leaf.h"
+#include "fabric/gateway/gateway.h"
+#include "fabric/leaf/leaf.h"
 
 #include "client/urls.h"
 #include "codec/bytes.h"

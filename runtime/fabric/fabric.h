@@ -17,7 +17,7 @@
 #define FABRIC_FABRIC_H
 
 #include "client/urls.h"
-#include "fabric/link.h"
+#include "fabric/link/link.h"
 #include <midge/info.h>
 
 struct fabric;

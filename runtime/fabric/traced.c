@@ -1,7 +1,7 @@
 #include "fabric/traced.h"
 
 #include "account/permissions.h"
-#include "fabric/leaf.h"
+#include "fabric/leaf/leaf.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>

@@ -12,7 +12,7 @@
 #define FABRIC_TRACED_H
 
 #include "delivery/msg_trace.h"
-#include "fabric/link.h"
+#include "fabric/link/link.h"
 
 struct traced {
     bool on;              /* traced_end has work to do, and the fields below are set */

@@ -1,6 +1,6 @@
 #include "fabric/view.h"
 
-#include "fabric/leaf.h"
+#include "fabric/leaf/leaf.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 
 #include "base/arena.h"
 #include "base/config_tree.h"
-#include "server/flags.h"
-#include "server/options_report.h"
+#include "server/config/flags.h"
+#include "server/config/options_report.h"
 
 #include <errno.h>
 #include <stdio.h>

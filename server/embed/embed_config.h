@@ -3,7 +3,7 @@
 #define SERVER_EMBED_CONFIG_H
 
 #include "base/log.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #include <midge.h>
 

@@ -5,8 +5,8 @@
 #include "net/env_uv.h"
 #include "server/embed/embed_config.h"
 #include "server/embed/embed_log.h"
-#include "server/processors.h"
-#include "server/settings.h"
+#include "server/process/processors.h"
+#include "server/wiring/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "server/embed/embed_log.h"
 
-#include "server/log_open.h"
+#include "server/process/log_open.h"
 
 #include <stdio.h>
 

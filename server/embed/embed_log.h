@@ -6,7 +6,7 @@
 #define SERVER_EMBED_LOG_H
 
 #include "base/log.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #include <midge.h>
 #include <pthread.h>

@@ -11,7 +11,7 @@
 #include "server/monitor/put.h"
 #include "server/monitor/query.h"
 #include "server/monitor/text.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #define ASK_ROOM 2048 /* bytes of an arena beside what the texts of the options take */
 

@@ -1,6 +1,6 @@
 /* Connections to other clusters: docs/spec/monitoring-events.md 10 and 6.2. */
-#include "fabric/gateway_view.h"
-#include "fabric/gateways.h"
+#include "fabric/gateway/gateway_view.h"
+#include "fabric/gateway/gateways.h"
 #include "server/monitor/ask.h"
 #include "server/monitor/listeners.h"
 #include "server/monitor/wanted.h"

@@ -1,7 +1,7 @@
 /* Is the server well? docs/spec/monitoring-events.md, section 16. */
 #include "server/monitor/ask.h"
 
-#include "jetstream/cluster/host.h"
+#include "jetstream/cluster/groups/host.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/stall.h"
 #include <midge/quote.h>

@@ -1,7 +1,7 @@
 #include "server/monitor/jsz.h"
 
 #include "base/arena.h"
-#include "jetstream/cluster/host.h"
+#include "jetstream/cluster/groups/host.h"
 #include "base/size.h"
 #include "server/monitor/stall.h"
 

@@ -1,7 +1,7 @@
 #include "server/monitor/listeners.h"
 
 #include "server/monitor/put.h"
-#include "fabric/leaf_nodes.h"
+#include "fabric/leaf/leaf_nodes.h"
 #include "websocket/door.h"
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #define SERVER_MONITOR_LISTENERS_H
 
 #include "client/host.h"
-#include "server/options.h"
+#include "server/config/options.h"
 #include <midge/json.h>
 
 void put_mqtt(struct codec_json_writer *w, const struct options *o, const struct client_settings *s);

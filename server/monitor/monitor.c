@@ -5,7 +5,7 @@
 #include "server/monitor/history.h"
 #include "server/monitor/http.h"
 #include "server/monitor/survey.h"
-#include "server/settings.h"
+#include "server/wiring/settings.h"
 #include "base/arena.h"
 #include "base/path.h"
 

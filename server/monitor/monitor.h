@@ -11,7 +11,7 @@
 #define SERVER_MONITOR_MONITOR_H
 
 #include "client/host.h"
-#include "server/identity.h"
+#include "server/process/identity.h"
 
 #define MONITOR_HEAVY_MAX 4
 

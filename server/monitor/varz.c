@@ -4,11 +4,11 @@
 #include "client/urls.h"
 #include "fabric/fabric.h"
 #include "fabric/view.h"
-#include "server/cluster.h"
+#include "server/wiring/cluster.h"
 #include "server/monitor/jsz.h"
 #include "server/monitor/listeners.h"
 #include "server/monitor/subsz.h"
-#include "server/processors.h"
+#include "server/process/processors.h"
 #include "server/version.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "server/system/system_i.h"
 
 #include "client/urls.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 
 #include "delivery/event.h"
 #include "server/monitor/ask.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

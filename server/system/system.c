@@ -2,7 +2,7 @@
 
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
-#include "server/options.h"
+#include "server/config/options.h"
 
 #include <midge/headers.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 
 #include "delivery/letters.h"
 #include "server/monitor/monitor.h"
-#include "server/server_info.h"
+#include "server/system/server_info.h"
 
 struct system;
 

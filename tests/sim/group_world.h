@@ -7,8 +7,8 @@
 #ifndef SIM_GROUP_WORLD_H
 #define SIM_GROUP_WORLD_H
 
-#include "jetstream/cluster/consumer_group.h"
-#include "jetstream/cluster/stream_group.h"
+#include "jetstream/cluster/replication/consumer_group.h"
+#include "jetstream/cluster/replication/stream_group.h"
 #include "raft/node.h"
 #include "sim/group_game.h"
 #include "sim/sim_disk.h"

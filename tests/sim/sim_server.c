@@ -2,9 +2,9 @@
 
 #include "base/arena.h"
 #include "base/config_tree.h"
-#include "server/flags.h"
-#include "server/options_report.h"
-#include "server/settings.h"
+#include "server/config/flags.h"
+#include "server/config/options_report.h"
+#include "server/wiring/settings.h"
 #include "sim/sim_town.h"
 
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Which server of a cluster answers a request. covers: JC-83 JC-84 JC-85 JC-86 JC-87 JC-88 */
-#include "jetstream/cluster/api_who.h"
+#include "jetstream/cluster/metagroup/api_who.h"
 #include "unit.h"
 
 struct sees {

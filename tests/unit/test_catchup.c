@@ -1,5 +1,5 @@
 /* Catch ups, byte for byte as between Go servers (docs/spec/jetstream-cluster.md 9). */
-#include "jetstream/cluster/catchup.h"
+#include "jetstream/cluster/replication/catchup.h"
 #include "stream_rig.h"
 
 #define SYNC "$JSC.SYNC.0P5UNlJ8"

@@ -1,5 +1,5 @@
 /* The pid file and the ports file. */
-#include "server/files.h"
+#include "server/process/files.h"
 #include "unit.h"
 #include <fcntl.h>
 #include <stdlib.h>

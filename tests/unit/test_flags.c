@@ -1,7 +1,7 @@
 /* The command line: Go's flag syntax, its errors and texts, precedence, redaction. */
 #include "base/arena.h"
-#include "server/flags.h"
-#include "server/options.h"
+#include "server/config/flags.h"
+#include "server/config/options.h"
 #include "unit.h"
 
 struct parsed {

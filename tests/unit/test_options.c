@@ -1,15 +1,15 @@
 /* Options: Go's messages for what is wrong in a file, the values that a right one gives, defaults, flags over
  * the file, cross-option checks. */
 #include "base/arena.h"
-#include "fabric/leaf_nodes.h"
+#include "fabric/leaf/leaf_nodes.h"
 #include "base/config_tree.h"
 #include "config_cases.h"
 #include "config_folder.h"
 #include "identity/nkey.h"
-#include "server/flags.h"
-#include "server/options_compression.h"
-#include "server/options_read.h"
-#include "server/options_report.h"
+#include "server/config/flags.h"
+#include "server/config/options_compression.h"
+#include "server/config/options_read.h"
+#include "server/config/options_report.h"
 #include "unit.h"
 #include "net/tls_groups.h"
 

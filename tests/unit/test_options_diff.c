@@ -3,9 +3,9 @@
 #include "base/arena.h"
 #include "base/config_tree.h"
 #include "config_folder.h"
-#include "server/flags.h"
-#include "server/options_diff.h"
-#include "server/options_report.h"
+#include "server/config/flags.h"
+#include "server/config/options_diff.h"
+#include "server/config/options_report.h"
 #include "unit.h"
 
 static struct config_folder folder;

@@ -3,10 +3,10 @@
  *
  * After changing a row, rewrite the reference with: UPDATE=1 build/release/tests/test_options_reference */
 #include "config_folder.h"
-#include "server/flags.h"
-#include "server/options_diff.h"
-#include "server/options_key.h"
-#include "server/options_report.h"
+#include "server/config/flags.h"
+#include "server/config/options_diff.h"
+#include "server/config/options_key.h"
+#include "server/config/options_report.h"
 #include "unit.h"
 
 #include <ctype.h>

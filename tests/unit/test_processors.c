@@ -1,6 +1,6 @@
 /* How many processors a process may use, by its affinity and by what a container grants. */
 #include "unit.h"
-#include "server/processors.h"
+#include "server/process/processors.h"
 #include <sched.h>
 #include <stdlib.h>
 #include <sys/stat.h>

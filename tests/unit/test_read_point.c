@@ -1,5 +1,5 @@
 /* How far a replica has to be before it answers who wants a message. */
-#include "jetstream/cluster/read_point.h"
+#include "jetstream/cluster/replication/read_point.h"
 
 #include "unit.h"
 

@@ -1,7 +1,7 @@
 /* The resolver's folder on a clock of the test's own: what runs out, and what has to make room. */
 #include "identity/nkey.h"
-#include "server/resolver.h"
-#include "server/tenant_set.h"
+#include "server/operator/resolver.h"
+#include "server/operator/tenant_set.h"
 #include "unit.h"
 #include <stdlib.h>
 #include <unistd.h>

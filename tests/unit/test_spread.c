@@ -1,6 +1,6 @@
 /* Work on all processors: each piece is done once, whether there are few or many. */
 #include "unit.h"
-#include "server/spread.h"
+#include "server/process/spread.h"
 
 enum { MOST = 5000 };
 

@@ -1,7 +1,7 @@
 #include "jetstream/node/clock.h"
 
-#include "jetstream/cluster/clock_step.h"
-#include "jetstream/node/consumer_replica.h"
+#include "jetstream/cluster/replication/clock_step.h"
+#include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/stream/clock_step.h"
 

@@ -1,5 +1,5 @@
-#include "jetstream/node/clustered.h"
-#include "jetstream/node/transfer.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/backup/transfer.h"
 
 #include "account/mapping.h"
 #include "account/share.h"

@@ -21,8 +21,8 @@
 #define JETSTREAM_NODE_I_H
 
 #include "jetstream/api/api.h"
-#include "jetstream/cluster/host.h"
-#include "jetstream/node/hosted.h"
+#include "jetstream/cluster/groups/host.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "raft/log.h"
 
 enum js_account_state {

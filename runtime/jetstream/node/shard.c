@@ -2,7 +2,7 @@
 
 #include "jetstream/node/clock.h"
 #include "jetstream/node/node_i.h"
-#include "jetstream/node/open_job.h"
+#include "jetstream/node/hosted/open_job.h"
 #include "jetstream/node/zones.h"
 #include "store/files.h"
 

@@ -1,10 +1,10 @@
 /* What the API wants done, carried out on the loop of the stream. */
 
 #include "jetstream/config/document.h"
-#include "jetstream/node/clustered.h"
-#include "jetstream/node/consumer_replica.h"
-#include "jetstream/node/preload.h"
-#include "jetstream/node/transfer.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/backup/transfer.h"
 
 #include <stdlib.h>
 #include <string.h>

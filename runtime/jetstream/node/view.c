@@ -2,8 +2,8 @@
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/js_time.h"
-#include "jetstream/node/clustered.h"
-#include "jetstream/node/consumer_replica.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/node_i.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "jetstream/node/view_assignments.h"
 
 #include "jetstream/config/js_time.h"
-#include "jetstream/node/clustered.h"
+#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/node_i.h"
 
 /* Entry 0 is the stream, and its consumers follow. Returns false for an entry that monitoring does not list:

@@ -1,0 +1,99 @@
+#include "fabric/gateway/gateway.h"
+
+#include <stdlib.h>
+
+static void init(struct link *l)
+{
+    struct gateway *g = gateway_of(l);
+    l->peer.name = g->server;
+    l->peer.id = g->id;
+    pthread_mutex_init(&g->lock, NULL);
+    env_random(l->terms->env, &g->subs.seed, sizeof g->subs.seed);
+    env_random(l->terms->env, &g->told.table.seed, sizeof g->told.table.seed);
+    codec_gateway_init(&l->parser);
+    g->tls_version = g->tls_cipher = "";
+    l->silent = true; /* no PING before the handshake has ended */
+    if (l->dial == NULL)
+        return;
+    const struct gateway_cluster *c = cluster_of(l->dial);
+    l->patient = true;
+    memcpy(g->name, c->name, sizeof g->name);
+    g->hash = c->hash;
+    g->user = dial_url(l->dial)->user;
+    g->password = dial_url(l->dial)->password;
+    g->heard.seed = g->subs.seed;
+}
+
+static void begin(struct link *l)
+{
+    struct gateway *g = gateway_of(l);
+    if (l->conn.tls != NULL) {
+        g->tls_version = net_tls_version(l->conn.tls);
+        g->tls_cipher = net_tls_cipher(l->conn.tls);
+    }
+    if (!gateway_outbound(g)) {
+        link_log(l, LOG_INF, "Processing inbound gateway connection");
+        gateway_send_info(g, &l->conn.loop->touched);
+        return;
+    }
+    link_log(l, LOG_INF, "Creating outbound gateway connection to \"%s\"", g->name);
+}
+
+static void end(struct link *l)
+{
+    struct gateway *g = gateway_of(l);
+    gateways_unregister(g);
+    if (!gateway_outbound(g))
+        gateway_end_telling(g);
+    else
+        gateway_forget(g);
+    /* One that was only heard of has nothing else to wait for. */
+    if (gateway_outbound(g) && g->heard_info && !cluster_of(l->dial)->explicit)
+        l->dial->hold = -l->dial->kind->wait;
+}
+
+static void destroy(struct link *l)
+{
+    pthread_mutex_destroy(&gateway_of(l)->lock);
+}
+
+/* The nearest cluster serves a queue group. */
+static void on_pong(struct link *l)
+{
+    atomic_store_explicit(&l->peer.distance, atomic_load_explicit(&l->rtt, memory_order_relaxed),
+                          memory_order_relaxed);
+}
+
+static const struct link_kind kind = {.name = "Gateway",
+                                      .closed = "Gateway",
+                                      .id = "gid",
+                                      .tls_name = "gateway",
+                                      .tls_first = true,
+                                      .init = init,
+                                      .size = sizeof(struct gateway),
+                                      .dialect = CODEC_GATEWAY,
+                                      .delivery = DELIVERY_GATEWAY,
+                                      .ping_most = GATEWAY_PING_MOST,
+                                      .begin = begin,
+                                      .on_connect = gateway_on_connect,
+                                      .on_info = gateway_on_info,
+                                      .on_interest = gateway_on_interest,
+                                      .on_account = gateway_on_account,
+                                      .on_message = gateway_on_message,
+                                      .on_pong = on_pong,
+                                      .end = end,
+                                      .free = destroy};
+
+void gateway_accept(struct net_loop *l, struct env_pipe *pipe, void *gateways)
+{
+    struct gateways *gs = gateways;
+    link_begin(&kind, gateways_terms(gs), gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, NULL);
+}
+
+bool gateway_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
+{
+    struct gateways *gs = d->owner;
+    struct gateway_cluster *c = cluster_of(d);
+    c->terms.tls = gateways_tls_to(gs, slice_str(c->name)); /* it has no other connection now */
+    return link_begin(&kind, &c->terms, gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, d);
+}

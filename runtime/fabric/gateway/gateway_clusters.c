@@ -1,0 +1,340 @@
+/* Which clusters are dialled, and where: docs/spec/fabric.md 4.2 and 4.6. */
+#include "fabric/gateway/gateway.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+
+/* ---- addresses ---- */
+
+static struct gateway_url *find_url(const struct gateway_cluster *c, slice text)
+{
+    struct gateway_url *u = c->known;
+    while (u != NULL && !slice_eq_str(text, u->text))
+        u = u->next;
+    return u;
+}
+
+static bool is_name(slice host)
+{
+    char text[256];
+    snprintf(text, sizeof text, "%.*s", LOG_SLICE(host));
+    return !net_addr_is(text);
+}
+
+/* Under the lock. */
+static void add_url(struct gateway_cluster *c, slice text, const struct fabric_url *configured)
+{
+    struct fabric_url url = {.port = 0};
+    if (find_url(c, text) != NULL || (configured == NULL && !dial_read_address(text, &url.host, &url.port)))
+        return;
+    struct gateway_url *u = calloc(1, sizeof *u + text.len + 1);
+    if (u == NULL)
+        return; /* it is heard of again */
+    memcpy(u->text, text.ptr, text.len);
+    u->configured = configured != NULL;
+    if (configured != NULL)
+        u->url = *configured;
+    else
+        dial_read_address(slice_str(u->text), &u->url.host, &u->url.port);
+    if (c->tls_name[0] == '\0' && is_name(u->url.host))
+        snprintf(c->tls_name, sizeof c->tls_name, "%.*s", LOG_SLICE(u->url.host));
+    u->next = c->known;
+    c->known = u;
+}
+
+static bool is_among(const struct codec_json_strings *urls, const char *text)
+{
+    size_t i = 0;
+    while (i < urls->count && !slice_eq_str(urls->items[i], text))
+        i++;
+    return i < urls->count;
+}
+
+void clusters_set_urls(struct gateway_cluster *c, const struct codec_json_strings *urls)
+{
+    struct gateways *gs = c->dial.owner;
+    pthread_mutex_lock(&gs->lock);
+    for (struct gateway_url **at = &c->known; *at != NULL;) {
+        struct gateway_url *u = *at;
+        if (u->configured || is_among(urls, u->text)) {
+            at = &u->next;
+        } else {
+            *at = u->next;
+            free(u);
+        }
+    }
+    for (size_t i = 0; i < urls->count; i++)
+        add_url(c, urls->items[i], NULL);
+    pthread_mutex_unlock(&gs->lock);
+}
+
+/* The dial works with a copy, in random order: addresses come and go while it looks one up. */
+static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
+{
+    size_t count = 0, bytes = 0;
+    pthread_mutex_lock(&gs->lock);
+    for (const struct gateway_url *u = c->known; u != NULL; u = u->next, count++)
+        bytes += u->url.host.len;
+    struct fabric_url *urls = count == 0 ? NULL : malloc(count * sizeof *urls + bytes);
+    char *text = urls == NULL ? NULL : (char *)(urls + count);
+    size_t n = 0;
+    for (const struct gateway_url *u = c->known; urls != NULL && u != NULL; u = u->next, n++) {
+        uint32_t random;
+        env_random(gs->options.terms.env, &random, sizeof random);
+        size_t at = random % (n + 1);
+        memcpy(text, u->url.host.ptr, u->url.host.len);
+        urls[n] = urls[at];
+        urls[at] = u->url;
+        urls[at].host = slice_make(text, u->url.host.len);
+        text += u->url.host.len;
+    }
+    pthread_mutex_unlock(&gs->lock);
+    if (urls == NULL)
+        return c->urls != NULL;
+    free(c->urls);
+    c->urls = c->dial.urls = urls;
+    c->dial.url_count = count;
+    c->dial.url_at = 0;
+    return true;
+}
+
+/* ---- attempts ---- */
+
+static bool begin_round(struct dial *d)
+{
+    return !copy_urls(d->owner, cluster_of(d));
+}
+
+static void tell(const struct dial *d, const char *before, const char *after)
+{
+    const struct gateway_cluster *c = cluster_of((struct dial *)(uintptr_t)d);
+    const struct fabric_url *u = dial_url(d);
+    enum log_level level = !dial_reports(d) ? LOG_DBG : after[0] == '\0' ? LOG_INF : LOG_ERR;
+    char ip[NET_ADDR_TEXT];
+    net_addr_text(&d->addr, ip);
+    log_at(d->kind->log, level, "%s %s gateway \"%s\" (%.*s:%u) at %s:%u (attempt %u)%s", before,
+           c->explicit ? "explicit" : "implicit", c->name, LOG_SLICE(u->host), u->port, ip, u->port,
+           d->attempts, after);
+}
+
+static void on_connecting(struct dial *d)
+{
+    tell(d, "Connecting to", "");
+}
+
+static bool has_inbound(const struct gateways *gs, const char *name)
+{
+    const struct gateway_set *set = gateways_now(gs);
+    size_t i = 0;
+    while (set != NULL && i < set->count &&
+           (gateway_outbound(set->gateways[i]) || strcmp(set->gateways[i]->name, name) != 0))
+        i++;
+    return set != NULL && i < set->count;
+}
+
+/* One that was only heard of is given up, unless it has come to us. */
+static void on_failed(struct dial *d, const char *why, bool round)
+{
+    struct gateways *gs = d->owner;
+    struct gateway_cluster *c = cluster_of(d);
+    char after[520];
+    snprintf(after, sizeof after, ": %s", why);
+    tell(d, "Error connecting to", after);
+    if (round && !c->explicit && d->attempts > gs->options.retries && !has_inbound(gs, c->name))
+        dial_stop(d);
+}
+
+/* ---- clusters ---- */
+
+static void free_cluster(struct epoch_node *n)
+{
+    struct gateway_cluster *c = (struct gateway_cluster *)n;
+    while (c->known != NULL) {
+        struct gateway_url *u = c->known;
+        c->known = u->next;
+        free(u);
+    }
+    free(c->urls);
+    free(c);
+}
+
+static struct gateway_cluster *find(const struct gateways *gs, slice name)
+{
+    struct gateway_cluster *c = gs->clusters;
+    while (c != NULL && (c->dial.over || !slice_eq_str(name, c->name)))
+        c = c->next;
+    return c;
+}
+
+/* [first loop, under the lock] Those that were given up. */
+static void prune(struct gateways *gs)
+{
+    struct gateway_cluster **at = &gs->clusters;
+    while (*at != NULL) {
+        struct gateway_cluster *c = *at;
+        if (c->dial.over && !c->dial.busy) {
+            *at = c->next;
+            epoch_retire(&gs->options.terms.loops->loops[0].reader, &c->dead, free_cluster);
+        } else {
+            at = &c->next;
+        }
+    }
+}
+
+static struct gateway_cluster *new_cluster(struct gateways *gs, slice name)
+{
+    struct gateway_cluster *c = calloc(1, sizeof *c);
+    if (c == NULL)
+        return NULL;
+    snprintf(c->name, sizeof c->name, "%.*s", LOG_SLICE(name));
+    c->hash = gateway_hash_of(name);
+    c->terms = gs->options.terms;
+    c->dial = (struct dial){.kind = &gs->dialling, .owner = gs};
+    return c;
+}
+
+static void add_configured(struct gateways *gs, const struct gateway_remote *remote)
+{
+    struct gateway_cluster *c = new_cluster(gs, remote->name);
+    if (c == NULL) {
+        log_err(gs->options.terms.log, "out of memory for a gateway");
+        return;
+    }
+    c->explicit = true;
+    for (size_t i = 0; i < remote->url_count; i++) {
+        const struct fabric_url *u = &remote->urls[i];
+        char text[300];
+        bool v6 = memchr(u->host.ptr, ':', u->host.len) != NULL;
+        snprintf(text, sizeof text, v6 ? "[%.*s]:%u" : "%.*s:%u", LOG_SLICE(u->host), u->port);
+        add_url(c, slice_str(text), u);
+    }
+    c->next = gs->clusters;
+    gs->clusters = c;
+}
+
+static void begin(void *ctx)
+{
+    struct gateways *gs = ctx;
+    for (struct gateway_cluster *c = gs->clusters; c != NULL; c = c->next) {
+        if (c->explicit)
+            dial_begin(&c->dial);
+    }
+}
+
+void clusters_start(struct gateways *gs)
+{
+    const struct gateways_options *o = &gs->options;
+    struct net_loop *l = &o->terms.loops->loops[0];
+    gs->dialling = (struct dial_kind){.env = o->terms.env,
+                                      .log = o->terms.log,
+                                      .loops = o->terms.loops,
+                                      .reports = o->terms.dial_reports,
+                                      .wait = SECOND,
+                                      .timeout = SECOND,
+                                      .backoff = o->backoff,
+                                      .rounds = true,
+                                      .connected = gateway_dialled,
+                                      .needless = begin_round,
+                                      .connecting = on_connecting,
+                                      .failed = on_failed};
+    pthread_mutex_lock(&gs->lock);
+    for (size_t i = 0; i < o->remote_count; i++) {
+        /* One list serves all clusters. Of two entries of a name the first one counts. */
+        if (!slice_eq(o->remotes[i].name, o->name) && find(gs, o->remotes[i].name) == NULL)
+            add_configured(gs, &o->remotes[i]);
+    }
+    pthread_mutex_unlock(&gs->lock);
+    /* The servers of this cluster find each other first, and tell where all of them are. */
+    net_arm(l, &gs->begin_timer, l->now + SECOND, begin, gs);
+}
+
+void clusters_stop(struct gateways *gs)
+{
+    gs->stopped = true;
+    net_disarm(&gs->options.terms.loops->loops[0], &gs->begin_timer);
+    for (struct gateway_cluster *c = gs->clusters; c != NULL; c = c->next)
+        dial_stop(&c->dial);
+}
+
+void clusters_free(struct gateways *gs)
+{
+    while (gs->clusters != NULL) {
+        struct gateway_cluster *c = gs->clusters;
+        gs->clusters = c->next;
+        free_cluster(&c->dead);
+    }
+}
+
+bool clusters_know(struct gateways *gs, slice name)
+{
+    pthread_mutex_lock(&gs->lock);
+    bool known = find(gs, name) != NULL;
+    pthread_mutex_unlock(&gs->lock);
+    return known;
+}
+
+/* ---- those that were heard of ---- */
+
+static void run_add(struct net_task *task, struct net_loop *l)
+{
+    struct gateway_cluster *c = cluster_of((struct dial *)((char *)task - offsetof(struct dial, task)));
+    struct gateways *gs = c->dial.owner;
+    (void)l;
+    pthread_mutex_lock(&gs->lock);
+    prune(gs);
+    struct gateway_cluster *known = find(gs, slice_str(c->name));
+    for (const struct gateway_url *u = known == NULL ? NULL : c->known; u != NULL; u = u->next)
+        add_url(known, slice_str(u->text), NULL);
+    bool add = known == NULL && !gs->stopped;
+    if (add) {
+        c->next = gs->clusters;
+        gs->clusters = c;
+    }
+    pthread_mutex_unlock(&gs->lock);
+    if (add)
+        dial_begin(&c->dial);
+    else
+        free_cluster(&c->dead);
+}
+
+void clusters_heard_of(struct gateways *gs, const struct codec_info *info)
+{
+    if (slice_eq(info->gateway, gs->options.name) || info->gateway.len == 0 ||
+        info->gateway.len >= ROUTE_NAME)
+        return;
+    struct gateway_cluster *c = new_cluster(gs, info->gateway);
+    for (size_t i = 0; c != NULL && i < info->gateway_urls.count; i++)
+        add_url(c, info->gateway_urls.items[i], NULL);
+    if (c == NULL)
+        return; /* the next word of it asks again */
+    if (c->known == NULL) {
+        free_cluster(&c->dead);
+        return;
+    }
+    c->dial.task.fn = run_add;
+    net_post(&gs->options.terms.loops->loops[0], &c->dial.task);
+}
+
+void clusters_each(struct gateways *gs, const struct codec_info *like,
+                   void (*fn)(void *ctx, const struct codec_info *info), void *ctx)
+{
+    pthread_mutex_lock(&gs->lock);
+    for (const struct gateway_cluster *c = gs->clusters; c != NULL; c = c->next) {
+        struct codec_info info = *like;
+        size_t count = 0;
+        for (const struct gateway_url *u = c->known; u != NULL; u = u->next)
+            count++;
+        slice *items = c->dial.over || count == 0 ? NULL : malloc(count * sizeof *items);
+        if (items == NULL)
+            continue;
+        info.gateway = slice_str(c->name);
+        info.gateway_urls.items = items;
+        for (const struct gateway_url *u = c->known; u != NULL; u = u->next)
+            items[info.gateway_urls.count++] = slice_str(u->text);
+        fn(ctx, &info);
+        free(items);
+    }
+    pthread_mutex_unlock(&gs->lock);
+}

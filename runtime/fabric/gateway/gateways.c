@@ -1,0 +1,308 @@
+#include "fabric/gateway/gateway.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct gateway_hash gateway_hash_of(slice name)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    struct gateway_hash h = {""};
+    uint8_t sum[crypto_hash_sha256_BYTES];
+    crypto_hash_sha256(sum, name.ptr, name.len);
+    for (size_t i = 0; i < WAY_BACK_HASH; i++)
+        h.text[i] = digits[sum[i] % 62];
+    return h;
+}
+
+/* ---- who is connected ---- */
+
+static void free_set(struct epoch_node *n)
+{
+    free(n);
+}
+
+/* Under the lock. false without memory: all stays as it is. */
+static bool change_set(struct gateways *gs, struct gateway *add, const struct gateway *without,
+                       struct epoch_reader *r)
+{
+    struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);
+    size_t count = old == NULL ? 0 : old->count;
+    struct gateway_set *set = malloc(sizeof *set + (count + 1) * sizeof(struct gateway *));
+    if (set == NULL)
+        return false;
+    set->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (old->gateways[i] != without)
+            set->gateways[set->count++] = old->gateways[i];
+    }
+    if (add != NULL)
+        set->gateways[set->count++] = add;
+    atomic_store_explicit(&gs->set, set, memory_order_release);
+    if (old != NULL)
+        epoch_retire(r, &old->dead, free_set);
+    return true;
+}
+
+static bool has_outbound(const struct gateway_set *set, const char *name)
+{
+    size_t i = 0;
+    while (set != NULL && i < set->count &&
+           (!gateway_outbound(set->gateways[i]) || strcmp(set->gateways[i]->name, name) != 0))
+        i++;
+    return set != NULL && i < set->count;
+}
+
+void gateways_weigh(struct gateways *gs)
+{
+    pthread_mutex_lock(&gs->lock);
+    const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
+    bool guess = false;
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct gateway *g = set->gateways[i];
+        guess = guess || (gateway_outbound(g) && (!g->iom || atomic_load(&g->again) > 0));
+    }
+    atomic_store(&gs->options.terms.delivery->gateways_guess, guess);
+    pthread_mutex_unlock(&gs->lock);
+}
+
+bool gateways_register(struct gateway *g)
+{
+    struct gateways *gs = gateways_of(g);
+    pthread_mutex_lock(&gs->lock);
+    const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
+    g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) &&
+                    change_set(gs, g, NULL, &g->link.conn.loop->reader);
+    pthread_mutex_unlock(&gs->lock);
+    gateways_weigh(gs);
+    return g->registered;
+}
+
+void gateways_unregister(struct gateway *g)
+{
+    struct gateways *gs = gateways_of(g);
+    if (!g->registered)
+        return;
+    pthread_mutex_lock(&gs->lock);
+    if (!change_set(gs, NULL, g, &g->link.conn.loop->reader)) { /* smaller than it was: in place */
+        struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
+        for (size_t i = 0; i < set->count; i++) {
+            if (set->gateways[i] == g)
+                set->gateways[i] = set->gateways[set->count - 1];
+        }
+        set->count--;
+    }
+    g->registered = false;
+    pthread_mutex_unlock(&gs->lock);
+    gateways_weigh(gs);
+}
+
+/* ---- accounts ---- */
+
+/* Each account hears all answers for other clusters, and leaf nodes are told so. */
+static void subscribe_answers(struct gateways *gs, struct account_link *at, struct epoch_reader *r)
+{
+    if (at->gateways == NULL || at->gateways->answers)
+        return;
+    struct sub *sub =
+        sub_new(SLICE_LIT(WAY_BACK_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&gs->answers);
+    if (sub == NULL)
+        return;
+    delivery_set_kind(sub, DELIVERY_ROUTE);
+    sub->flags |= SUB_REMOTE;
+    if (sublist_insert(at->account->sublist, r, sub) < 0)
+        sub_free(sub);
+    else
+        at->gateways->answers = true;
+}
+
+static void take_accounts(struct net_loop *l, void *ctx)
+{
+    struct gateways *gs = ctx;
+    const struct gateway_set *set = gateways_now(gs);
+    pthread_mutex_lock(&gs->fabric->lock);
+    struct account_link *at = gs->fabric->links;
+    pthread_mutex_unlock(&gs->fabric->lock);
+    for (; l->index == 0 && at != NULL; at = at->next)
+        subscribe_answers(gs, at, &l->reader);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct gateway *g = set->gateways[i];
+        /* With new accounts other keys may have been pinned. */
+        if (g->link.conn.loop != l || g->link.conn.closing || !link_stays_pinned(&g->link))
+            continue;
+        if (gateway_outbound(g))
+            gateway_adopt(g);
+        else
+            gateway_begin_telling(g);
+    }
+}
+
+void gateways_accounts_changed(struct gateways *gs)
+{
+    if (net_gather(gs->options.terms.loops, take_accounts, NULL, gs) < 0)
+        log_err(gs->options.terms.log, "out of memory: other clusters are not notified of new accounts");
+}
+
+void gateways_tell_urls(struct gateways *gs, struct touched *t)
+{
+    const struct gateway_set *set = gateways_now(gs);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (!gateway_outbound(set->gateways[i]))
+            gateway_send_info(set->gateways[i], t);
+    }
+}
+
+/* ---- life ---- */
+
+static void on_trouble(int err, int sleep_ms, void *ctx)
+{
+    struct gateways *gs = ctx;
+    (void)sleep_ms;
+    log_limited_key(gs->options.terms.log, LOG_ERR, SLICE_LIT("gateway accept"),
+                    "Temporary Gateway Accept Error: %s", strerror(-err));
+}
+
+struct gateways *gateways_new(const struct gateways_options *o, struct fabric *fabric)
+{
+    static const struct net_listener_handler handler = {.accepted = gateway_accept, .trouble = on_trouble};
+    struct gateways *gs = calloc(1, sizeof *gs + (1 + o->remote_count) * sizeof gs->tls[0]);
+    if (gs == NULL)
+        return NULL;
+    gs->options = *o;
+    gs->options.terms.tls = NULL;
+    gs->secured = o->terms;
+    gs->tls[0] = (struct gateway_tls){o->terms.tls, o->terms.tls != NULL};
+    for (size_t i = 0; i < o->remote_count; i++)
+        gs->tls[1 + i] = (struct gateway_tls){o->remotes[i].tls, o->remotes[i].tls != NULL};
+    gs->fabric = fabric;
+    gs->cluster = gateway_hash_of(o->name);
+    gs->server = gateway_hash_of(o->info.server_id);
+    gs->answers = (struct delivery_peer){.kind = DELIVERY_GATEWAY, .answers = true};
+    atomic_init(&gs->next_gid, 1);
+    pthread_mutex_init(&gs->lock, NULL);
+    gs->listener = net_listener_new(o->terms.loops, &handler, gs);
+    if (gs->listener == NULL) {
+        gateways_free(gs);
+        return NULL;
+    }
+    o->terms.delivery->gateways = gateways_guess;
+    o->terms.delivery->gateways_ctx = gs;
+    fabric->gateways = gs;
+    return gs;
+}
+
+/* Where others find this server: all of the cluster tell it. */
+static void make_url(struct gateways *gs)
+{
+    struct codec_info *info = &gs->options.info;
+    bool advertised = info->port != 0, v6 = memchr(info->host.ptr, ':', info->host.len) != NULL;
+    if (!advertised)
+        info->port = gateways_port(gs);
+    snprintf(gs->url, sizeof gs->url, v6 ? "[%.*s]:%d" : "%.*s:%d", LOG_SLICE(info->host), (int)info->port);
+    info->gateway_url = slice_str(gs->url);
+    gs->fabric->options.info.gateway_url = info->gateway_url;
+    log_inf(gs->options.terms.log,
+            advertised ? "Advertise address for gateway \"%.*s\" is set to %s"
+                       : "Address for gateway \"%.*s\" is %s",
+            LOG_SLICE(gs->options.name), gs->url);
+}
+
+int gateways_start(struct gateways *gs)
+{
+    const struct gateways_options *o = &gs->options;
+    struct env_addr addr, bound;
+    int rc = net_addr_to_listen(o->terms.env, o->host, o->port, &addr);
+    if (rc == 0)
+        rc = net_listener_open(gs->listener, &addr, &bound);
+    if (rc < 0)
+        return rc;
+    atomic_store(&gs->port, net_addr_port(&bound));
+    log_inf(o->terms.log, "Gateway name is %.*s", LOG_SLICE(o->name));
+    log_inf(o->terms.log, "Listening for gateways connections on %s:%d", o->host, gateways_port(gs));
+    make_url(gs);
+    clusters_start(gs);
+    return 0;
+}
+
+void gateways_stop(struct gateways *gs)
+{
+    net_listener_close(gs->listener);
+    clusters_stop(gs);
+}
+
+void gateways_free(struct gateways *gs)
+{
+    if (gs == NULL)
+        return;
+    clusters_free(gs);
+    if (gs->listener != NULL)
+        net_listener_free(gs->listener);
+    for (size_t i = 0; i <= gs->options.remote_count; i++)
+        net_tls_context_drop(gs->tls[i].context);
+    free(atomic_load(&gs->set));
+    pthread_mutex_destroy(&gs->lock);
+    gs->fabric->gateways = NULL;
+    free(gs);
+}
+
+bool gateways_connected(const struct gateways *gs)
+{
+    const struct gateway_set *set = gs == NULL ? NULL : gateways_now(gs);
+    return set != NULL && set->count > 0;
+}
+
+/* ---- TLS ---- */
+
+/* Of a remote, or of all; NULL: the configuration has no such remote. */
+static struct gateway_tls *tls_of(struct gateways *gs, slice remote)
+{
+    size_t i = 0;
+    if (remote.len == 0)
+        return &gs->tls[0];
+    while (i < gs->options.remote_count && !slice_eq(gs->options.remotes[i].name, remote))
+        i++;
+    return i < gs->options.remote_count ? &gs->tls[1 + i] : NULL;
+}
+
+void gateways_set_tls(struct gateways *gs, slice remote, struct net_tls_context *tls)
+{
+    pthread_mutex_lock(&gs->lock);
+    struct gateway_tls *of = tls_of(gs, remote);
+    if (of == NULL) {
+        net_tls_context_drop(tls);
+    } else {
+        of->on = tls != NULL;
+        if (tls != NULL && of->context != NULL)
+            net_tls_context_renew(of->context, tls);
+        else if (tls != NULL)
+            of->context = tls;
+        if (gs->secured.tls == NULL)
+            gs->secured.tls = gs->tls[0].context;
+    }
+    pthread_mutex_unlock(&gs->lock);
+}
+
+const struct link_terms *gateways_terms(struct gateways *gs)
+{
+    pthread_mutex_lock(&gs->lock);
+    bool on = gs->tls[0].on;
+    pthread_mutex_unlock(&gs->lock);
+    return on ? &gs->secured : &gs->options.terms;
+}
+
+struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster)
+{
+    pthread_mutex_lock(&gs->lock);
+    const struct gateway_tls *of = tls_of(gs, cluster);
+    if (of == NULL || !of->on)
+        of = &gs->tls[0];
+    struct net_tls_context *tls = of->on ? of->context : NULL;
+    pthread_mutex_unlock(&gs->lock);
+    return tls;
+}
+
+int gateways_port(const struct gateways *gs)
+{
+    return atomic_load(&gs->port);
+}

@@ -1,0 +1,220 @@
+#include "fabric/leaf/leaf.h"
+
+#include "account/certmap.h"
+#include "websocket/websocket.h"
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+
+static void init(struct link *l)
+{
+    struct leaf *f = leaf_of(l);
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    l->peer.name = f->name;
+    env_random(l->terms->env, &f->subs.seed, sizeof f->subs.seed);
+    env_random(l->terms->env, &f->told.table.seed, sizeof f->told.table.seed);
+    codec_leaf_init(&l->parser);
+    f->shadows.peer = &l->peer;
+    leaf_introduce(f);
+    l->peer.spoke = remote != NULL && !remote->hub;
+    if (remote != NULL)
+        l->websocket = leaf_is_websocket(remote);
+    else if (l->websocket) /* S2 packs frames that are not compressed themselves */
+        l->packs = websocket_compresses(l->conn.layer) ? COMPRESSION_UNSUPPORTED : l->terms->compression.mode;
+    if (l->dial != NULL)
+        ((struct leaf_dial *)l->dial)->leaf = f;
+}
+
+void leaf_enter(struct leaf *f)
+{
+    struct link *l = &f->link;
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    struct net_tls_context *tls = remote->tls != NULL ? remote->tls : leaf_nodes_of(f)->options.tls_default;
+    bool websocket = leaf_is_websocket(remote);
+    if (websocket ? remote->tls != NULL || slice_eq_str(dial_url(l->dial)->scheme, "wss") : remote->tls_first)
+        link_secure(l, tls, SLICE_EMPTY);
+    else if (websocket)
+        leaf_upgrade(f);
+}
+
+static void await_info(struct leaf *f)
+{
+    const struct leaf_remote *r = leaf_remote_of(f);
+    int64_t tunnel = r->proxy.host.len == 0 ? 0
+                     : r->proxy_timeout > 0 ? r->proxy_timeout
+                                            : f->link.dial->timeout;
+    leaf_await(f, tunnel + (r->first_info_timeout > 0 ? r->first_info_timeout : SECOND));
+}
+
+static void begin(struct link *l)
+{
+    struct leaf *f = leaf_of(l);
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    if (remote == NULL) {
+        link_log(l, LOG_INF, "Leafnode connection created");
+        leaf_open(f);
+        return;
+    }
+    link_log(l, LOG_INF, "Leafnode connection created for account: %.*s", LOG_SLICE(remote->account));
+    await_info(f);
+    if (remote->proxy.host.len > 0)
+        leaf_tunnel(f);
+    else
+        leaf_enter(f);
+}
+
+static void end(struct link *l)
+{
+    struct leaf *f = leaf_of(l);
+    struct epoch_reader *r = &l->conn.loop->reader;
+    bool was_in = f->at != NULL;
+    if (l->dial != NULL && l->websocket && l->conn.layer == NULL && l->reason != NULL)
+        link_log(l, LOG_ERR, "Error soliciting websocket connection: %s",
+                 f->upgrade_error != NULL ? f->upgrade_error : l->reason);
+    net_disarm(l->conn.loop, &f->replay_timer);
+    net_disarm(l->conn.loop, &f->hub_timer);
+    leaf_auth_cancel(f);
+    if (l->dial != NULL)
+        ((struct leaf_dial *)l->dial)->leaf = NULL;
+    leaf_remember(f);
+    leaf_drop_interest(f);
+    if (f->principal.account != NULL) {
+        if (was_in)
+            leaf_report(f, CLIENT_LEFT);
+        ledger_release(&f->principal.account->leafnodes, 1);
+        account_unbind(f->principal.account, r);
+    }
+    f->principal.account = NULL;
+    principal_end_login(&f->principal, l->conn.loop);
+    principal_set_permissions(&f->principal, &l->conn.out, NULL);
+}
+
+static void destroy(struct link *l)
+{
+    struct leaf *f = leaf_of(l);
+    if (l->dial == NULL)
+        leaf_entry_drop(leaf_entry_of(f));
+    leaf_rules_free(atomic_load(&f->rules));
+    cert_identity_free(f->cert);
+    free(f->jwt);
+    free(f->issuer);
+    free(f->tags);
+}
+
+static bool has(slice text, const char *part)
+{
+    return text.len > 0 && memmem(text.ptr, text.len, part, strlen(part)) != NULL;
+}
+
+static void on_silence(void *ctx)
+{
+    struct leaf *f = ctx;
+    if (f->heard_info)
+        link_refuse(&f->link, "Stale Connection", "Stale Leaf Node Connection - Closing");
+    else
+        link_close(&f->link, "Read Error");
+}
+
+void leaf_await(struct leaf *f, int64_t ns)
+{
+    struct net_loop *l = f->link.conn.loop;
+    net_arm(l, &f->hub_timer, l->now + ns, on_silence, f);
+}
+
+void leaf_hold(struct link *l, int64_t ns)
+{
+    if (l->dial != NULL)
+        l->dial->hold = ns;
+}
+
+void leaf_breach(struct leaf *f, bool publishes, slice subject)
+{
+    struct codec_out line = {.grow = delivery_text_grow};
+    leaf_hold(&f->link, LEAF_HOLD);
+    link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
+             publishes ? "Publish" : "Subscription", LOG_SLICE(subject));
+    codec_out_put(&line, slice_str(publishes ? "-ERR 'Permissions Violation for Publish to \""
+                                             : "-ERR 'Permissions Violation for Subscription to \""));
+    codec_out_put(&line, subject);
+    codec_out_put(&line, SLICE_LIT("\"'\r\n"));
+    if (codec_out_ok(&line))
+        net_conn_send(&f->link.conn, codec_out_slice(&line));
+    free(line.ptr);
+    link_close(&f->link, "Protocol Violation");
+}
+
+/* The connection stays: what the other side says may be about one line. But some things will be no better in
+ * a second. */
+static void on_err(struct link *l, slice text)
+{
+    bool loop = has(text, "Loop detected");
+    if (loop || has(text, "remote leafnode has same cluster name"))
+        leaf_hold(l, LEAF_HOLD);
+    else if (has(text, "connection rejected since minimum version required is"))
+        leaf_hold(l, LEAF_HOLD_VERSION);
+    if (loop)
+        link_close(l, "Protocol Violation");
+}
+
+/* The settings of a remote are renewed by leaf_remotes.c. */
+static void renewed(struct link *l)
+{
+    struct leaf_entry *e = leaf_entry_use(leaf_nodes_of(leaf_of(l)));
+    if (l->dial == NULL && l->packs != COMPRESSION_UNSUPPORTED)
+        link_repack(l, &e->terms.compression);
+    leaf_entry_drop(e);
+    leaf_judge_again(leaf_of(l));
+}
+
+static const struct link_kind kind = {.name = "Leafnode",
+                                      .closed = "Leafnode",
+                                      .id = "lid",
+                                      .size = sizeof(struct leaf),
+                                      .dialect = CODEC_LEAF,
+                                      .delivery = DELIVERY_LEAF,
+                                      .tls_name = "leafnode",
+                                      .packs_first = true,
+                                      .asks_less = true,
+                                      .init = init,
+                                      .secured = leaf_secured,
+                                      .begin = begin,
+                                      .on_connect = leaf_on_connect,
+                                      .on_info = leaf_on_info,
+                                      .on_interest = leaf_on_interest,
+                                      .on_message = leaf_on_message,
+                                      .on_err = on_err,
+                                      .renewed = renewed,
+                                      .end = end,
+                                      .free = destroy};
+
+/* Clients and leaf nodes are numbered together: monitoring shows them in one list. */
+static uint64_t next_number(struct leaf_nodes *n)
+{
+    return atomic_fetch_add(&n->options.client_host->next_cid, 1);
+}
+
+bool leaf_nodes_accept_websocket(struct leaf_nodes *n, struct websocket_door *d,
+                                 const struct websocket_request *r)
+{
+    if (n == NULL || n->options.host == NULL)
+        return false;
+    struct leaf_entry *e = leaf_entry_use(n);
+    if (!link_begin_websocket(&kind, &e->terms, n, next_number(n), d, r))
+        leaf_entry_drop(e);
+    return true;
+}
+
+void leaf_accept(struct net_loop *l, struct env_pipe *pipe, void *leaf_nodes)
+{
+    struct leaf_nodes *n = leaf_nodes;
+    struct leaf_entry *e = leaf_entry_use(n);
+    if (!link_begin(&kind, &e->terms, n, next_number(n), l, pipe, NULL))
+        leaf_entry_drop(e);
+}
+
+bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
+{
+    struct leaf_nodes *n = d->owner;
+    leaf_not_away((struct leaf_dial *)d);
+    return link_begin(&kind, &((struct leaf_dial *)d)->terms, n, next_number(n), l, pipe, d);
+}

@@ -1,0 +1,105 @@
+/* The hub's names for the accounts of this server. Requests that have come through an import say for whom
+ * they are; in another system that is the account to which ours is bound there (docs/spec/fabric.md 5.12). */
+#include "fabric/leaf/leaf.h"
+
+#include "delivery/client_info.h"
+
+#include <midge/headers.h>
+#include <stdlib.h>
+
+struct leaf_alias {
+    struct leaf_alias *next;
+    slice ours, theirs; /* behind it */
+    uint8_t text[];
+};
+
+static struct leaf_alias **find(struct leaf_nodes *n, slice ours)
+{
+    struct leaf_alias **at = &n->aliases;
+    while (*at != NULL && !slice_eq((*at)->ours, ours))
+        at = &(*at)->next;
+    return at;
+}
+
+static struct leaf_alias *make(slice ours, slice theirs)
+{
+    struct leaf_alias *a = malloc(sizeof *a + ours.len + theirs.len);
+    if (a == NULL)
+        return NULL;
+    memcpy(a->text, slice_ptr(ours), ours.len);
+    memcpy(a->text + ours.len, slice_ptr(theirs), theirs.len);
+    a->ours = slice_make(a->text, ours.len);
+    a->theirs = slice_make(a->text + ours.len, theirs.len);
+    return a;
+}
+
+bool leaf_learn_alias(struct leaf *f)
+{
+    struct leaf_nodes *n = leaf_nodes_of(f);
+    slice ours = f->principal.account->name, theirs = slice_str(f->remote_account);
+    if (theirs.len == 0)
+        return true;
+    bool same = slice_eq(ours, theirs);
+    struct leaf_alias *now = same ? NULL : make(ours, theirs);
+    if (now == NULL && !same)
+        return false;
+    pthread_mutex_lock(&n->alias_lock);
+    struct leaf_alias **at = find(n, ours), *old = *at;
+    if (old != NULL)
+        *at = old->next;
+    if (now != NULL) {
+        now->next = n->aliases;
+        n->aliases = now;
+    }
+    atomic_store(&n->has_aliases, n->aliases != NULL);
+    pthread_mutex_unlock(&n->alias_lock);
+    free(old);
+    return true;
+}
+
+void leaf_aliases_free(struct leaf_nodes *n)
+{
+    while (n->aliases != NULL) {
+        struct leaf_alias *next = n->aliases->next;
+        free(n->aliases);
+        n->aliases = next;
+    }
+    pthread_mutex_destroy(&n->alias_lock);
+}
+
+/* In the words of the header: false when the hub calls it the same. */
+static bool write_info(struct leaf_nodes *n, struct client_info *info, struct codec_out *out)
+{
+    pthread_mutex_lock(&n->alias_lock);
+    const struct leaf_alias *a = *find(n, info->account);
+    if (a != NULL) {
+        struct codec_json_writer w = codec_json_writer_on(out);
+        info->account = a->theirs;
+        codec_json_write(&w, &client_info_table, info);
+    }
+    pthread_mutex_unlock(&n->alias_lock);
+    return a != NULL && codec_out_ok(out);
+}
+
+bool leaf_rename_asker(struct leaf *f, struct message *m, struct codec_out *hdr)
+{
+    struct leaf_nodes *n = leaf_nodes_of(f);
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info info;
+    struct codec_out json = {.grow = delivery_text_grow};
+    if (m->reply.len == 0 || m->hdr.len == 0 || !atomic_load(&n->has_aliases) ||
+        !client_info_read(m->hdr, &info, room))
+        return true;
+    if (write_info(n, &info, &json)) {
+        struct codec_out rest = {.grow = delivery_text_grow};
+        codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
+        codec_headers_set(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER), codec_out_slice(&json));
+        if (codec_out_ok(&rest) && codec_out_ok(hdr)) {
+            m->hdr = codec_out_slice(hdr);
+            m->body = NULL; /* it has the old one */
+        }
+        free(rest.ptr);
+    }
+    free(json.ptr);
+    return codec_out_ok(hdr);
+}

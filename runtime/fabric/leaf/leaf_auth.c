@@ -1,0 +1,422 @@
+#include "fabric/leaf/leaf_auth.h"
+
+#include "account/certmap.h"
+#include "client/callout_ask.h"
+#include "fabric/leaf/leaf.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct accounts *table_of(const struct leaf *f)
+{
+    return accounts_now(f->link.terms->accounts);
+}
+
+static void refuse(struct leaf *f, const struct leaf_check *c)
+{
+    const struct auth *a = &c->auth;
+    char text[AUTH_NOTE_MAX];
+    const char *reason = a->reason == AUTH_PROXY_NOT_TRUSTED ? "Proxy Not Trusted"
+                         : a->reason == AUTH_PROXY_REQUIRED  ? "Proxy Required"
+                                                             : "Authentication Failure";
+    if (a->debug[0] != '\0')
+        link_log(&f->link, c->again ? LOG_INF : LOG_DBG, "%s", a->debug);
+    if (c->request.login != NULL && a->verdict == AUTH_FETCH) /* its account was deleted */
+        leaf_expired(f, true);
+    else if (c->request.login != NULL && a->reason == AUTH_REVOKED)
+        link_refuse(&f->link, "Credentials Revoked", "User Authentication Revoked");
+    if (f->link.conn.closing)
+        return;
+    auth_error_text(&c->request, text, sizeof text);
+    link_log(&f->link, LOG_ERR, "%s", text);
+    net_conn_send(&f->link.conn, SLICE_LIT("-ERR 'Authorization Violation'\r\n"));
+    link_close(&f->link, reason);
+}
+
+/* Returns the tags as a JSON array that the caller frees; NULL if there are none, or on allocation failure.
+ */
+static char *tags_as_json(const struct codec_json_strings *tags)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    if (tags->count == 0)
+        return NULL;
+    codec_json_array(&w);
+    for (size_t i = 0; i < tags->count; i++)
+        codec_json_string(&w, tags->items[i]);
+    codec_json_array_end(&w);
+    codec_out_byte(&out, '\0');
+    if (codec_out_ok(&out))
+        return (char *)out.ptr;
+    free(out.ptr);
+    return NULL;
+}
+
+/* For those who watch who comes. */
+static void know_user(struct leaf *f, const struct leaf_check *c)
+{
+    const struct auth_request *said = &c->request;
+    const struct login *login = &c->auth.login;
+    slice name = said->nkey.len > 0    ? said->nkey
+                 : said->user.len > 0  ? said->user
+                 : login->user != NULL ? login->user->subject
+                                       : SLICE_EMPTY;
+    snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
+    if (c->again || login->user == NULL || login->called_out)
+        return;
+    f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
+    f->tags = tags_as_json(&login->user->tags);
+    if (!login->user->user.limits.bearer) /* a bearer JWT lets in whoever has it */
+        f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
+}
+
+/* A connection that was checked again stays in its account, with what it may do now. */
+static void keep_in(struct leaf *f, const struct leaf_check *c)
+{
+    if (c->auth.account != f->principal.account)
+        link_close(&f->link, "Client Closed");
+    else if (!leaf_set_rules(f, NULL, &c->connect, c->connect.domain))
+        link_close(&f->link, "Protocol Violation");
+    else
+        leaf_follow_account(f);
+}
+
+/* Keeps the check, or frees it. */
+static void conclude(struct leaf_check *c)
+{
+    struct leaf *f = c->leaf;
+    f->check = NULL;
+    f->principal.judged_by = c->auth.generation;
+    if (c->auth.verdict != AUTH_OK) {
+        refuse(f, c);
+    } else {
+        know_user(f, c);
+        snprintf(f->proxy, sizeof f->proxy, "%s", c->auth.proxy);
+        if (leaf_take_login(f, &c->auth) && c->again)
+            keep_in(f, c);
+        else if (!f->link.conn.closing)
+            leaf_let_in(f, &c->connect, c->auth.account);
+    }
+    auth_cancel(&c->auth, &c->loop->reader);
+    c->request.login = NULL;
+    if (f->link.conn.closing) {
+        free(c);
+        return;
+    }
+    f->known = c;
+    if (f->principal.judged_by != accounts_generation(table_of(f))) /* it changed before we were listed */
+        link_renew(&f->link, &c->loop->touched);
+}
+
+/* ---- the users of the listener ---- */
+
+static bool names(const struct cert_identity *id, const struct cert_candidate *c, slice user)
+{
+    return c->kind == CERT_DN ? cert_dn_matches(id, user, false) || cert_dn_matches(id, user, true)
+                              : slice_eq(c->text, user);
+}
+
+/* Whom the certificate names; what CONNECT says does not count. */
+static const struct leaf_login *login_by_certificate(struct leaf *f, const struct leaf_options *o,
+                                                     const struct auth_request *req)
+{
+    struct cert_candidate c;
+    for (size_t i = 0; f->cert != NULL && cert_candidate(f->cert, i, &c); i++) {
+        for (size_t k = 0; k < o->login_count; k++) {
+            if (!names(f->cert, &c, o->logins[k].user))
+                continue;
+            if (req->user.len > 0)
+                log_wrn(f->link.terms->log,
+                        "User \"%.*s\" found in connect proto, but user required from cert",
+                        LOG_SLICE(req->user));
+            return &o->logins[k];
+        }
+    }
+    return NULL;
+}
+
+static const struct leaf_login *login_of(const struct leaf_options *o, const struct auth_request *req)
+{
+    for (size_t i = 0; i < o->login_count; i++) {
+        const struct leaf_login *l = &o->logins[i];
+        if (l->nkey.len > 0 ? slice_eq(l->nkey, req->nkey) : slice_eq(l->user, req->user))
+            return l;
+    }
+    return NULL;
+}
+
+static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t)
+{
+    struct epoch_reader *r = &c->loop->reader;
+    const struct leaf_options *o = &leaf_nodes_of(c->leaf)->options;
+    const struct leaf_login *l =
+        c->request.tls_map ? login_by_certificate(c->leaf, o, &c->request) : login_of(o, &c->request);
+    if (l == NULL)
+        return auth_begin_as(&c->auth, t, &c->request, NULL, r);
+    struct user u = {.name = l->nkey.len > 0 ? l->nkey : l->user,
+                     .password = l->password,
+                     .is_nkey = l->nkey.len > 0,
+                     .bcrypt = accounts_is_bcrypt(l->password),
+                     .connection_types = c->request.connection_type,
+                     .proxy_required = l->proxy_required,
+                     .account = l->account.len > 0 ? accounts_find(t, l->account) : accounts_global(t)};
+    return auth_begin_as(&c->auth, t, &c->request, u.account == NULL ? NULL : &u, r);
+}
+
+/* Nobody asks who it is: it gets the account that the listener has for such. */
+static enum auth_verdict by_nothing(struct leaf_check *c, const struct accounts *t)
+{
+    slice name = leaf_nodes_of(c->leaf)->options.account;
+    return auth_begin_open(&c->auth, t, &c->request,
+                           name.len > 0 ? accounts_find(t, name) : accounts_global(t));
+}
+
+static enum auth_verdict begin(struct leaf_check *c)
+{
+    const struct accounts *t = table_of(c->leaf);
+    const struct client_settings *s = client_settings(leaf_nodes_of(c->leaf)->options.client_host);
+    bool own = c->leaf->link.websocket && s->websocket.auth.no_auth_user.len > 0;
+    c->request.own = own ? &s->websocket.auth : NULL;
+    if (leaf_nodes_of(c->leaf)->options.login_count > 0)
+        return by_login(c, t);
+    return accounts_auth_required(t) ? auth_begin(&c->auth, t, &c->request, &c->loop->reader)
+                                     : by_nothing(c, t);
+}
+
+/* ---- a service decides ---- */
+
+/* Its word counts, whatever the server's own check has found. */
+static void answered(void *ctx, struct client_callout_result *r)
+{
+    struct leaf_check *c = ctx;
+    struct leaf *f = c->leaf;
+    struct epoch_reader *reader = &c->loop->reader;
+    auth_cancel(&c->auth, reader);
+    c->auth.reason = r->verdict == LOGIN_NO_PROXY ? AUTH_PROXY_REQUIRED : AUTH_BY_CREDENTIALS;
+    c->auth.debug[0] = '\0';
+    if (r->verdict == LOGIN_OK) {
+        c->auth.account = account_ref(r->account);
+        c->auth.permissions = r->permissions;
+        c->auth.login = r->login;
+        c->auth.verdict = AUTH_OK;
+        c->auth.generation = f == NULL ? 0 : accounts_generation(table_of(f));
+    }
+    if (f == NULL || (r->verdict == LOGIN_OK && c->auth.account == NULL))
+        auth_cancel(&c->auth, reader);
+    if (f == NULL) {
+        free(c);
+        return;
+    }
+    conclude(c);
+    net_conn_resume(&f->link.conn);
+}
+
+static slice name_of(const struct accounts *t, const struct leaf_check *c)
+{
+    const struct auth_request *req = &c->request;
+    if (c->auth.verdict == AUTH_OK)
+        return c->auth.login.user != NULL ? c->auth.login.user->subject : c->auth.user;
+    const struct user *u = accounts_user(t, req->nkey.len > 0 ? req->nkey : req->user, req->nkey.len > 0);
+    return u != NULL ? u->name : SLICE_EMPTY;
+}
+
+/* true: the service is asked, and the connection waits. */
+static bool call_out(struct leaf_check *c, bool parked)
+{
+    struct leaf *f = c->leaf;
+    const struct codec_leaf_connect *o = &c->connect;
+    const struct accounts *t = table_of(f);
+    struct callout_config config;
+    bool ok = c->auth.verdict == AUTH_OK;
+    if (c->asked || c->request.login != NULL || (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) ||
+        leaf_nodes_of(f)->options.login_count > 0 ||
+        !callout_applies(t, ok ? c->auth.account : NULL, name_of(t, c), &config))
+        return false;
+    const struct codec_connect said = {.jwt = o->jwt,
+                                       .nkey = o->nkey,
+                                       .sig = o->sig,
+                                       .auth_token = o->auth_token,
+                                       .user = o->user,
+                                       .pass = o->pass,
+                                       .name = o->name,
+                                       .version = o->version};
+    const struct callout_guest g = {.host = leaf_nodes_of(f)->options.client_host,
+                                    .loop = c->loop,
+                                    .kind = SLICE_LIT("Leafnode"),
+                                    .ip = slice_str(f->link.ip),
+                                    .user = c->auth.user,
+                                    .nonce = slice_make(f->nonce, sizeof f->nonce),
+                                    .id = f->link.peer.number,
+                                    .connection_type = c->request.connection_type,
+                                    .tls = f->link.conn.tls,
+                                    .said = &said,
+                                    .proxied = c->auth.proxy[0] != '\0'};
+    c->asked = true;
+    if (!client_callout_begin(&g, &config, answered, c)) {
+        auth_cancel(&c->auth, &c->loop->reader); /* nobody else may let it in */
+        return false;
+    }
+    if (!parked)
+        net_conn_park(&f->link.conn);
+    return true;
+}
+
+/* ---- the job ---- */
+
+static void attempt(struct leaf_check *c, bool parked);
+
+static void work(void *ctx)
+{
+    auth_work(&((struct leaf_check *)ctx)->auth);
+}
+
+static void done(void *ctx);
+
+static void fetched(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    done((uint8_t *)task - offsetof(struct leaf_check, wish));
+}
+
+/* Operator mode: the account must come from somewhere first. */
+static bool fetch(struct leaf_check *c)
+{
+    if (c->fetched)
+        return false;
+    c->fetched = true;
+    return accounts_fetch(c->leaf->link.terms->accounts, slice_str(c->auth.wanted), &c->wish, c->loop,
+                          fetched);
+}
+
+static void done(void *ctx)
+{
+    struct leaf_check *c = ctx;
+    struct leaf *f = c->leaf;
+    net_enter(c->loop);
+    if (f == NULL) {
+        auth_cancel(&c->auth, &c->loop->reader);
+        free(c);
+        return;
+    }
+    enum auth_verdict verdict = auth_finish(&c->auth, table_of(f), &c->loop->reader);
+    if (verdict == AUTH_FETCH) {
+        if (fetch(c))
+            return;
+        auth_cancel(&c->auth, &c->loop->reader);
+    }
+    if (verdict == AUTH_AGAIN) {
+        memcpy(c->request.proxy, c->auth.proxy, sizeof c->request.proxy);
+        attempt(c, true);
+    } else if (call_out(c, true)) {
+        return;
+    } else {
+        conclude(c);
+    }
+    if (f->check == NULL)
+        net_conn_resume(&f->link.conn);
+}
+
+static void attempt(struct leaf_check *c, bool parked)
+{
+    const struct env_job job = {.work = work, .done = done, .ctx = c};
+    if (begin(c) == AUTH_WORK) {
+        if (env_job(c->loop->el, &job) == 0) {
+            if (!parked)
+                net_conn_park(&c->leaf->link.conn);
+            return;
+        }
+        auth_cancel(&c->auth, &c->loop->reader);
+    } else if (call_out(c, parked)) {
+        return;
+    }
+    conclude(c);
+}
+
+void leaf_authenticate(struct leaf *f, struct leaf_check *c)
+{
+    const struct codec_leaf_connect *said = &c->connect;
+    c->leaf = f;
+    c->loop = f->link.conn.loop;
+    c->request = (struct auth_request){.user = said->user,
+                                       .password = said->pass,
+                                       .token = said->auth_token,
+                                       .nkey = said->nkey,
+                                       .sig = said->sig,
+                                       .proxy_sig = said->proxy_sig,
+                                       .jwt = said->jwt,
+                                       .address = f->link.ip,
+                                       .now = env_wall_ns(f->link.terms->env) / INT64_C(1000000000),
+                                       .nonce = slice_make(f->nonce, sizeof f->nonce),
+                                       .connection_type = f->link.websocket ? ACCOUNT_CONN_LEAFNODE_WS
+                                                                            : ACCOUNT_CONN_LEAFNODE};
+    c->request.cert = f->cert;
+    c->request.tls_map = !f->link.websocket && leaf_entry_of(f)->door.tls_map;
+    env_random(f->link.terms->env, &c->request.seed, sizeof c->request.seed);
+    f->check = c;
+    attempt(c, false);
+}
+
+/* A connection that this server dialled has no login here: it lasts as long as its local account. */
+static void review_dialled(struct leaf *f, const struct accounts *t)
+{
+    if (accounts_find(t, f->principal.account->name) != f->principal.account)
+        link_close(&f->link, "Missing Account");
+    else
+        leaf_follow_account(f);
+}
+
+static enum principal_review review(struct leaf *f, const struct leaf_check *c, const struct accounts *t)
+{
+    struct principal_claim claim = {.proxy = f->proxy};
+    if (leaf_nodes_of(f)->options.login_count == 0) { /* the listener's own users are in no table */
+        claim.user = c->request.user;
+        claim.nkey = c->request.nkey;
+    }
+    return principal_review(&f->principal, t, &claim);
+}
+
+void leaf_judge_again(struct leaf *f)
+{
+    struct leaf_check *c = f->known;
+    const struct accounts *t = table_of(f);
+    if (f->at == NULL || f->link.conn.closing)
+        return;
+    if (f->link.dial != NULL) {
+        review_dialled(f, t);
+        return;
+    }
+    enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t); /* NULL: a check is running */
+    if (r == PRINCIPAL_STAYS)
+        leaf_follow_account(f);
+    else if (r == PRINCIPAL_GONE)
+        link_close(&f->link, "Client Closed");
+    if (r != PRINCIPAL_AUTHENTICATE)
+        return;
+    c->request.login = accounts_trust(t) == NULL ? NULL : principal_login(&f->principal);
+    f->known = NULL;
+    f->check = c;
+    c->auth = (struct auth){.verdict = AUTH_REFUSED};
+    c->fetched = c->asked = false;
+    c->again = true;
+    c->request.now = env_wall_ns(f->link.terms->env) / INT64_C(1000000000);
+    c->request.tls_map = !f->link.websocket && leaf_entry_of(f)->door.tls_map;
+    snprintf(c->request.proxy, sizeof c->request.proxy, "%s", f->proxy);
+    attempt(c, false);
+}
+
+void leaf_know_certificate(struct leaf *f)
+{
+    slice der = net_tls_peer_der(f->link.conn.tls);
+    if (der.len > 0)
+        f->cert = cert_identity_new(der);
+    free((void *)(uintptr_t)der.ptr);
+}
+
+void leaf_auth_cancel(struct leaf *f)
+{
+    if (f->check != NULL)
+        f->check->leaf = NULL; /* the job's end frees it */
+    f->check = NULL;
+    free(f->known);
+    f->known = NULL;
+}

@@ -1,0 +1,44 @@
+/* A hub that is out of reach. With `migrate` other servers of the cluster, which may still reach theirs, lead
+ * the streams of the account until it is there again. [first loop] */
+#include "fabric/leaf/leaf.h"
+
+static struct net_loop *loop_of(const struct leaf_nodes *n)
+{
+    return &n->options.terms.loops->loops[0];
+}
+
+static void tell(struct leaf_dial *d, bool there)
+{
+    const struct leaf_options *o = &((struct leaf_nodes *)d->dial.owner)->options;
+    d->away = !there;
+    if (o->reached != NULL)
+        o->reached(o->reached_ctx, d->remote.account, there);
+}
+
+static void on_impatient(void *ctx)
+{
+    tell(ctx, false);
+}
+
+/* Without a delay it is said before each attempt but the first; and again, as there may be new streams. */
+bool leaf_next_attempt(struct dial *dial)
+{
+    struct leaf_dial *d = (struct leaf_dial *)dial;
+    struct net_loop *l = loop_of(dial->owner);
+    leaf_take_urls(d);
+    accounts_lookup(d->terms.accounts, d->remote.account); /* needed when the hub answers */
+    if (!d->remote.migrate)
+        return false;
+    if (d->remote.migrate_delay <= 0 && dial->attempts > 0)
+        tell(d, false);
+    else if (d->remote.migrate_delay > 0 && d->patience.slot == 0)
+        net_arm(l, &d->patience, l->now + d->remote.migrate_delay, on_impatient, d);
+    return false;
+}
+
+void leaf_not_away(struct leaf_dial *d)
+{
+    net_disarm(loop_of(d->dial.owner), &d->patience);
+    if (d->away)
+        tell(d, true);
+}

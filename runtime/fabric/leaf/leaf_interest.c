@@ -1,0 +1,596 @@
+/* What each side of a leaf connection wants: docs/spec/fabric.md 5.5.
+ *
+ * What a leaf node is told depends on who wants it: not on what it wants itself, nor on what the other
+ * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
+ * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
+ * leaf node can notice costs no such step. `told` keeps what each has heard already. */
+#include "fabric/leaf/leaf.h"
+
+#include "base/hash.h"
+
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define KEY_MAX 512 /* keys up to here need no memory */
+
+/* ---- what other servers want ---- */
+
+static uint64_t hash_of(const struct leaf_account *a, slice subject, slice queue)
+{
+    return hash_bytes(subject, a->wishes.seed) ^ (queue.len == 0 ? 0 : hash_bytes(queue, ~a->wishes.seed));
+}
+
+static bool is_about(const struct wish *w, slice subject, slice queue)
+{
+    return slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
+}
+
+static struct wish *first_wish(const struct leaf_account *a, uint64_t hash)
+{
+    return CONTAINER_OF(table_first(&a->wishes, hash), struct wish, link);
+}
+
+static struct wish *next_wish(const struct wish *w)
+{
+    return CONTAINER_OF(table_next(&w->link), struct wish, link);
+}
+
+/* For who looks at its leaf node. */
+static void count_interest(const struct sub *sub, int64_t by)
+{
+    struct leaf *f = leaf_of_sub(sub);
+    if (f != NULL)
+        f->interests += (uint64_t)by;
+}
+
+static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
+{
+    struct wish *w = malloc(sizeof *w);
+    if (w == NULL)
+        return;
+    *w = (struct wish){.sub = sub, .kind = kind};
+    table_add(&a->wishes, &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    count_interest(sub, 1);
+}
+
+static void remove_wish(struct leaf_account *a, const struct sub *sub)
+{
+    struct wish *w = first_wish(a, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    while (w != NULL && w->sub != sub)
+        w = next_wish(w);
+    if (w == NULL)
+        return; /* there was no memory for it */
+    table_remove(&a->wishes, &w->link);
+    count_interest(sub, -1);
+    free(w);
+}
+
+struct leaf_account *leaf_account_new(struct env *env)
+{
+    static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    struct leaf_account *a = calloc(1, sizeof *a);
+    uint8_t random[22];
+    if (a == NULL)
+        return NULL;
+    pthread_mutex_init(&a->lock, NULL);
+    env_random(env, random, sizeof random);
+    env_random(env, &a->wishes.seed, sizeof a->wishes.seed);
+    char *to = stpcpy(a->loop_subject, "$LDS.");
+    for (size_t i = 0; i < sizeof random; i++)
+        *to++ = letters[random[i] % 62];
+    return a;
+}
+
+void leaf_account_free(struct leaf_account *a)
+{
+    if (a == NULL)
+        return;
+    table_free_items(&a->wishes);
+    pthread_mutex_destroy(&a->lock);
+    free(a);
+}
+
+/* ---- what a leaf node is told ---- */
+
+/* Not another server's: a subject that this one takes to other accounts or subjects. */
+static bool is_import(const struct sub *sub)
+{
+    return delivery_kind(sub) == DELIVERY_SERVICE_IMPORT;
+}
+
+/* The cluster whose leaf nodes want it; a route's sid begins with it. */
+static slice cluster_of(const struct sub *sub)
+{
+    const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
+    if (delivery_kind(sub) == DELIVERY_LEAF)
+        return from->cluster;
+    if (!(sub->flags & DELIVERY_SUB_LEAF_ORIGIN))
+        return SLICE_EMPTY;
+    slice sid = sub_sid(sub);
+    const uint8_t *end = memchr(sid.ptr, ' ', sid.len);
+    return slice_first(sid, end == NULL ? sid.len : (size_t)(end - sid.ptr));
+}
+
+/* Which leaf connections hear of a wish depends on where it comes from. */
+enum wish_kind {
+    WISH_IMPORT, /* all */
+    WISH_SERVER, /* of a client of another server: those whose hub we are */
+    WISH_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
+    WISH_LEAF,   /* of a leaf node of ours: all that are not isolated */
+    WISH_KINDS
+};
+
+static enum wish_kind kind_of(const struct sub *sub)
+{
+    const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
+    if (is_import(sub))
+        return WISH_IMPORT;
+    if (delivery_kind(sub) == DELIVERY_LEAF)
+        return from->spoke ? WISH_REMOTE : WISH_LEAF;
+    return cluster_of(sub).len > 0 ? WISH_REMOTE : WISH_SERVER;
+}
+
+static bool hears(const struct leaf *to, enum wish_kind kind)
+{
+    return kind == WISH_IMPORT ||
+           ((kind == WISH_SERVER || !to->isolated) && (kind == WISH_LEAF || !to->link.peer.spoke));
+}
+
+/* A wish is never advertised to its owner: the cluster that it comes from or, without one, the connection. */
+static struct told_key owner_key(enum wish_kind kind, const void *peer, slice cluster)
+{
+    uint64_t who = cluster.len > 0 ? 0 : (uint64_t)(uintptr_t)peer;
+    return (struct told_key){.account = who * WISH_KINDS + kind, .subject = cluster};
+}
+
+static struct told_key owner_of(const struct sub *sub)
+{
+    return owner_key(kind_of(sub), sub->target, is_import(sub) ? SLICE_EMPTY : cluster_of(sub));
+}
+
+static bool same_owner(const struct told_key *a, const struct told_key *b)
+{
+    return a->account == b->account && slice_eq(a->subject, b->subject);
+}
+
+/* Returns how many members other servers have, as the connection sees it; for plain interest 0 or 1. Walks
+ * the wishes for the subject. */
+static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
+{
+    uint64_t hash = hash_of(a, subject, queue), n = 0;
+    for (const struct wish *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0);
+         w = next_wish(w)) {
+        if (!hears(to, (enum wish_kind)w->kind) || !is_about(w, subject, queue))
+            continue;
+        const struct told_key owner = owner_of(w->sub),
+                              own = owner_key((enum wish_kind)w->kind, &to->link.peer, to->link.peer.cluster);
+        if (!same_owner(&owner, &own))
+            n += queue.len > 0 ? w->sub->weight : 1;
+    }
+    return n;
+}
+
+/* The wishes for one subject, summed up so that each connection's count takes one step. */
+struct tally {
+    uint64_t all[WISH_KINDS];
+    struct told by_owner;
+};
+
+enum { TALLY_FROM = 8 }; /* wishes; fewer are walked for each connection */
+
+/* Returns false when the wishes are few, or on allocation failure. Free `by_owner` in any case. */
+static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
+{
+    uint64_t hash = hash_of(a, subject, queue), before;
+    size_t few = 0;
+    *t = (struct tally){.by_owner.table.seed = a->wishes.seed};
+    for (const struct wish *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = next_wish(w))
+        few++;
+    if (few < TALLY_FROM)
+        return false;
+    for (const struct wish *w = first_wish(a, hash); w != NULL; w = next_wish(w)) {
+        if (!is_about(w, subject, queue))
+            continue;
+        const struct told_key owner = owner_of(w->sub);
+        uint64_t members = queue.len > 0 ? w->sub->weight : 1;
+        t->all[w->kind] += members;
+        if (!told_set(&t->by_owner, &owner, told_get(&t->by_owner, &owner) + members, &before))
+            return false;
+    }
+    return true;
+}
+
+static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
+{
+    uint64_t n = 0;
+    for (enum wish_kind kind = 0; kind < WISH_KINDS; kind++) {
+        const struct told_key own = owner_key(kind, &to->link.peer, to->link.peer.cluster);
+        if (t->all[kind] > 0 && hears(to, kind))
+            n += t->all[kind] - told_get(&t->by_owner, &own);
+    }
+    return n;
+}
+
+/* Returns whether a connection may notice that this wish has come or gone. None does if all are isolated from
+ * it, or if it is plain interest that two other owners of its kind have, too. */
+static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
+{
+    enum wish_kind kind = kind_of(sub);
+    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
+    struct told_key first = {0};
+    bool seen = false;
+    if (a->leafs == NULL || (kind >= WISH_REMOTE && a->not_isolated == 0))
+        return false;
+    for (const struct wish *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub); w = next_wish(w)) {
+        if (w->sub == sub || w->kind != kind || !is_about(w, sub_subject(sub), SLICE_EMPTY))
+            continue;
+        const struct told_key owner = owner_of(w->sub);
+        if (seen && !same_owner(&first, &owner))
+            return false;
+        first = owner;
+        seen = true;
+    }
+    return true;
+}
+
+/* Does this server import or map the subject? A hub says so whatever may cross. */
+static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
+{
+    uint64_t hash = hash_of(a, subject, queue);
+    const struct wish *w = first_wish(a, hash);
+    while (w != NULL && !(w->kind == WISH_IMPORT && is_about(w, subject, queue)))
+        w = next_wish(w);
+    return w != NULL;
+}
+
+/* JetStream answers its accounts by an import in a cluster, and by a subscription of theirs on a single
+ * server. */
+static bool is_api(const struct leaf_account *a, slice subject, slice queue, uint64_t local)
+{
+    return is_imported(a, subject, queue) ||
+           (local > 0 && queue.len == 0 && slice_eq_str(subject, "$JS.API.>"));
+}
+
+static void write_line(struct leaf *f, struct touched *t, slice subject, slice queue, uint64_t number)
+{
+    struct codec_fabric_event e = {
+        .kind = number > 0 ? CODEC_FABRIC_SUB : CODEC_FABRIC_UNSUB,
+        .verb = number > 0 ? CODEC_VERB_LS_ADD : CODEC_VERB_LS_DEL,
+        .interest = {.subject = subject,
+                     .queue = queue,
+                     .weight = number > UINT32_MAX ? UINT32_MAX : (uint32_t)number}};
+    struct outbox *o = &f->link.conn.out;
+    size_t room = subject.len + queue.len + 32;
+    outbox_lock(o);
+    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
+    if (at != NULL)
+        outbox_put(o, codec_fabric_encode(CODEC_LEAF, &e, at, room), t);
+    outbox_unlock(o);
+}
+
+/* Tell what differs from what it was told. Both locks of the account are held. */
+static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
+                 uint64_t local, const struct tally *tally)
+{
+    const struct told_key key = {0, subject, queue, SLICE_EMPTY};
+    uint64_t before, now = local;
+    if (local == 0 || queue.len > 0)
+        now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
+    if (now > 0 && !leaf_rules_tell(leaf_rules_of(f), subject, queue) &&
+        (f->link.peer.spoke || !is_api(a, subject, queue, local)))
+        now = 0;
+    if (queue.len == 0 && now > 1)
+        now = 1;
+    if (told_set(&f->told, &key, now, &before) && before != now)
+        write_line(f, t, subject, queue, now);
+}
+
+static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice subject, slice queue,
+                     uint64_t local)
+{
+    struct teller t;
+    struct tally tally;
+    if (a->leafs == NULL)
+        return;
+    bool tallied = make_tally(a, subject, queue, &tally);
+    teller_begin(&t, caller);
+    for (struct leaf *f = a->leafs; f != NULL; f = f->next)
+        tell(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
+    teller_end(&t);
+    told_free(&tally.by_owner);
+}
+
+void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
+                           uint64_t local)
+{
+    struct leaf_account *a = at->leafs;
+    pthread_mutex_lock(&a->lock);
+    tell_all(a, caller, subject, queue, local);
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- what routes are told ---- */
+
+/* Is it a leaf node of ours that wants it? */
+static bool is_ours(const struct sub *sub)
+{
+    const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
+    return delivery_kind(sub) == DELIVERY_LEAF && !from->spoke;
+}
+
+static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subject, slice queue)
+{
+    uint64_t hash = hash_of(a, subject, queue), n = 0;
+    const struct wish *w = first_wish(a, hash);
+    for (; w != NULL && (n == 0 || queue.len > 0); w = next_wish(w)) {
+        if (w->kind == WISH_LEAF && slice_eq(cluster_of(w->sub), cluster) && is_about(w, subject, queue))
+            n += queue.len > 0 ? w->sub->weight : 1;
+    }
+    return n;
+}
+
+static slice origin_text(slice cluster)
+{
+    return cluster.len > 0 ? cluster : SLICE_LIT("_");
+}
+
+static void tell_routes(struct account_link *at, struct epoch_reader *caller, const struct sub *sub)
+{
+    slice cluster = cluster_of(sub), subject = sub_subject(sub), queue = sub_queue(sub);
+    const struct route_set *routes = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
+    if (is_ours(sub) && routes != NULL && routes->count > 0) /* a route that comes later asks for all */
+        route_leaf_interest(at, caller, origin_text(cluster), subject, queue,
+                            count_of(at->leafs, cluster, subject, queue));
+}
+
+void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
+                      void (*fn)(void *ctx, slice origin, slice subject, slice queue, uint64_t number),
+                      void *ctx)
+{
+    uint64_t hash = hash_of(a, subject, queue);
+    pthread_mutex_lock(&a->lock);
+    const struct wish *w = first_wish(a, hash);
+    for (; w != NULL; w = next_wish(w)) { /* a cluster may come twice, with the same number */
+        if (is_about(w, subject, queue) && is_ours(w->sub))
+            fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
+               queue.len == 0 ? 1 : count_of(a, cluster_of(w->sub), subject, queue));
+    }
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- the hook for what comes from other servers ---- */
+
+void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct sub *sub, bool came,
+                         uint64_t local)
+{
+    struct account_link *at = ctx;
+    struct leaf_account *a = at->leafs;
+    pthread_mutex_lock(&a->lock);
+    if (came)
+        add_wish(a, sub, kind_of(sub));
+    else
+        remove_wish(a, sub);
+    if (is_noticed(a, sub))
+        tell_all(a, caller, sub_subject(sub), sub_queue(sub), local);
+    tell_routes(at, caller, sub);
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- a new leaf node ---- */
+
+static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
+                         uint64_t after)
+{
+    struct leaf *f = ctx;
+    struct leaf_account *a = f->at->leafs;
+    (void)caller;
+    (void)before;
+    pthread_mutex_lock(&a->lock);
+    tell(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* A page a turn: a million subscriptions hold up nobody. */
+static void replay_some(void *ctx)
+{
+    struct leaf *f = ctx;
+    struct net_loop *l = f->link.conn.loop;
+    if (!f->link.conn.closing &&
+        sublist_replay_step(f->principal.account->sublist, &f->replay, &l->reader, tell_present, f))
+        net_arm(l, &f->replay_timer, l->now, replay_some, f);
+}
+
+/* A server that comes again has lost its first connection, and this side has not noticed. */
+static void replace_double(struct leaf *f, struct leaf *others)
+{
+    for (struct leaf *o = others; f->link.dial == NULL && o != NULL; o = o->next) {
+        if (o->link.dial != NULL || f->remote_account[0] == '\0' || strcmp(o->name, f->name) != 0 ||
+            strcmp(o->cluster, f->cluster) != 0 || strcmp(o->remote_account, f->remote_account) != 0)
+            continue;
+        link_log(&f->link, LOG_WRN, "Replacing connection from same server");
+        link_replace(&o->link, &f->link.conn.loop->touched, LEAF_DUPLICATE);
+    }
+}
+
+static void refuse_loop(struct leaf *f)
+{
+    leaf_hold(&f->link, LEAF_HOLD);
+    link_refuse(&f->link, "Protocol Violation",
+                "Loop detected for leafnode account=\"%.*s\". Delaying attempt to reconnect for 30s",
+                LOG_SLICE(f->principal.account->name));
+}
+
+/* Is the hub's cluster a leaf node of ours already? */
+static bool comes_round(const struct leaf *f, const struct leaf *others)
+{
+    if (f->link.dial == NULL || f->cluster[0] == '\0')
+        return false;
+    while (others != NULL && (others->link.dial != NULL || strcmp(others->cluster, f->cluster) != 0))
+        others = others->next;
+    return others != NULL;
+}
+
+bool leaf_begin_interest(struct leaf *f)
+{
+    struct fabric *fabric = leaf_nodes_of(f)->fabric;
+    if (fabric_account(fabric, f->principal.account) == NULL)
+        fabric_accounts_changed(fabric); /* the account was loaded a moment ago */
+    struct account_link *at = fabric_account(fabric, f->principal.account);
+    if (at == NULL || at->leafs == NULL)
+        return false;
+    pthread_mutex_lock(&at->leafs->lock);
+    bool round = comes_round(f, at->leafs->leafs);
+    pthread_mutex_unlock(&at->leafs->lock);
+    if (round) {
+        refuse_loop(f);
+        return true;
+    }
+    f->at = at;
+    pthread_mutex_lock(&at->leafs->lock);
+    replace_double(f, at->leafs->leafs);
+    f->next = at->leafs->leafs;
+    at->leafs->leafs = f;
+    at->leafs->not_isolated += !f->isolated;
+    write_line(f, &f->link.conn.loop->touched, slice_str(at->leafs->loop_subject), SLICE_EMPTY, 1);
+    pthread_mutex_unlock(&at->leafs->lock);
+    replay_some(f);
+    return true;
+}
+
+void leaf_tell_again(struct leaf *f)
+{
+    pthread_mutex_lock(&f->at->leafs->lock);
+    told_free(&f->told);
+    write_line(f, &f->link.conn.loop->touched, slice_str(f->at->leafs->loop_subject), SLICE_EMPTY, 1);
+    pthread_mutex_unlock(&f->at->leafs->lock);
+    f->replay = (struct sublist_scan){0};
+    replay_some(f);
+}
+
+/* ---- the peer's ---- */
+
+/* "subject queue": the subscription's sid. */
+static slice key_of(const struct codec_fabric_interest *in, char *room, size_t size, char **longer)
+{
+    size_t need = in->subject.len + in->queue.len + 2;
+    *longer = need > size ? malloc(need) : NULL;
+    char *to = need > size ? *longer : room;
+    if (to == NULL)
+        return SLICE_EMPTY;
+    int n = snprintf(to, need, "%.*s %.*s", LOG_SLICE(in->subject), LOG_SLICE(in->queue));
+    return slice_make(to, (size_t)n);
+}
+
+/* These are about this connection alone. */
+static bool is_own_affair(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_."));
+}
+
+static void remove_interest(struct leaf *f, struct sub *sub)
+{
+    struct epoch_reader *r = &f->link.conn.loop->reader;
+    sid_map_remove(&f->subs, sub);
+    shadows_leave(&f->shadows, sub, r);
+    sublist_remove(f->principal.account->sublist, r, sub);
+}
+
+/* `known` is the same queue interest with another weight, or NULL. It is removed last, so that no message in
+ * between finds the group without this member. */
+static void add_interest(struct leaf *f, const struct codec_fabric_interest *in, slice key, struct sub *known)
+{
+    struct epoch_reader *r = &f->link.conn.loop->reader;
+    struct account *a = f->principal.account;
+    struct sub *sub = sub_new(in->subject, in->queue, key, (struct sub_target *)&f->link.peer);
+    if (sub == NULL)
+        return;
+    delivery_set_kind(sub, DELIVERY_LEAF);
+    sub->flags |= SUB_REMOTE;
+    sub->born = sub_time(f->link.conn.loop->now);
+    if (in->queue.len > 0)
+        sub->weight = (uint16_t)(in->weight > SUB_WEIGHT_MAX ? SUB_WEIGHT_MAX
+                                 : in->weight > 0            ? in->weight
+                                                             : 1);
+    if (sublist_insert(a->sublist, r, sub) < 0) {
+        sub_free(sub);
+        return;
+    }
+    if (!is_own_affair(in->subject))
+        shadows_follow(&f->shadows, a, sub, r);
+    if (known != NULL)
+        remove_interest(f, known);
+    if (!sid_map_insert(&f->subs, sub)) {
+        shadows_leave(&f->shadows, sub, r);
+        sublist_remove(a->sublist, r, sub);
+    }
+}
+
+void leaf_follow_streams(struct leaf *f)
+{
+    const struct share *share = account_share(f->principal.account);
+    size_t at = 0;
+    if (f->shadows.table.count == 0 && (share == NULL || share->stream_count == 0))
+        return;
+    for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
+        if (!is_own_affair(sub_subject(sub)) &&
+            !shadows_follow(&f->shadows, f->principal.account, sub, &f->link.conn.loop->reader))
+            link_log(&f->link, LOG_ERR, "out of memory for a subscription");
+    }
+}
+
+static bool is_refused(struct leaf *f, slice subject, slice queue)
+{
+    enum leaf_verdict v = leaf_rules_wanted(leaf_rules_of(f), subject, queue);
+    if (v == LEAF_BREACH)
+        leaf_breach(f, false, subject);
+    return v != LEAF_FINE;
+}
+
+void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained)
+{
+    struct leaf *f = leaf_of(l);
+    char room[KEY_MAX], *longer;
+    if (f->at == NULL)
+        return;
+    if (!codec_subject_is_subscription(in->subject)) {
+        if (gained)
+            net_conn_send(&l->conn, SLICE_LIT("-ERR 'Invalid Subscription'\r\n"));
+        return;
+    }
+    if (gained && is_refused(f, in->subject, in->queue))
+        return;
+    if (gained && slice_eq_str(in->subject, f->at->leafs->loop_subject)) {
+        refuse_loop(f);
+        return;
+    }
+    slice key = key_of(in, room, sizeof room, &longer);
+    struct sub *known = key.len == 0 ? NULL : sid_map_find(&f->subs, key);
+    if (known != NULL && !gained)
+        remove_interest(f, known);
+    else if (key.len > 0 && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
+        add_interest(f, in, key, known);
+    free(longer);
+}
+
+void leaf_drop_interest(struct leaf *f)
+{
+    struct epoch_reader *r = &f->link.conn.loop->reader;
+    if (f->at != NULL) {
+        struct leaf_account *a = f->at->leafs;
+        pthread_mutex_lock(&a->lock);
+        struct leaf **at = &a->leafs;
+        while (*at != f)
+            at = &(*at)->next;
+        *at = f->next;
+        a->not_isolated -= !f->isolated;
+        told_free(&f->told);
+        pthread_mutex_unlock(&a->lock);
+    }
+    size_t at = 0;
+    shadows_clear(&f->shadows, SIZE_MAX, r);
+    for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;)
+        sublist_remove(f->principal.account->sublist, r, sub);
+    sid_map_free(&f->subs);
+    f->at = NULL;
+}

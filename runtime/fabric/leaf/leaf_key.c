@@ -1,0 +1,76 @@
+/* By which key this server says who it is towards a hub: docs/spec/fabric.md 5.3. */
+#include "fabric/leaf/leaf.h"
+
+#include "base/errtext.h"
+#include "identity/nkey.h"
+#include "identity/token.h"
+
+#include <errno.h>
+#include <midge/base64.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define FILE_MAX 65536 /* bytes of a credentials file */
+
+/* NULL, or what is wrong: as the Go server puts it. */
+static const char *read_file(struct leaf_dial *d, const char *path)
+{
+    FILE *f = fopen(path, "rb");
+    size_t n = f == NULL ? 0 : fread(d->creds, 1, FILE_MAX, f);
+    int err = f == NULL || ferror(f) ? errno : 0;
+    if (f != NULL)
+        fclose(f);
+    if (err != 0) {
+        char text[ERRTEXT_MAX];
+        snprintf(d->creds_error, sizeof d->creds_error, "open %s: %s", path, errtext(err, text));
+        return d->creds_error;
+    }
+    d->jwt = token_in_file(slice_make(d->creds, n), &d->seed);
+    return d->jwt.len == 0 || d->seed.len == 0 ? "Credentials file malformed" : NULL;
+}
+
+void leaf_read_key(struct dial *dial)
+{
+    struct leaf_dial *d = (struct leaf_dial *)dial;
+    const struct leaf_remote *remote = &d->remote;
+    d->jwt = SLICE_EMPTY;
+    d->seed = remote->seed;
+    d->key_error = NULL;
+    if (remote->creds.len == 0)
+        return;
+    if (d->creds == NULL && (d->creds = malloc(FILE_MAX)) == NULL)
+        d->key_error = "out of memory";
+    else
+        d->key_error = read_file(d, (const char *)remote->creds.ptr);
+}
+
+void leaf_forget_key(struct leaf_dial *d)
+{
+    if (d->creds != NULL)
+        explicit_bzero(d->creds, FILE_MAX);
+    free(d->creds);
+    d->creds = NULL;
+}
+
+const char *leaf_sign(const struct leaf *f, struct leaf_signature *s)
+{
+    const struct leaf_dial *d = (const struct leaf_dial *)f->link.dial;
+    enum codec_nkey_kind kind;
+    uint8_t secret[CODEC_NKEY_KEY], key[CODEC_NKEY_KEY], sig[NKEY_SIG];
+    *s = (struct leaf_signature){.jwt = d->jwt};
+    if (d->key_error != NULL || d->seed.len == 0)
+        return d->key_error;
+    if (!codec_nkey_decode_seed(d->seed, &kind, secret))
+        return d->jwt.len > 0 ? "Credentials file has malformed seed" : "Remote nkey has malformed seed";
+    bool ok =
+        nkey_public_of_seed(secret, key) && nkey_sign(secret, slice_make(f->nonce, sizeof f->nonce), sig);
+    explicit_bzero(secret, sizeof secret);
+    if (!ok)
+        return "Error signing the nonce";
+    codec_nkey_encode_public(kind, key, s->text);
+    if (d->jwt.len == 0)
+        s->nkey = slice_make(s->text, CODEC_NKEY_PUBLIC);
+    s->sig = slice_make(s->sig_text, codec_base64_size(sizeof sig, CODEC_BASE64_URL_RAW));
+    codec_base64_encode(slice_make(sig, sizeof sig), CODEC_BASE64_URL_RAW, s->sig_text);
+    return NULL;
+}

@@ -1,0 +1,208 @@
+#include "fabric/leaf/leaf.h"
+
+#include "websocket/websocket.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static void on_trouble(int err, int sleep_ms, void *ctx)
+{
+    struct leaf_nodes *n = ctx;
+    (void)sleep_ms;
+    log_limited_key(n->options.terms.log, LOG_ERR, SLICE_LIT("leafnode accept"),
+                    "Temporary Leafnode Accept Error: %s", strerror(-err));
+}
+
+/* ---- how they come in ---- */
+
+struct leaf_entry *leaf_entry_use(struct leaf_nodes *n)
+{
+    pthread_mutex_lock(&n->entry_lock);
+    struct leaf_entry *e = n->entry;
+    atomic_fetch_add(&e->users, 1);
+    pthread_mutex_unlock(&n->entry_lock);
+    return e;
+}
+
+void leaf_entry_drop(struct leaf_entry *e)
+{
+    if (e == NULL || atomic_fetch_sub(&e->users, 1) > 1)
+        return;
+    net_tls_context_drop(e->door.tls);
+    free(e);
+}
+
+static bool set_entry(struct leaf_nodes *n, const struct leaf_door *door)
+{
+    struct leaf_entry *e = calloc(1, sizeof *e);
+    if (e == NULL) {
+        net_tls_context_drop(door->tls);
+        return false;
+    }
+    e->terms = n->options.terms;
+    e->terms.tls = door->tls;
+    e->terms.compression = door->compression;
+    e->door = *door;
+    atomic_init(&e->users, 1);
+    pthread_mutex_lock(&n->entry_lock);
+    struct leaf_entry *old = n->entry;
+    n->entry = e;
+    pthread_mutex_unlock(&n->entry_lock);
+    leaf_entry_drop(old);
+    return true;
+}
+
+static void each_leaf(struct leaf_nodes *n, void (*fn)(struct link *l, struct touched *t), struct touched *t)
+{
+    for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
+        if (at->leafs == NULL)
+            continue;
+        pthread_mutex_lock(&at->leafs->lock);
+        for (struct leaf *f = at->leafs->leafs; f != NULL; f = f->next)
+            fn(&f->link, t);
+        pthread_mutex_unlock(&at->leafs->lock);
+    }
+}
+
+static void renew_guest(struct link *l, struct touched *t)
+{
+    if (l->dial == NULL)
+        link_renew(l, t);
+}
+
+/* `t` says which loop's. */
+static void renew_own(struct link *l, struct touched *t)
+{
+    if (t == &l->conn.loop->touched)
+        link_renew(l, t);
+}
+
+void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
+{
+    each_leaf(n, renew_own, &l->touched);
+    for (struct account_link *at = l->index == 0 ? fabric_first_link(n->fabric) : NULL; at != NULL;
+         at = at->next)
+        leaf_nodes_shed(at->account);
+}
+
+bool leaf_nodes_set_door(struct leaf_nodes *n, const struct leaf_door *door)
+{
+    if (!set_entry(n, door))
+        return false;
+    each_leaf(n, renew_guest, &n->options.terms.loops->loops[0].touched);
+    return true;
+}
+
+static void leave_hub(struct link *l, struct touched *t)
+{
+    if (l->dial != NULL)
+        link_ask_to_close(l, t, "Cluster Name Conflict");
+}
+
+void leaf_nodes_renamed(struct leaf_nodes *n, struct touched *t)
+{
+    each_leaf(n, leave_hub, t);
+}
+
+/* ---- life ---- */
+
+struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *fabric)
+{
+    static const struct net_listener_handler handler = {.accepted = leaf_accept, .trouble = on_trouble};
+    struct leaf_nodes *n = calloc(1, sizeof *n);
+    if (n == NULL)
+        return NULL;
+    n->options = *o;
+    n->fabric = fabric;
+    pthread_mutex_init(&n->entry_lock, NULL);
+    pthread_mutex_init(&n->alias_lock, NULL);
+    n->dialling = (struct dial_kind){.env = o->terms.env,
+                                     .log = o->terms.log,
+                                     .loops = o->terms.loops,
+                                     .reports = o->terms.dial_reports,
+                                     .error = "Error trying to connect as leafnode to remote server",
+                                     .names_server = true,
+                                     .trying = "Trying to connect as leafnode to remote server on",
+                                     .wait = o->reconnect,
+                                     .spread = o->reconnect,
+                                     .timeout = o->dial_timeout,
+                                     .prepare = leaf_read_key,
+                                     .needless = leaf_next_attempt,
+                                     .connected = leaf_dialled};
+    n->listener = net_listener_new(o->terms.loops, &handler, n);
+    if (!set_entry(n, &o->door) || n->listener == NULL) {
+        leaf_nodes_free(n);
+        return NULL;
+    }
+    fabric->leafs = n;
+    return n;
+}
+
+/* Where others find this listener: routes tell it on. */
+static void make_url(struct leaf_nodes *n)
+{
+    const struct codec_info *info = &n->options.info;
+    bool v6 = memchr(info->host.ptr, ':', info->host.len) != NULL;
+    int port = n->options.advertised ? (int)info->port : leaf_nodes_port(n);
+    snprintf(n->url, sizeof n->url, v6 ? "[%.*s]:%d" : "%.*s:%d", LOG_SLICE(info->host), port);
+    n->url_item = slice_str(n->url);
+    n->fabric->options.info.leafnode_urls = (struct codec_json_strings){&n->url_item, 1};
+}
+
+static int listen_on(struct leaf_nodes *n)
+{
+    const struct leaf_options *o = &n->options;
+    struct env_addr addr, bound;
+    int rc = net_addr_to_listen(o->terms.env, o->host, o->port, &addr);
+    if (rc == 0)
+        rc = net_listener_open(n->listener, &addr, &bound);
+    if (rc < 0)
+        return rc;
+    atomic_store(&n->port, net_addr_port(&bound));
+    if (!o->no_advertise)
+        make_url(n);
+    log_inf(o->terms.log, "Listening for leafnode connections on %s:%d", o->host, leaf_nodes_port(n));
+    return 0;
+}
+
+int leaf_nodes_start(struct leaf_nodes *n)
+{
+    const struct leaf_options *o = &n->options;
+    fabric_accounts_changed(n->fabric); /* they come into accounts that it knows */
+    int rc = o->host == NULL ? 0 : listen_on(n);
+    if (rc == 0)
+        leaf_nodes_set(n, o->remotes, o->remote_count);
+    n->took_remotes = rc == 0;
+    return rc;
+}
+
+void leaf_nodes_stop(struct leaf_nodes *n)
+{
+    net_listener_close(n->listener);
+    leaf_remotes_stop(n);
+}
+
+void leaf_nodes_free(struct leaf_nodes *n)
+{
+    if (n == NULL)
+        return;
+    if (n->listener != NULL)
+        net_listener_free(n->listener);
+    for (size_t i = 0; !n->took_remotes && i < n->options.remote_count; i++) {
+        net_tls_context_drop(n->options.remotes[i].tls);
+        net_tls_context_drop(n->options.remotes[i].proxy_tls);
+    }
+    net_tls_context_drop(n->options.tls_default);
+    leaf_entry_drop(n->entry);
+    pthread_mutex_destroy(&n->entry_lock);
+    leaf_aliases_free(n);
+    leaf_remotes_free(n);
+    websocket_loop_free(n->websocket);
+    free(n);
+}
+
+int leaf_nodes_port(const struct leaf_nodes *n)
+{
+    return atomic_load(&n->port);
+}

@@ -1,0 +1,282 @@
+/* Which hubs are dialled, and what a reload changes in that. [first loop] */
+#include "fabric/leaf/leaf.h"
+
+#include "base/arena.h"
+#include "identity/token.h"
+
+#include <stdlib.h>
+
+#define HUB_TIMEOUT (60 * INT64_C(1000000000)) /* each step has a shorter one */
+
+/* ---- a copy: the configuration may go ---- */
+
+static struct codec_json_strings copy_strings(struct arena *a, const struct codec_json_strings *from)
+{
+    struct codec_json_strings to = {.items = arena_array(a, from->count + 1, sizeof *to.items)};
+    for (; to.items != NULL && to.count < from->count; to.count++)
+        to.items[to.count] = arena_copy(a, from->items[to.count]);
+    return to;
+}
+
+static struct fabric_url *copy_urls(struct arena *a, const struct leaf_remote *from)
+{
+    struct fabric_url *urls = arena_array(a, from->url_count + 1, sizeof *urls);
+    for (size_t i = 0; urls != NULL && i < from->url_count; i++) {
+        const struct fabric_url *u = &from->urls[i];
+        urls[i] = *u;
+        urls[i].scheme = arena_copy(a, u->scheme);
+        urls[i].path = arena_copy(a, u->path);
+        urls[i].host = arena_copy(a, u->host);
+        urls[i].user = arena_copy(a, u->user);
+        urls[i].password = arena_copy(a, u->password);
+    }
+    return urls;
+}
+
+static bool copy_remote(struct leaf_dial *d, const struct leaf_remote *from)
+{
+    struct arena *a = d->arena;
+    d->remote = *from;
+    d->remote.urls = copy_urls(a, from);
+    d->remote.account = arena_copy(a, from->account);
+    d->remote.seed = arena_copy(a, from->seed);
+    d->remote.creds = arena_copy(a, from->creds);
+    d->remote.proxy.host = arena_copy(a, from->proxy.host);
+    d->remote.proxy_user = arena_copy(a, from->proxy_user);
+    d->remote.proxy_password = arena_copy(a, from->proxy_password);
+    d->remote.deny_imports = copy_strings(a, &from->deny_imports);
+    d->remote.deny_exports = copy_strings(a, &from->deny_exports);
+    d->remote.tls_block = NULL;
+    d->remote.compression = NULL;
+    if (from->tls != NULL)
+        net_tls_context_ref(from->tls);
+    if (from->proxy_tls != NULL)
+        net_tls_context_ref(from->proxy_tls);
+    return !arena_failed(a);
+}
+
+static void free_dial(struct leaf_dial *d)
+{
+    leaf_forget_key(d);
+    free(d->heard);
+    free(d->found);
+    net_tls_context_drop(d->remote.tls);
+    net_tls_context_drop(d->remote.proxy_tls);
+    arena_free(d->arena);
+    free(d);
+}
+
+static void free_dead(struct epoch_node *n)
+{
+    free_dial((struct leaf_dial *)(void *)((char *)n - offsetof(struct leaf_dial, dead)));
+}
+
+/* ---- dialling ---- */
+
+/* A hub that is called by its address shows the first name that the remote has. */
+static slice first_name(const struct leaf_remote *remote)
+{
+    for (size_t i = 0; i < remote->url_count; i++) {
+        if (!net_addr_is((const char *)remote->urls[i].host.ptr))
+            return remote->urls[i].host;
+    }
+    return SLICE_EMPTY;
+}
+
+/* Everybody begins with another one, so that all hubs of a cluster get their share. */
+static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
+{
+    for (size_t i = count; i > 1; i--) {
+        uint32_t random;
+        env_random(n->options.terms.env, &random, sizeof random);
+        struct fabric_url last = urls[i - 1];
+        urls[i - 1] = urls[random % i];
+        urls[random % i] = last;
+    }
+}
+
+static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
+{
+    d->terms = n->options.terms;
+    d->terms.auth_timeout = HUB_TIMEOUT;
+    d->terms.compression = d->remote.packing;
+    d->terms.tls_name = first_name(&d->remote);
+}
+
+/* Does the JWT in the remote's credentials file limit what its user may do? A file that cannot be read is
+ * reported when the hub is dialled. */
+static bool has_restricted_user(struct leaf_dial *d)
+{
+    char err[TOKEN_ERROR_MAX];
+    leaf_read_key(&d->dial);
+    struct token *t = d->jwt.len == 0 ? NULL : token_read_kind(d->jwt, TOKEN_USER, err);
+    const struct claim_permissions *p = t == NULL ? NULL : &t->user.limits.permissions;
+    bool restricted =
+        p != NULL && (p->has_responses || p->publish.allow.count > 0 || p->publish.deny.count > 0 ||
+                      p->subscribe.allow.count > 0 || p->subscribe.deny.count > 0);
+    token_unref(t);
+    leaf_forget_key(d);
+    return restricted;
+}
+
+/* Restrictions may silently keep JetStream's API or its Raft traffic from crossing, so the log names them. */
+static void log_restrictions(struct leaf_dial *d)
+{
+    const struct leaf_remote *r = &d->remote;
+    const struct account *account = accounts_system(accounts_now(d->terms.accounts));
+    bool system = account != NULL && slice_eq(account->name, r->account);
+    if (system && r->deny_exports.count > 0)
+        log_inf(d->terms.log, "Remote for System Account uses restricted export permissions");
+    if (system && r->deny_imports.count > 0)
+        log_inf(d->terms.log, "Remote for System Account uses restricted import permissions");
+    if (r->creds.len == 0 || !has_restricted_user(d))
+        return;
+    log_inf(d->terms.log,
+            "LeafNode Remote for %s%.*s uses credentials file \"%.*s\" with restricted permissions",
+            system ? "System Account" : "Account ", system ? 0 : (int)r->account.len,
+            (const char *)slice_ptr(r->account), LOG_SLICE(r->creds));
+}
+
+static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
+{
+    struct leaf_dial *d = calloc(1, sizeof *d);
+    if (d != NULL)
+        d->arena = arena_new(0);
+    struct fabric_url *urls =
+        d == NULL || d->arena == NULL ? NULL : arena_array(d->arena, from->url_count + 1, sizeof *urls);
+    if (urls == NULL || !copy_remote(d, from)) {
+        log_err(n->options.terms.log, "out of memory for a leafnode remote");
+        if (d != NULL)
+            free_dial(d);
+        return;
+    }
+    memcpy(urls, d->remote.urls, from->url_count * sizeof *urls);
+    if (!from->no_randomize)
+        shuffle(n, urls, from->url_count);
+    d->configured = urls;
+    d->configured_count = from->url_count;
+    set_terms(n, d);
+    d->dial = (struct dial){.kind = &n->dialling,
+                            .owner = n,
+                            .urls = urls,
+                            .url_count = from->url_count,
+                            .timeout = from->dial_timeout > 0 ? from->dial_timeout : n->dialling.timeout};
+    if (d->remote.proxy.host.len > 0)
+        d->dial.through = &d->remote.proxy;
+    log_restrictions(d);
+    d->next = n->dials;
+    n->dials = d;
+    dial_begin(&d->dial);
+}
+
+static void drop_hub(struct leaf_dial *d)
+{
+    dial_stop(&d->dial);
+    leaf_not_away(d);
+    if (d->leaf != NULL)
+        link_close(&d->leaf->link, "Client Closed");
+}
+
+/* Those that are given up and have no connection. */
+static void prune(struct leaf_nodes *n)
+{
+    struct leaf_dial **at = &n->dials;
+    while (*at != NULL) {
+        struct leaf_dial *d = *at;
+        if (d->dial.over && !d->dial.busy) {
+            *at = d->next;
+            epoch_retire(&n->options.terms.loops->loops[0].reader, &d->dead, free_dead);
+        } else {
+            at = &d->next;
+        }
+    }
+}
+
+/* ---- the set ---- */
+
+static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
+{
+    return a->port == b->port && slice_eq(a->host, b->host) && slice_eq(a->scheme, b->scheme) &&
+           slice_eq(a->user, b->user) && slice_eq(a->password, b->password) && slice_eq(a->path, b->path);
+}
+
+bool leaf_remote_same(const struct leaf_remote *a, const struct leaf_remote *b)
+{
+    bool same = a->url_count == b->url_count && slice_eq(a->account, b->account) &&
+                slice_eq(a->creds, b->creds) && slice_eq(a->seed, b->seed);
+    for (size_t i = 0; same && i < a->url_count; i++)
+        same = same_url(&a->urls[i], &b->urls[i]);
+    return same;
+}
+
+static bool is_wanted(const struct leaf_dial *d, const struct leaf_remote *remotes, size_t count)
+{
+    size_t i = 0;
+    while (i < count && (remotes[i].disabled || !leaf_remote_same(&remotes[i], &d->remote)))
+        i++;
+    return i < count;
+}
+
+static struct leaf_dial *dial_of(const struct leaf_nodes *n, const struct leaf_remote *remote)
+{
+    struct leaf_dial *d = n->dials;
+    while (d != NULL && (d->dial.over || !leaf_remote_same(&d->remote, remote)))
+        d = d->next;
+    return d;
+}
+
+static void replace_tls(struct net_tls_context **old, struct net_tls_context *new)
+{
+    if (new != NULL)
+        net_tls_context_ref(new);
+    net_tls_context_drop(*old);
+    *old = new;
+}
+
+/* What a reload may change in a remote: its TLS from the next attempt on, and how it compresses. */
+static void renew(struct leaf_dial *d, const struct leaf_remote *r)
+{
+    replace_tls(&d->remote.tls, r->tls);
+    replace_tls(&d->remote.proxy_tls, r->proxy_tls);
+    d->remote.tls_first = r->tls_first;
+    d->remote.packing = d->terms.compression = r->packing;
+    if (d->leaf != NULL)
+        link_repack(&d->leaf->link, &r->packing);
+}
+
+void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, size_t count)
+{
+    for (struct leaf_dial *d = n->dials; d != NULL && !n->stopped; d = d->next) {
+        if (!d->dial.over && !is_wanted(d, remotes, count))
+            drop_hub(d);
+    }
+    prune(n);
+    for (size_t i = 0; i < count; i++) {
+        const struct leaf_remote *r = &remotes[i];
+        struct leaf_dial *d = dial_of(n, r);
+        if (!n->stopped && !r->disabled && d != NULL)
+            renew(d, r);
+        else if (!n->stopped && !r->disabled && r->url_count > 0)
+            add_hub(n, r);
+        net_tls_context_drop(r->tls);
+        net_tls_context_drop(r->proxy_tls);
+    }
+}
+
+void leaf_remotes_stop(struct leaf_nodes *n)
+{
+    n->stopped = true;
+    for (struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
+        dial_stop(&d->dial);
+        net_disarm(&n->options.terms.loops->loops[0], &d->patience);
+    }
+}
+
+void leaf_remotes_free(struct leaf_nodes *n)
+{
+    while (n->dials != NULL) {
+        struct leaf_dial *d = n->dials;
+        n->dials = d->next;
+        free_dial(d);
+    }
+}

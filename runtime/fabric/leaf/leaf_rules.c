@@ -1,0 +1,268 @@
+#include "fabric/leaf/leaf_rules.h"
+
+#include "base/arena.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdlib.h>
+
+/* What the JSON of a user's permissions has for the other side to know. */
+struct rights {
+    struct codec_permission publish, subscribe;
+    bool has_publish, has_subscribe;
+};
+
+static const struct codec_json_field fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct rights, publish, has_publish, "publish", CODEC_JSON_OMIT_EMPTY,
+                            &codec_permission_table),
+    CODEC_JSON_FIELD_OBJECT(struct rights, subscribe, has_subscribe, "subscribe", CODEC_JSON_OMIT_EMPTY,
+                            &codec_permission_table),
+};
+static const struct codec_json_table rights_table =
+    CODEC_JSON_TABLE("server.Permissions", struct rights, fields);
+
+struct leaf_rules {
+    struct epoch_node dead; /* first */
+    struct arena *arena;
+    struct permissions *user;  /* guarded */
+    struct permissions *quiet; /* observed: `publish` is what the peer sends, `subscribe` what it gets */
+    struct permissions
+        *asks;            /* `subscribe` is what our hub lets us subscribe to; NULL: we have no such list */
+    struct rights rights; /* of the user */
+    struct codec_permission sends; /* what is observed, as lists */
+};
+
+/* ---- making them ---- */
+
+static bool read_rights(struct leaf_rules *r, slice json)
+{
+    size_t room = 4 * json.len + 1024;
+    struct codec_arena strings = codec_arena_on(arena_alloc(r->arena, room), room);
+    const struct codec_json_options options = {.arena = &strings};
+    struct codec_json_error error;
+    return strings.ptr != NULL && codec_json_read(&rights_table, &r->rights, json, &options, &error);
+}
+
+/* One list of both, copied. */
+static struct codec_json_strings join(struct arena *a, struct codec_json_strings one, const slice *two,
+                                      size_t count)
+{
+    slice *items = arena_array(a, one.count + count + 1, sizeof *items);
+    for (size_t i = 0; items != NULL && i < one.count + count; i++)
+        items[i] = arena_copy(a, i < one.count ? one.items[i] : two[i - one.count]);
+    return (struct codec_json_strings){items, items == NULL ? 0 : one.count + count};
+}
+
+/* Reads "subject" or "subject queue". */
+static struct permission_entry entry_of(slice text)
+{
+    const uint8_t *blank = text.len == 0 ? NULL : memchr(text.ptr, ' ', text.len);
+    if (blank == NULL)
+        return (struct permission_entry){.subject = text};
+    size_t at = (size_t)(blank - text.ptr);
+    slice queue = slice_from(text, at);
+    while (queue.len > 0 && queue.ptr[0] == ' ')
+        queue = slice_from(queue, 1);
+    return (struct permission_entry){.subject = slice_first(text, at), .queue = queue};
+}
+
+/* With `any_queue` an entry for a queue group counts for its whole subject. */
+static struct permission_list entries(struct arena *a, struct codec_json_strings from, bool any_queue)
+{
+    struct permission_entry *items = arena_array(a, from.count + 1, sizeof *items);
+    for (size_t i = 0; items != NULL && i < from.count; i++) {
+        items[i] = entry_of(from.items[i]);
+        items[i].queue = any_queue ? SLICE_EMPTY : items[i].queue;
+    }
+    return (struct permission_list){items, items == NULL ? 0 : from.count};
+}
+
+static bool compile(struct leaf_rules *r, const struct leaf_rules_config *c)
+{
+    static const struct codec_permission all;
+    static const slice nothing;
+    const struct codec_permission *sends = c->sends != NULL ? c->sends : &all;
+    const struct codec_permission *gets = c->gets != NULL ? c->gets : &all;
+    struct arena *a = r->arena;
+    r->sends = (struct codec_permission){.allow = join(a, sends->allow, &nothing, 0),
+                                         .deny = join(a, sends->deny, c->deny_sends, c->deny_sends_count)};
+    const struct permissions_config config = {
+        .publish = {.allow = entries(a, r->sends.allow, true),
+                    .deny = entries(a, c->accepted ? sends->deny : r->sends.deny, false)},
+        .subscribe = {.allow = entries(a, gets->allow, false),
+                      .deny = entries(a, join(a, gets->deny, c->deny_gets, c->deny_gets_count), false)},
+        .seed = c->seed};
+    const struct permissions_config asks = {
+        .subscribe = {.allow = entries(a, sends->allow, false), .deny = entries(a, sends->deny, false)},
+        .seed = c->seed};
+    if (arena_failed(a))
+        return false;
+    r->quiet = permissions_new(&config, NULL);
+    r->asks = c->sends == NULL ? NULL : permissions_new(&asks, NULL);
+    return r->quiet != NULL && (c->sends == NULL || r->asks != NULL);
+}
+
+struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
+{
+    struct leaf_rules *r = calloc(1, sizeof *r);
+    if (r == NULL || (r->arena = arena_new(0)) == NULL) {
+        free(r);
+        return NULL;
+    }
+    r->user = c->user == NULL ? NULL : permissions_ref(c->user);
+    if ((r->user == NULL || read_rights(r, permissions_json(r->user))) && compile(r, c))
+        return r;
+    leaf_rules_free(r);
+    return NULL;
+}
+
+void leaf_rules_free(struct leaf_rules *r)
+{
+    if (r == NULL)
+        return;
+    permissions_unref(r->user);
+    permissions_unref(r->quiet);
+    permissions_unref(r->asks);
+    arena_free(r->arena);
+    free(r);
+}
+
+static void free_dead(struct epoch_node *n)
+{
+    leaf_rules_free((struct leaf_rules *)n);
+}
+
+void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r)
+{
+    if (rules != NULL)
+        epoch_retire(r, &rules->dead, free_dead);
+}
+
+/* ---- asking them ---- */
+
+static bool is_internal(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
+           slice_starts(subject, SLICE_LIT("$GR.")) || slice_starts(subject, SLICE_LIT("_R_."));
+}
+
+/* What MQTT sessions live on: nobody writes that into his lists of allowed subjects (docs/spec/mqtt.md, 14).
+ */
+static bool is_mqtt(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$MQTT."));
+}
+
+slice leaf_rules_topic(const struct message *m)
+{
+    const slice stored = SLICE_LIT("$MQTT.msgs."), retained = SLICE_LIT("$MQTT.rmsgs.");
+    slice subject = is_mqtt(m->subject) ? m->subject : SLICE_EMPTY, topic;
+    if (slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY))) /* a consumer's delivery */
+        subject = message_shown(m);
+    if (slice_starts(subject, stored))
+        return slice_from(subject, stored.len);
+    if (slice_starts(subject, retained))
+        return slice_from(subject, retained.len);
+    if (slice_starts(subject, SLICE_LIT("$MQTT.qos2.in.")) &&
+        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Subject"), &topic))
+        return topic;
+    return SLICE_EMPTY;
+}
+
+static bool may_send(const struct permissions *p, slice subject)
+{
+    return is_mqtt(subject) ? !permissions_forbids(p, subject) : permissions_publish(p, NULL, subject);
+}
+
+/* A list that allows MQTT's own subject, as `$MQTT.>` does, allows every topic that is not denied. */
+static bool may_send_topic(const struct permissions *p, slice subject, slice topic)
+{
+    return topic.len == 0 || permissions_publish(p, NULL, topic) ||
+           (permissions_publish(p, NULL, subject) && !permissions_forbids(p, topic));
+}
+
+static bool may_get(const struct permissions *p, slice subject, slice queue)
+{
+    return is_mqtt(subject) ? permissions_deliver(p, subject, queue)
+                            : permissions_subscribe(p, subject, queue);
+}
+
+static bool may_get_topic(const struct permissions *p, slice subject, slice topic)
+{
+    return topic.len == 0 || permissions_subscribe(p, topic, SLICE_EMPTY) ||
+           (permissions_subscribe(p, subject, SLICE_EMPTY) && permissions_deliver(p, topic, SLICE_EMPTY));
+}
+
+enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
+{
+    if (is_internal(subject) || slice_starts(subject, SLICE_LIT("$JS.ACK.")))
+        return LEAF_FINE;
+    bool delivery = slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY)); /* our hub has judged its topic */
+    if (!may_send(r->quiet, subject) || (!delivery && !may_send_topic(r->quiet, subject, topic)))
+        return LEAF_IGNORE;
+    if (!may_send(r->user, subject))
+        return LEAF_BREACH;
+    return may_send_topic(r->user, subject, topic) ? LEAF_FINE : LEAF_BAD_TOPIC;
+}
+
+enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject, slice queue)
+{
+    if (is_internal(subject) || codec_subject_has_wildcard(subject))
+        return LEAF_FINE; /* what it may not have is held back message by message */
+    /* Servers that know nothing of queue permissions advertise such interest in good faith. */
+    if (!may_get(r->user, subject, queue))
+        return queue.len > 0 && may_get(r->user, subject, SLICE_EMPTY) ? LEAF_IGNORE : LEAF_BREACH;
+    return may_get(r->quiet, subject, queue) ? LEAF_FINE : LEAF_IGNORE;
+}
+
+bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic)
+{
+    return is_internal(subject) ||
+           (may_get(r->user, subject, queue) && may_get(r->quiet, subject, queue) &&
+            may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic));
+}
+
+bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic)
+{
+    return permissions_publish(r->user, NULL, SLICE_LIT("$JS.API.CONSUMER.CREATE.$MQTT_msgs")) &&
+           leaf_rules_to_peer(r, subject, SLICE_EMPTY, SLICE_EMPTY) &&
+           permissions_deliver(r->user, topic, SLICE_EMPTY) &&
+           permissions_deliver(r->quiet, topic, SLICE_EMPTY);
+}
+
+/* Returns whether the lists may allow some subject of the pattern, in some queue group. */
+static bool leaves_some(const struct codec_permission *p, slice subject)
+{
+    bool some = p->allow.count == 0 || is_mqtt(subject);
+    for (size_t i = 0; !some && i < p->allow.count; i++)
+        some = codec_subject_collide(entry_of(p->allow.items[i]).subject, subject);
+    for (size_t i = 0; some && i < p->deny.count; i++) {
+        const struct permission_entry e = entry_of(p->deny.items[i]);
+        some = e.queue.len > 0 || !codec_subject_subset(subject, e.subject);
+    }
+    return some;
+}
+
+bool leaf_rules_tell(const struct leaf_rules *r, slice subject, slice queue)
+{
+    if (is_internal(subject))
+        return true;
+    if (r->asks != NULL && !codec_subject_has_wildcard(subject) && !may_get(r->asks, subject, queue))
+        return false; /* the hub would take it for a breach */
+    return leaves_some(&r->rights.publish, subject) && leaves_some(&r->sends, subject);
+}
+
+const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r)
+{
+    return &r->rights.publish;
+}
+
+const struct codec_permission *leaf_rules_gets(const struct leaf_rules *r)
+{
+    return &r->rights.subscribe;
+}
+
+struct permissions *leaf_rules_user(const struct leaf_rules *r)
+{
+    return r->user;
+}

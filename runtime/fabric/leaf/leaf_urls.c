@@ -1,0 +1,159 @@
+/* Where else leaf nodes may go: a hub tells them of all servers of its cluster, and a remote remembers it.
+ * docs/spec/fabric.md 5.9 and 5.13. */
+#include "fabric/leaf/leaf.h"
+#include "codec/bytes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- the hub ---- */
+
+struct counted {
+    size_t items, bytes;
+};
+
+/* Under the lock: these URLs change. */
+static struct counted count_ws(const struct route_set *set)
+{
+    struct counted n = {0};
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct codec_json_strings *ws = &set->routes[i]->urls.websocket;
+        for (size_t k = 0; route_set_is_first(set, i) && k < ws->count; k++, n.items++)
+            n.bytes += ws->items[k].len;
+    }
+    return n;
+}
+
+static void put_ws(const struct route_set *set, struct codec_json_strings *to, uint8_t *text)
+{
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct codec_json_strings *ws = &set->routes[i]->urls.websocket;
+        for (size_t k = 0; route_set_is_first(set, i) && k < ws->count; k++)
+            to->items[to->count++] = bytes_keep(&text, ws->items[k]);
+    }
+}
+
+/* Of this server and those that it has routes to. */
+void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info)
+{
+    const struct route_set *set = atomic_load_explicit(&n->fabric->routes, memory_order_acquire);
+    size_t routes = set == NULL ? 0 : set->count;
+    pthread_mutex_lock(&n->fabric->lock);
+    struct counted ws = count_ws(set);
+    slice *items = malloc((routes + 1 + ws.items) * sizeof *items + ws.bytes);
+    if (items != NULL) {
+        info->ws_connect_urls = (struct codec_json_strings){.items = items + routes + 1};
+        put_ws(set, &info->ws_connect_urls, (uint8_t *)(items + routes + 1 + ws.items));
+    }
+    pthread_mutex_unlock(&n->fabric->lock);
+    info->leafnode_urls = (struct codec_json_strings){.items = items};
+    if (items != NULL && n->url[0] != '\0')
+        items[info->leafnode_urls.count++] = slice_str(n->url);
+    for (size_t i = 0; items != NULL && i < routes; i++) {
+        if (set->routes[i]->leaf_url[0] != '\0' && route_set_is_first(set, i))
+            items[info->leafnode_urls.count++] = slice_str(set->routes[i]->leaf_url);
+    }
+    return items;
+}
+
+static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
+{
+    pthread_mutex_lock(&a->lock);
+    for (struct leaf *f = a->leafs; f != NULL; f = f->next) {
+        if (f->link.dial == NULL)
+            outbox_append(&f->link.conn.out, text, t);
+    }
+    pthread_mutex_unlock(&a->lock);
+}
+
+void leaf_nodes_tell_urls(struct leaf_nodes *n, struct touched *t)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_info info = n->options.info;
+    if (n->options.host == NULL)
+        return;
+    info.port = n->options.advertised ? info.port : leaf_nodes_port(n);
+    info.auth_required = info.info_on_connect = true;
+    struct leaf_entry *e = leaf_entry_use(n);
+    info.tls_required = e->terms.tls != NULL;
+    leaf_entry_drop(e);
+    void *urls = leaf_put_urls(n, &info);
+    codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    if (urls != NULL && codec_out_ok(&out)) {
+        for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
+            if (at->leafs != NULL)
+                send_to_all(at->leafs, codec_out_slice(&out), t);
+        }
+    }
+    free(urls);
+    free(out.ptr);
+}
+
+/* ---- a remote ---- */
+
+static bool is_configured(const struct leaf_remote *r, slice host, uint16_t port)
+{
+    size_t i = 0;
+    while (i < r->url_count && (r->urls[i].port != port || !slice_eq(r->urls[i].host, host)))
+        i++;
+    return i < r->url_count;
+}
+
+/* Whoever is heard of is asked in as the first user of the configuration. */
+static struct fabric_url like_configured(const struct leaf_remote *r)
+{
+    size_t i = 0;
+    while (i + 1 < r->url_count && r->urls[i].user.len == 0)
+        i++;
+    return (struct fabric_url){.scheme = r->urls[i].scheme,
+                               .user = r->urls[i].user,
+                               .password = r->urls[i].password,
+                               .has_password = r->urls[i].has_password};
+}
+
+void leaf_hear_urls(struct leaf_dial *d, const struct codec_info *info)
+{
+    const struct leaf_remote *r = &d->remote;
+    const struct codec_json_strings *told =
+        leaf_is_websocket(r) ? &info->ws_connect_urls : &info->leafnode_urls;
+    size_t bytes = 0, configured = d->configured_count;
+    if (r->ignore_discovered || info->leafnode_urls.count + info->ws_connect_urls.count == 0)
+        return;
+    for (size_t i = 0; i < told->count; i++)
+        bytes += told->items[i].len;
+    struct fabric_url *urls = malloc((told->count + configured) * sizeof *urls + bytes);
+    if (urls == NULL)
+        return; /* it goes on with those that it knows */
+    uint8_t *text = (uint8_t *)(urls + told->count + configured);
+    size_t count = 0;
+    for (size_t i = 0; i < told->count; i++) {
+        struct fabric_url url = like_configured(r);
+        if (!dial_read_address(told->items[i], &url.host, &url.port) || is_configured(r, url.host, url.port))
+            continue;
+        url.host = bytes_keep(&text, url.host);
+        urls[count++] = url;
+    }
+    memcpy(urls + count, d->configured, configured * sizeof *urls);
+    free(d->heard);
+    d->heard = urls;
+    d->heard_count = count + configured;
+}
+
+static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
+{
+    return a->port == b->port && slice_eq(a->host, b->host);
+}
+
+void leaf_take_urls(struct leaf_dial *d)
+{
+    struct dial *dial = &d->dial;
+    if (d->heard == NULL)
+        return;
+    /* Not the one that was lost just now, if there is another. */
+    bool lost_first = d->heard_count > 1 && same_place(&d->heard[0], dial_url(dial));
+    free(d->found);
+    d->found = dial->urls = d->heard;
+    dial->url_count = d->heard_count;
+    dial->url_at = lost_first ? 1 : 0;
+    d->heard = NULL;
+}

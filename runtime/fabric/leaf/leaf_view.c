@@ -1,0 +1,231 @@
+/* Leaf nodes as others are told of them: events, and views for monitoring. */
+#include "fabric/leaf/leaf.h"
+#include "fabric/view.h"
+
+#include "client/closed.h"
+#include "delivery/client_info.h"
+#include "codec/bytes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- events ---- */
+
+static void tell(const struct leaf *f, struct client_info *out)
+{
+    const struct link *l = &f->link;
+    *out = (struct client_info){.host = slice_str(l->ip),
+                                .id = l->peer.number,
+                                .account = f->principal.account->name,
+                                .user = slice_str(f->user),
+                                .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
+                                .kind = SLICE_LIT("Leafnode")};
+    if (l->dial == NULL) { /* a hub says no more of itself than its address */
+        out->name = slice_str(f->name);
+        out->version = slice_str(f->version);
+    }
+    out->start = time_text_local(l->started, out->start_text);
+}
+
+static void tell_requests(const struct origin_client *who, struct client_info *out)
+{
+    const struct leaf *f =
+        (const struct leaf *)(const void *)((const char *)who - offsetof(struct leaf, who));
+    tell(f, out);
+    out->cluster = leaf_nodes_of(f)->options.info.cluster;
+}
+
+void leaf_introduce(struct leaf *f)
+{
+    f->who = (struct origin_client){.cid = f->link.peer.number, .tell = tell_requests};
+}
+
+void leaf_report(struct leaf *f, enum client_news news)
+{
+    struct client_host *h = leaf_nodes_of(f)->options.client_host;
+    struct link *l = &f->link;
+    struct client_info info;
+    if (h == NULL || h->report == NULL || l->conn.loop->stopping)
+        return;
+    tell(f, &info);
+    struct client_report r = {.news = news,
+                              .account = f->principal.account,
+                              .info = &info,
+                              .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
+                              .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
+                              .reason = l->reason != NULL ? l->reason : "Client Closed",
+                              .joined = news != CLIENT_LEAF};
+    outbox_lock(&l->conn.out);
+    r.out_msgs = l->conn.out.msgs;
+    r.out_bytes = l->conn.out.bytes;
+    outbox_unlock(&l->conn.out);
+    h->report(h->report_ctx, delivery_on(l->terms->delivery, l->conn.loop), &r);
+}
+
+/* ---- those that are gone ---- */
+
+void leaf_remember(struct leaf *f)
+{
+    const struct client_host *h = leaf_nodes_of(f)->options.client_host;
+    struct link *l = &f->link;
+    if (h == NULL || h->closed == NULL || l->conn.loop->stopping)
+        return;
+    const char *reason = l->reason != NULL ? l->reason : "Client Closed";
+    slice account = f->principal.account == NULL ? SLICE_EMPTY : f->principal.account->name;
+    size_t room = strlen(reason) + strlen(l->ip) + strlen(f->name) + strlen(f->version) + strlen(f->user) +
+                  strlen(f->proxy);
+    struct client_view *v = calloc(1, sizeof *v + room + account.len);
+    if (v == NULL)
+        return; /* then it is not shown */
+    int64_t last = atomic_load_explicit(&l->last, memory_order_relaxed);
+    uint8_t *text = v->strings;
+    atomic_init(&v->refs, 1);
+    v->leaf = true;
+    v->cid = l->peer.number;
+    v->start = l->started;
+    v->stop = env_wall_ns(l->terms->env);
+    v->uptime = v->stop - v->start;
+    v->last_active = last > 0 ? last : l->started;
+    v->idle = v->stop - v->last_active;
+    v->rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed);
+    v->port = l->port;
+    v->in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed);
+    v->in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed);
+    outbox_lock(&l->conn.out);
+    v->out_msgs = l->conn.out.msgs;
+    v->out_bytes = l->conn.out.bytes;
+    outbox_unlock(&l->conn.out);
+    v->left = bytes_keep(&text, slice_str(reason));
+    v->ip = bytes_keep(&text, slice_str(l->ip));
+    v->name = bytes_keep(&text, slice_str(f->name));
+    v->version = bytes_keep(&text, slice_str(f->version));
+    v->user = bytes_keep(&text, slice_str(f->user));
+    v->proxy = bytes_keep(&text, slice_str(f->proxy));
+    v->account = bytes_keep(&text, account);
+    closed_ring_add(h->closed, v);
+}
+
+/* ---- views ---- */
+
+struct views {
+    struct leaf_view *list;
+    size_t count, room;
+};
+
+static bool make_room(struct views *v)
+{
+    if (v->count < v->room)
+        return true;
+    size_t room = v->room == 0 ? 16 : 2 * v->room;
+    struct leaf_view *list = realloc(v->list, room * sizeof *list);
+    if (list == NULL)
+        return false;
+    v->list = list;
+    v->room = room;
+    return true;
+}
+
+static void show(struct leaf *f, struct leaf_view *v)
+{
+    struct link *l = &f->link;
+    *v = (struct leaf_view){.lid = l->peer.number,
+                            .account = f->principal.account->name,
+                            .port = l->port,
+                            .is_spoke = l->peer.spoke,
+                            .is_isolated = f->isolated,
+                            .websocket = l->websocket,
+                            .compression =
+                                compression_text(atomic_load_explicit(&l->packing, memory_order_relaxed)),
+                            .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
+                            .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
+                            .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
+                            .subscriptions = f->interests,
+                            .subjects = {.grow = delivery_text_grow}};
+    v->jwt = f->jwt == NULL ? NULL : strdup(f->jwt);
+    v->issuer = f->issuer == NULL ? NULL : strdup(f->issuer);
+    v->tags = f->tags == NULL ? NULL : strdup(f->tags);
+    v->started = l->started;
+    v->last = atomic_load_explicit(&l->last, memory_order_relaxed);
+    v->last = v->last > 0 ? v->last : l->started;
+    snprintf(v->user, sizeof v->user, "%s", f->user);
+    snprintf(v->proxy, sizeof v->proxy, "%s", f->proxy);
+    snprintf(v->version, sizeof v->version, "%s", f->version);
+    snprintf(v->name, sizeof v->name, "%s", f->name);
+    snprintf(v->ip, sizeof v->ip, "%s", l->ip);
+    outbox_lock(&l->conn.out);
+    v->out_msgs = l->conn.out.msgs;
+    v->out_bytes = l->conn.out.bytes;
+    v->pending = l->conn.out.pending;
+    outbox_unlock(&l->conn.out);
+}
+
+static struct leaf_view *whose(struct views *v, size_t first, const struct sub *sub)
+{
+    const struct leaf *f = leaf_of_sub(sub);
+    for (size_t i = first; f != NULL && i < v->count; i++) {
+        if (v->list[i].lid == f->link.peer.number)
+            return &v->list[i];
+    }
+    return NULL;
+}
+
+/* The account's lock is held: what its leaf nodes want stands in one table. */
+static void add_subjects(const struct leaf_account *a, struct views *v, size_t first)
+{
+    for (struct table_link *at = table_after(&a->wishes, NULL); at != NULL;
+         at = table_after(&a->wishes, at)) {
+        const struct wish *w = CONTAINER_OF(at, struct wish, link);
+        struct leaf_view *of = whose(v, first, w->sub);
+        if (of == NULL)
+            continue;
+        codec_out_put(&of->subjects, sub_subject(w->sub));
+        codec_out_byte(&of->subjects, '\0');
+    }
+}
+
+static bool add_account(struct leaf_account *a, bool subjects, struct views *v)
+{
+    size_t first = v->count;
+    bool ok = true;
+    pthread_mutex_lock(&a->lock);
+    for (struct leaf *f = a->leafs; ok && f != NULL; f = f->next) {
+        ok = make_room(v);
+        if (ok)
+            show(f, &v->list[v->count++]);
+    }
+    if (ok && subjects && v->count > first)
+        add_subjects(a, v, first);
+    pthread_mutex_unlock(&a->lock);
+    return ok;
+}
+
+bool fabric_leaf_views(const struct fabric *f, slice account, bool subjects, struct leaf_view **list,
+                       size_t *count)
+{
+    struct views v = {.list = NULL};
+    bool ok = true;
+    const struct account_link *at = f == NULL ? NULL : fabric_first_link((struct fabric *)(uintptr_t)f);
+    for (; ok && at != NULL; at = at->next) {
+        if (at->leafs != NULL && (account.len == 0 || slice_eq(account, at->account->name)))
+            ok = add_account(at->leafs, subjects, &v);
+    }
+    *list = v.list;
+    *count = v.count;
+    return ok;
+}
+
+void fabric_free_leaf_views(struct leaf_view *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        free(list[i].subjects.ptr);
+        free(list[i].jwt);
+        free(list[i].issuer);
+        free(list[i].tags);
+    }
+    free(list);
+}
+
+int fabric_leaf_port(const struct fabric *f)
+{
+    return f == NULL || f->leafs == NULL ? 0 : leaf_nodes_port(f->leafs);
+}

@@ -1,0 +1,118 @@
+#include "fabric/link/frame.h"
+
+#include "delivery/way_back.h"
+
+#include <stdlib.h>
+
+/* ---- to a peer ---- */
+
+/* Names with blanks between them; the caller frees it. */
+static char *join(slice first, const slice *names, size_t count, size_t *len)
+{
+    size_t need = first.len + 1;
+    for (size_t i = 0; i < count; i++)
+        need += names[i].len + 1;
+    char *text = malloc(need);
+    if (text == NULL)
+        return NULL;
+    memcpy(text, slice_ptr(first), first.len);
+    *len = first.len;
+    for (size_t i = 0; i < count; i++) {
+        if (*len > 0)
+            text[(*len)++] = ' ';
+        memcpy(text + *len, names[i].ptr, names[i].len);
+        *len += names[i].len;
+    }
+    return text;
+}
+
+/* A delivery of a consumer keeps the subject that clients are to see behind its reply. */
+static slice reply_for(const struct message *m, char **made)
+{
+    slice reply = m->way_back.len > 0 ? m->way_back : m->reply;
+    *made = NULL;
+    if (m->shown.len == 0 || slice_eq(m->shown, m->subject))
+        return reply;
+    char *text = *made = malloc(reply.len + 1 + m->shown.len);
+    if (text == NULL)
+        return reply;
+    if (reply.len > 0)
+        memcpy(text, reply.ptr, reply.len);
+    text[reply.len] = '@';
+    memcpy(text + reply.len + 1, m->shown.ptr, m->shown.len);
+    return slice_make(text, reply.len + 1 + m->shown.len);
+}
+
+bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
+                slice via, const struct message *m)
+{
+    size_t len = 0, count = to->group_count + (via.len > 0);
+    slice reply = reply_for(m, &texts->reply);
+    texts->queues = count == 0 ? NULL : join(via, to->groups, to->group_count, &len);
+    e->kind = CODEC_FABRIC_MSG;
+    e->msg.subject = m->subject;
+    e->msg.reply = reply;
+    e->msg.has_reply = reply.len > 0;
+    e->msg.queues = slice_make(texts->queues, len);
+    e->msg.queue_count = count;
+    e->msg.size = (uint32_t)message_size(m);
+    e->msg.hdr_size = (uint32_t)m->hdr.len;
+    return texts->queues != NULL || count == 0;
+}
+
+void frame_texts_free(struct frame_texts *texts)
+{
+    free(texts->queues);
+    free(texts->reply);
+}
+
+/* ---- from a peer ---- */
+
+/* "<ack reply>@<subject>": the last server before a client takes them apart. */
+static void split_reply(struct message *m)
+{
+    size_t dots = 0;
+    if (!slice_starts(m->reply, SLICE_LIT("$JS.ACK.")))
+        return;
+    for (size_t i = 0; i < m->reply.len; i++) {
+        dots += m->reply.ptr[i] == '.';
+        if (dots >= 8 && m->reply.ptr[i] == '@') {
+            m->shown = slice_from(m->reply, i + 1);
+            m->reply.len = i;
+            return;
+        }
+    }
+}
+
+bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
+                slice payload, struct body *body)
+{
+    slice rest = in->queues;
+    size_t room = sizeof f->here / sizeof f->here[0];
+    slice *groups = in->queue_count <= room ? f->here : malloc(in->queue_count * sizeof *groups);
+    from->groups = groups;
+    from->group_count = 0;
+    if (groups == NULL)
+        return false;
+    while (from->group_count < in->queue_count && codec_fabric_queue_next(&rest, &groups[from->group_count]))
+        from->group_count++;
+    f->message = (struct message){.subject = in->subject,
+                                  .reply = in->reply,
+                                  .hdr = slice_first(payload, in->hdr_size),
+                                  .data = slice_from(payload, in->hdr_size),
+                                  .body = body};
+    message_sizes(&f->message, &f->sizes);
+    bool far = way_back_is(in->reply);
+    if (far)
+        f->message.reply = slice_from(in->reply, WAY_BACK_LEN);
+    split_reply(&f->message);
+    if (far)
+        f->message.way_back = slice_first(in->reply, WAY_BACK_LEN + f->message.reply.len);
+    return true;
+}
+
+void frame_read_free(struct frame_message *f, struct origin *from)
+{
+    if (from->groups != f->here)
+        free((void *)(uintptr_t)from->groups);
+}

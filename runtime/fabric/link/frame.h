@@ -1,0 +1,71 @@
+/* frame.h: converts between a struct message and a frame, the form in which a message travels over a
+ * route, gateway or leaf connection. The functions run on the loop that delivers the message. Private to
+ * this directory. */
+#ifndef FABRIC_FRAME_H
+#define FABRIC_FRAME_H
+
+#include "fabric/link/link.h"
+
+/* Strings that frame_fill allocates for one frame. */
+struct frame_texts {
+    char *queues, *reply;
+};
+
+/* The servers of one leaf cluster may have joined different clusters of a super-cluster. A message from one
+ * of them reaches the others by its own routes, and would come again through the gateway, whose frames name
+ * no origin. So such a frame begins its list of queue groups with a mark: FRAME_VIA and the start of the id
+ * of the leaf server. Routes and leaf connections pass the mark on, and a leaf server that has a route to
+ * that one serves no plain subscriptions again. Go servers take the mark for a group without members. */
+#define FRAME_VIA "$_VIA_."
+enum { FRAME_VIA_ID = 16 }; /* characters */
+
+/* Returns the mark that a message came with; empty: none. */
+static inline slice frame_via(const struct origin *from)
+{
+    bool marked =
+        from->group_count > 0 && !from->imported && slice_starts(from->groups[0], SLICE_LIT(FRAME_VIA));
+    return marked ? from->groups[0] : SLICE_EMPTY;
+}
+
+/* Fills `e` with the subject, reply, mark `via` (may be empty), queue groups and sizes. The caller adds
+ * the verb and the fields that its dialect puts before the subject. `e` borrows from `m` and `texts`.
+ * Returns false on allocation failure. The caller must call frame_texts_free in either case. */
+bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
+                slice via, const struct message *m);
+/* Frees the strings after the frame has been encoded. */
+void frame_texts_free(struct frame_texts *texts);
+
+/* Counts a message sent to a peer in the account's statistics. */
+static inline void frame_count_out(const struct delivery *d, struct account *a, enum account_peer to,
+                                   const struct message *m)
+{
+    struct account_peer_cell *cell = &a->cells[d->slot].peers[to];
+    account_add(&cell->out_msgs, 1);
+    account_add(&cell->out_bytes, message_size(m));
+}
+
+/* Counts a message received from a peer in the account's statistics. */
+static inline void frame_count_in(const struct delivery *d, struct account *a, enum account_peer from,
+                                  const struct message *m)
+{
+    struct account_peer_cell *cell = &a->cells[d->slot].peers[from];
+    account_add(&cell->in_msgs, 1);
+    account_add(&cell->in_bytes, message_size(m));
+}
+
+/* A received message, ready to be published. Its slices point into the frame. */
+struct frame_message {
+    struct message message;
+    struct message_sizes sizes;
+    slice here[16]; /* holds a few queue group names without an allocation */
+};
+
+/* Builds `f` from a parsed frame and sets from->groups and from->group_count. Splits a gateway reply
+ * prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is the buffer that
+ * holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
+bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
+                slice payload, struct body *body);
+/* Frees the queue group list that frame_read may have allocated. */
+void frame_read_free(struct frame_message *f, struct origin *from);
+
+#endif

@@ -1,0 +1,810 @@
+#include "fabric/link/link.h"
+
+#include "account/auth.h"
+#include "fabric/link/pack.h"
+#include "fabric/link/peer_auth.h"
+#include "websocket/door.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+#define LINGER SECOND
+
+#define SINK_MIN 8192 /* payloads from here on are read straight into a body */
+
+static struct link *link_of(struct net_conn *c)
+{
+    return (struct link *)c;
+}
+
+/* Copies the text with its control characters as \xNN: what a peer calls itself must not start a log line. */
+static void escape(const char *text, char *to)
+{
+    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
+        if (*c < ' ' || *c == 0x7f)
+            to += snprintf(to, sizeof "\\xNN", "\\x%02x", *c);
+        else
+            *to++ = (char)*c;
+    }
+    *to = '\0';
+}
+
+void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
+{
+    char text[1024], escaped[4 * sizeof text];
+    va_list args;
+    if (!log_enabled(l->terms->log, level))
+        return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    escape(text, escaped);
+    log_at(l->terms->log, level, "%s - %s", l->label, escaped);
+}
+
+/* ---- the end ---- */
+
+static void drop_pending(struct link *l)
+{
+    net_conn_sink(&l->conn, NULL, 0);
+    if (l->pending != NULL)
+        body_drop(l->pending->body);
+    free(l->pending);
+    l->pending = NULL;
+}
+
+static void end(struct link *l, int dial_error)
+{
+    struct dial *d = l->dial;
+    if (l->ended)
+        return;
+    l->ended = true;
+    l->kind->end(l);
+    peer_auth_cancel(l);
+    drop_pending(l);
+    if (d != NULL)
+        dial_ended(d, dial_error);
+}
+
+static void shut(struct link *l, int dial_error)
+{
+    struct net_loop *loop = l->conn.loop;
+    net_disarm(loop, &l->auth_timer);
+    net_disarm(loop, &l->ping_timer);
+    net_conn_seal(&l->conn);
+    end(l, dial_error);
+    net_conn_close(&l->conn, LINGER);
+}
+
+void link_close(struct link *l, const char *reason)
+{
+    if (l->conn.closing)
+        return;
+    const char *name = l->peer.name == NULL ? "" : l->peer.name;
+    link_log(l, LOG_INF, "%s connection closed: %s%s%s", l->kind->closed, reason,
+             name[0] != '\0' ? " - Remote: " : "", name);
+    l->reason = reason;
+    shut(l, 0);
+}
+
+void link_give_up(struct link *l, const char *why)
+{
+    if (l->conn.closing)
+        return;
+    snprintf(l->dial->why, sizeof l->dial->why, "%.*s", (int)sizeof l->dial->why - 1, why);
+    shut(l, -EPROTO);
+}
+
+void link_ask_to_close(struct link *l, struct touched *t, const char *reason)
+{
+    struct outbox *o = &l->conn.out;
+    atomic_store(&l->asked_to_close, reason);
+    outbox_lock(o);
+    o->attention = true;
+    outbox_touch(o, t);
+    outbox_unlock(o);
+}
+
+void link_refuse(struct link *l, const char *reason, const char *fmt, ...)
+{
+    char text[1000], line[1024];
+    va_list args;
+    if (l->conn.closing)
+        return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    link_log(l, LOG_ERR, "%s", text);
+    snprintf(line, sizeof line, "-ERR '%s'\r\n", text);
+    net_conn_send(&l->conn, slice_str(line));
+    link_close(l, reason);
+}
+
+void link_refuse_login(struct link *l, slice user)
+{
+    const struct auth_request who = {.user = user};
+    char text[AUTH_NOTE_MAX];
+    if (l->conn.closing)
+        return;
+    auth_error_text(&who, text, sizeof text);
+    link_log(l, LOG_ERR, "%s", text);
+    net_conn_send(&l->conn, SLICE_LIT("-ERR 'Authorization Violation'\r\n"));
+    link_close(l, "Authentication Failure");
+}
+
+/* ---- PING and PONG ---- */
+
+static void arm_ping(struct link *l, int64_t wait);
+
+void link_ping(struct link *l)
+{
+    l->pings_out++;
+    l->pinged = env_mono_ns(l->terms->env);
+    net_conn_send(&l->conn, SLICE_LIT("PING\r\n"));
+}
+
+/* [its loop] Good for this turn. */
+static const struct link_watch *watch_of(const struct link *l)
+{
+    return atomic_load_explicit(l->terms->watch, memory_order_acquire);
+}
+
+static int64_t ping_interval(const struct link *l)
+{
+    int64_t wait = watch_of(l)->ping_interval, most = l->kind->ping_most;
+    return most > 0 && wait > most ? most : wait;
+}
+
+/* How far it is away is asked again after an hour. */
+static bool needs_no_ping(const struct link *l)
+{
+    int64_t now = l->conn.loop->now;
+    return l->kind->asks_less && l->dial == NULL && l->lively > 0 && now - l->lively < ping_interval(l) &&
+           atomic_load_explicit(&l->rtt, memory_order_relaxed) > 0 && now - l->pinged < 3600 * SECOND;
+}
+
+static void on_ping_due(void *ctx)
+{
+    struct link *l = ctx;
+    if (needs_no_ping(l)) {
+        arm_ping(l, ping_interval(l));
+        return;
+    }
+    if (l->silent || l->pings_out >= watch_of(l)->ping_max) {
+        link_refuse(l, "Stale Connection", "Stale Connection");
+        return;
+    }
+    link_ping(l);
+    arm_ping(l, ping_interval(l));
+}
+
+static void arm_ping(struct link *l, int64_t wait)
+{
+    net_arm(l->conn.loop, &l->ping_timer, l->conn.loop->now + wait, on_ping_due, l);
+}
+
+/* The first one comes soon, as it measures the way; and not from all servers at once. */
+static void begin_pinging(struct link *l)
+{
+    int64_t wait = ping_interval(l) < SECOND ? ping_interval(l) : SECOND;
+    uint32_t random;
+    env_random(l->terms->env, &random, sizeof random);
+    arm_ping(l, wait + wait / 5 * (random % 1000) / 1000);
+}
+
+void link_may_ping(struct link *l)
+{
+    if (l->silent && !l->conn.closing) {
+        l->silent = false;
+        begin_pinging(l);
+    }
+}
+
+/* ---- compression ---- */
+
+static void set_level(struct link *l, enum compression_mode level)
+{
+    atomic_store_explicit(&l->packing, level, memory_order_relaxed);
+    if (l->pack != NULL)
+        pack_set_plain(l->pack, level == COMPRESSION_PLAIN);
+}
+
+/* The farther the peer, the more its packing is worth. */
+static void choose_level(struct link *l, int64_t rtt)
+{
+    set_level(l, compression_level(&l->compression, rtt));
+}
+
+bool link_agree(struct link *l, slice theirs)
+{
+    enum compression_mode mode = compression_agree(l->packs, theirs);
+    if (mode == COMPRESSION_INVALID) {
+        link_refuse(l, "Protocol Violation", "unsupported route compression mode \"%.*s\"",
+                    LOG_SLICE(theirs));
+        return false;
+    }
+    l->agreed = true;
+    if (mode == COMPRESSION_AUTO)
+        choose_level(l, env_mono_ns(l->terms->env) - l->pinged);
+    else
+        atomic_store_explicit(&l->packing, mode, memory_order_relaxed);
+    return compression_possible(mode);
+}
+
+void link_pack(struct link *l)
+{
+    l->pack = pack_new(atomic_load_explicit(&l->packing, memory_order_relaxed) == COMPRESSION_PLAIN);
+    if (l->pack == NULL) {
+        link_close(l, "Write Error");
+        return;
+    }
+    l->repacked = l->conn.layer == NULL; /* else frames follow, and these are packed */
+    net_conn_layer(&l->conn, l->pack);
+}
+
+void link_repack(struct link *l, const struct compression *c)
+{
+    enum compression_mode is = atomic_load_explicit(&l->packing, memory_order_relaxed);
+    l->compression = *c;
+    if (is == COMPRESSION_UNSUPPORTED || is == c->mode)
+        return;
+    if (!compression_possible(is) || !compression_possible(c->mode) || c->mode == COMPRESSION_ACCEPT)
+        link_close(l, "Client Closed");
+    else if (c->mode == COMPRESSION_AUTO)
+        choose_level(l, atomic_load_explicit(&l->rtt, memory_order_relaxed));
+    else
+        set_level(l, c->mode);
+}
+
+slice link_compression(const struct link *l)
+{
+    enum compression_mode own = l->packs;
+    if (own == COMPRESSION_UNSUPPORTED)
+        return SLICE_EMPTY;
+    return compression_text(own == COMPRESSION_AUTO || !l->agreed
+                                ? own
+                                : atomic_load_explicit(&l->packing, memory_order_relaxed));
+}
+
+/* ---- messages from the peer ---- */
+
+/* One writer: others only read. */
+static void add(_Atomic uint64_t *n, uint64_t more)
+{
+    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more, memory_order_relaxed);
+}
+
+static void count(struct link *l, uint32_t size)
+{
+    add(&l->in_msgs, 1);
+    add(&l->in_bytes, size);
+    struct delivery *d = delivery_on(l->terms->delivery, l->conn.loop);
+    add(&d->peer_in_msgs, 1);
+    add(&d->peer_in_bytes, size);
+}
+
+static slice moved(slice s, const uint8_t *from, const uint8_t *to)
+{
+    return s.len == 0 ? SLICE_EMPTY : slice_make(to + (s.ptr - from), s.len);
+}
+
+/* Keep the line: the read buffer will move. */
+static struct link_pending *keep_line(const struct codec_fabric_msg *m)
+{
+    struct link_pending *p = malloc(sizeof *p + m->line.len);
+    if (p == NULL)
+        return NULL;
+    memcpy(p->text, m->line.ptr, m->line.len);
+    p->body = NULL;
+    p->msg = *m;
+    p->msg.origin = moved(m->origin, m->line.ptr, p->text);
+    p->msg.account = moved(m->account, m->line.ptr, p->text);
+    p->msg.subject = moved(m->subject, m->line.ptr, p->text);
+    p->msg.reply = moved(m->reply, m->line.ptr, p->text);
+    p->msg.queues = moved(m->queues, m->line.ptr, p->text);
+    return p;
+}
+
+/* The payload has not all come. The rest of a large one is read straight into a body; that of a small one
+ * comes with what follows it, which saves a read. */
+static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slice *in)
+{
+    l->pending = keep_line(m);
+    if (l->pending != NULL && m->size < SINK_MIN)
+        return;
+    struct body *b = l->pending == NULL ? NULL : body_new((size_t)m->size + 2);
+    if (b == NULL) {
+        link_close(l, "Read Error");
+        return;
+    }
+    l->pending->body = b;
+    size_t have = in->len < m->size ? in->len : m->size;
+    memcpy(b->bytes, in->ptr, have);
+    *in = slice_from(*in, have);
+    codec_fabric_payload_taken(&l->parser, have);
+    if (have < m->size) {
+        b->len = m->size;
+        net_conn_sink(&l->conn, b, have);
+    }
+}
+
+static void on_sunk(struct net_conn *conn)
+{
+    struct link *l = link_of(conn);
+    codec_fabric_payload_taken(&l->parser, codec_fabric_payload_left(&l->parser));
+    l->pending->body->len = (size_t)l->pending->msg.size + 2;
+    net_conn_sink(conn, NULL, 0);
+}
+
+static void end_pending(struct link *l, slice payload)
+{
+    struct link_pending *p = l->pending;
+    if (p->body != NULL) {
+        memcpy(p->body->bytes + p->msg.size, "\r\n", 2);
+        payload = slice_make(p->body->bytes, p->msg.size);
+    }
+    count(l, p->msg.size);
+    l->kind->on_message(l, &p->msg, payload, p->body);
+    drop_pending(l);
+}
+
+/* ---- lines ---- */
+
+static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
+{
+    int32_t most = l->terms->max_payload;
+    if ((most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload) {
+        link_refuse(l, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
+        return;
+    }
+    if (!m->payload_complete) {
+        begin_pending(l, m, in);
+        return;
+    }
+    count(l, m->size);
+    l->kind->on_message(l, m, m->payload, NULL);
+}
+
+static void on_err(struct link *l, slice text)
+{
+    link_log(l, LOG_ERR, "%s Error %.*s", l->kind->name, LOG_SLICE(text));
+    if (l->kind->on_err != NULL)
+        l->kind->on_err(l, text);
+    else
+        link_close(l, "Parse Error");
+}
+
+static void on_pong(struct link *l)
+{
+    int64_t rtt = env_mono_ns(l->terms->env) - l->pinged;
+    l->pings_out = 0;
+    atomic_store_explicit(&l->rtt, rtt, memory_order_relaxed);
+    if (l->pack != NULL && l->compression.mode == COMPRESSION_AUTO)
+        choose_level(l, rtt);
+}
+
+static void on_event(struct link *l, const struct codec_fabric_event *e, slice *in)
+{
+    if (e->kind != CODEC_FABRIC_PONG)
+        l->lively = l->conn.loop->now;
+    switch (e->kind) {
+    case CODEC_FABRIC_CONNECT:
+        l->kind->on_connect(l, e->text);
+        break;
+    case CODEC_FABRIC_INFO:
+        l->kind->on_info(l, e->text);
+        break;
+    case CODEC_FABRIC_PING:
+        net_conn_send(&l->conn, SLICE_LIT("PONG\r\n"));
+        break;
+    case CODEC_FABRIC_PONG:
+        on_pong(l);
+        if (l->kind->on_pong != NULL)
+            l->kind->on_pong(l);
+        break;
+    case CODEC_FABRIC_ERR:
+        on_err(l, e->text);
+        break;
+    case CODEC_FABRIC_SUB:
+    case CODEC_FABRIC_UNSUB:
+        l->kind->on_interest(l, &e->interest, e->kind == CODEC_FABRIC_SUB);
+        break;
+    case CODEC_FABRIC_MSG:
+        on_message(l, &e->msg, in);
+        break;
+    case CODEC_FABRIC_PAYLOAD:
+        end_pending(l, e->payload);
+        break;
+    case CODEC_FABRIC_ACCOUNT_ADD:
+    case CODEC_FABRIC_ACCOUNT_DEL:
+        if (l->kind->on_account != NULL)
+            l->kind->on_account(l, e->text, e->kind == CODEC_FABRIC_ACCOUNT_ADD);
+        break;
+    case CODEC_FABRIC_OK:
+    case CODEC_FABRIC_IGNORED:
+        break;
+    }
+}
+
+static void on_error(struct link *l, const struct codec_fabric_event *e)
+{
+    if (e->error.kind == CODEC_FABRIC_UNKNOWN_OP) {
+        link_refuse(l, "Protocol Violation", "Unknown Protocol Operation");
+    } else if (e->error.kind == CODEC_FABRIC_MAX_CONTROL_LINE) {
+        link_refuse(l, "Maximum Control Line Exceeded", "maximum control line exceeded");
+    } else {
+        link_log(l, LOG_ERR, "%s", codec_fabric_error_text(e->error.kind));
+        link_close(l, "Protocol Violation");
+    }
+}
+
+/* An acceptor wants CONNECT before anything else. */
+static bool may_speak(struct link *l, slice in)
+{
+    if (l->dial != NULL || l->said_connect || in.len == 0 || in.ptr[0] == 'C' || in.ptr[0] == 'c')
+        return true;
+    if (l->kind->packs_first && !l->agreed && compression_possible(l->packs) &&
+        (in.ptr[0] == 'I' || in.ptr[0] == 'i'))
+        return true;
+    link_refuse_login(l, SLICE_EMPTY);
+    return false;
+}
+
+/* What stands behind the line that began it is packed. */
+static bool give_to_pack(struct link *l, slice in)
+{
+    l->repacked = false;
+    if (!pack_feed(l->pack, in)) {
+        link_close(l, "Read Error");
+        return false;
+    }
+    net_conn_look_again(&l->conn);
+    return true;
+}
+
+/* What the peer has said, but for its secrets. */
+static void trace(const struct link *l, const uint8_t *line, const struct codec_fabric_event *e)
+{
+    if (!log_enabled(l->terms->log, LOG_TRC) || e->kind == CODEC_FABRIC_PAYLOAD)
+        return;
+    size_t n = 0;
+    while (line[n] != '\r' && line[n] != '\n')
+        n++;
+    bool secret = e->kind == CODEC_FABRIC_CONNECT;
+    link_log(l, LOG_TRC, "<<- [%.*s]", secret ? (int)strlen("CONNECT") : (int)(n < 900 ? n : 900),
+             (const char *)line);
+}
+
+static size_t on_bytes(struct net_conn *conn, slice all)
+{
+    struct link *l = link_of(conn);
+    slice in = all;
+    atomic_store_explicit(&l->last, env_wall_ns(l->terms->env), memory_order_relaxed);
+    if (l->raw != NULL) {
+        size_t used = l->raw(l, in);
+        if (l->raw != NULL || conn->closing || conn->layer != NULL)
+            return used;
+        in = slice_from(in, used);
+    }
+    while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
+        struct codec_fabric_event e;
+        if (codec_fabric_at_verb(&l->parser) && !may_speak(l, in))
+            break;
+        const uint8_t *line = in.ptr;
+        bool begins = codec_fabric_at_verb(&l->parser);
+        enum codec_rc rc = codec_fabric_next(&l->parser, &in, &e);
+        if (rc == CODEC_MORE)
+            break;
+        if (rc == CODEC_ERROR) {
+            on_error(l, &e);
+            break;
+        }
+        if (begins)
+            trace(l, line, &e);
+        on_event(l, &e, &in);
+        if (l->repacked && !conn->closing)
+            return give_to_pack(l, in) ? all.len : 0;
+    }
+    return (size_t)(in.ptr - all.ptr);
+}
+
+/* ---- messages to the peer ---- */
+
+static void write_frame(struct link *l, struct touched *t, const struct codec_fabric_event *e, size_t line,
+                        struct message *m)
+{
+    struct outbox *o = &l->conn.out;
+    struct body *shared = message_share(m);
+    size_t size = message_size(m);
+    uint8_t *at = outbox_room(o, line + (shared != NULL ? 0 : size + 2));
+    if (at == NULL) {
+        outbox_touch(o, t);
+        return;
+    }
+    size_t n = codec_fabric_encode(l->kind->dialect, e, at, line);
+    if (shared == NULL) {
+        if (m->hdr.len > 0)
+            memcpy(at + n, m->hdr.ptr, m->hdr.len);
+        if (m->data.len > 0)
+            memcpy(at + n + m->hdr.len, m->data.ptr, m->data.len);
+        at[n + size] = '\r';
+        at[n + size + 1] = '\n';
+        n += size + 2;
+    }
+    outbox_put(o, n, t);
+    if (shared != NULL)
+        outbox_put_body(o, shared, m->hdr.len > 0 ? m->hdr.ptr : m->data.ptr, size + 2, t);
+    o->msgs++;
+    o->bytes += size;
+}
+
+size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m)
+{
+    struct outbox *o = &l->conn.out;
+    outbox_lock(o);
+    bool open = o->state == OUTBOX_OPEN;
+    if (open) {
+        write_frame(l, &d->loop->touched, e, codec_fabric_msg_room(&e->msg), m);
+        add(&d->peer_out_msgs, 1);
+        add(&d->peer_out_bytes, message_size(m));
+    }
+    size_t waits = open ? o->pending : 0;
+    outbox_unlock(o);
+    return waits;
+}
+
+/* ---- the transport ---- */
+
+static void on_down(struct net_conn *conn, enum net_down why, int err)
+{
+    static const char *const reasons[] = {
+        [NET_DOWN_EOF] = "Client Closed",     [NET_DOWN_READ] = "Read Error",
+        [NET_DOWN_WRITE] = "Write Error",     [NET_DOWN_TOO_MUCH] = "Write Error",
+        [NET_DOWN_NO_MEMORY] = "Write Error", [NET_DOWN_SHUTDOWN] = "Server Shutdown"};
+    (void)err;
+    link_close(link_of(conn), reasons[why]);
+}
+
+/* What was late is tried again as long as some of it goes. */
+static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
+{
+    (void)chunks;
+    (void)bytes;
+    struct link *l = link_of(conn);
+    if (!wrote || l->late_closes)
+        link_close(l, "Slow Consumer (Write Deadline)");
+}
+
+static void on_caught_up(struct net_conn *conn, int64_t took_ns, size_t chunks, size_t bytes)
+{
+    (void)took_ns;
+    link_log(link_of(conn), LOG_DBG, "caught up with %zu chunks of %zu bytes", chunks, bytes);
+}
+
+void link_replace(struct link *l, struct touched *t, const char *reason)
+{
+    struct outbox *o = &l->conn.out;
+    outbox_lock(o);
+    l->unwanted = reason;
+    o->attention = true;
+    outbox_touch(o, t);
+    outbox_unlock(o);
+}
+
+void link_renew(struct link *l, struct touched *t)
+{
+    struct outbox *o = &l->conn.out;
+    atomic_store(&l->renew, true);
+    outbox_lock(o);
+    o->attention = true;
+    outbox_touch(o, t);
+    outbox_unlock(o);
+}
+
+static void on_attention(struct net_conn *conn)
+{
+    struct link *l = link_of(conn);
+    const char *reason = atomic_load(&l->asked_to_close);
+    outbox_lock(&conn->out);
+    const char *unwanted = l->unwanted;
+    outbox_unlock(&conn->out);
+    if (unwanted != NULL)
+        link_refuse(l, unwanted, "%s", unwanted);
+    else if (reason != NULL)
+        link_close(l, reason);
+    else if (atomic_exchange(&l->renew, false) && l->kind->renewed != NULL)
+        l->kind->renewed(l);
+}
+
+/* ---- TLS ---- */
+
+static bool is_pinned(const struct link *l)
+{
+    char pin[65];
+    const struct link_watch *w = watch_of(l);
+    if (w->pin_count == 0 || l->to_proxy)
+        return true;
+    if (l->conn.tls == NULL || !net_tls_peer_pin(l->conn.tls, pin))
+        return false;
+    for (size_t i = 0; i < w->pin_count; i++) {
+        if (slice_eq_str(w->pins[i], pin))
+            return true;
+    }
+    return false;
+}
+
+bool link_stays_pinned(struct link *l)
+{
+    bool stays = is_pinned(l);
+    if (!stays)
+        link_close(l, "TLS Handshake Failure");
+    return stays;
+}
+
+static void on_secured(struct net_conn *conn, const char *error)
+{
+    struct link *l = link_of(conn);
+    if (error == NULL && !is_pinned(l))
+        error = "certificate not pinned";
+    if (error != NULL && l->to_proxy) {
+        char text[NET_TLS_ERROR_MAX + 40];
+        snprintf(text, sizeof text, "proxy TLS handshake failed: %s", error);
+        link_give_up(l, text);
+        return;
+    }
+    if (error != NULL) {
+        /* Balancers look at the port for leaf nodes, too, and speak no TLS. */
+        bool probe = l->kind->delivery == DELIVERY_LEAF && strcmp(error, NET_TLS_NO_TLS) == 0;
+        link_log(l, probe ? LOG_DBG : LOG_ERR, "TLS %s handshake error: %s", l->kind->tls_name, error);
+        link_close(l, "TLS Handshake Failure");
+        return;
+    }
+    link_log(l, LOG_DBG, "TLS handshake complete");
+    link_log(l, LOG_DBG, "TLS version %s, cipher suite %s", net_tls_version(conn->tls),
+             net_tls_cipher(conn->tls));
+    if (l->patient)
+        link_authenticated(l);
+    if (l->kind->tls_first)
+        l->kind->begin(l);
+    else
+        l->kind->secured(l);
+}
+
+void link_secure(struct link *l, struct net_tls_context *tls, slice first)
+{
+    char name[256];
+    link_log(l, LOG_DBG, "Starting TLS %s %s handshake", l->kind->tls_name,
+             l->dial == NULL ? "server" : "client");
+    if (l->dial == NULL) {
+        net_conn_tls(&l->conn, tls, first);
+        return;
+    }
+    snprintf(name, sizeof name, "%.*s", LOG_SLICE(dial_url(l->dial)->host));
+    if (l->terms->tls_name.len > 0 && net_addr_is(name))
+        snprintf(name, sizeof name, "%.*s", LOG_SLICE(l->terms->tls_name));
+    net_conn_tls_dial(&l->conn, tls, first, name);
+}
+
+/* ---- the end of it ---- */
+
+static void on_closed(struct net_conn *conn)
+{
+    end(link_of(conn), 0); /* a loop that ends takes its connections with it */
+}
+
+static void on_free(struct net_conn *conn)
+{
+    struct link *l = link_of(conn);
+    l->kind->free(l);
+    free(l);
+}
+
+static const struct net_conn_handler handler = {.bytes = on_bytes,
+                                                .sunk = on_sunk,
+                                                .secured = on_secured,
+                                                .attention = on_attention,
+                                                .down = on_down,
+                                                .late = on_late,
+                                                .caught_up = on_caught_up,
+                                                .closed = on_closed,
+                                                .free = on_free};
+
+/* ---- the beginning ---- */
+
+static void make_label(struct link *l)
+{
+    struct env_addr peer;
+    if (l->dial != NULL)
+        peer = l->dial->addr;
+    if (l->dial != NULL || env_pipe_addrs(l->conn.pipe, NULL, &peer) == 0) {
+        net_addr_text(&peer, l->ip);
+        l->port = net_addr_port(&peer);
+    }
+    snprintf(l->label, sizeof l->label, "%s:%u - %s:%llu", l->ip, l->port, l->kind->id,
+             (unsigned long long)l->peer.number);
+}
+
+static void on_auth_timeout(void *ctx)
+{
+    link_refuse(ctx, "Authentication Timeout", "Authentication Timeout");
+}
+
+void link_authenticated(struct link *l)
+{
+    net_disarm(l->conn.loop, &l->auth_timer);
+}
+
+static struct link *make_link(const struct link_kind *kind)
+{
+    size_t size = (kind->size + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
+    struct link *l = aligned_alloc(OUTBOX_ALIGN, size);
+    if (l != NULL)
+        memset(l, 0, size);
+    return l;
+}
+
+static void begin(struct link *l, const struct link_kind *kind, const struct link_terms *terms, void *owner,
+                  uint64_t number, struct dial *dial)
+{
+    struct net_loop *loop = l->conn.loop;
+    l->kind = kind;
+    l->terms = terms;
+    l->owner = owner;
+    l->max_payload = UINT32_MAX;
+    l->dial = dial;
+    l->websocket = l->conn.layer != NULL;
+    l->packs = l->conn.layer == NULL ? terms->compression.mode : COMPRESSION_UNSUPPORTED;
+    l->compression = terms->compression;
+    l->peer.kind = kind->delivery;
+    l->peer.number = number;
+    l->conn.write_deadline = watch_of(l)->write_deadline;
+    l->late_closes = watch_of(l)->late_closes;
+    l->started = env_wall_ns(terms->env);
+    l->pinged = env_mono_ns(terms->env);
+    make_label(l);
+    kind->init(l);
+    l->silent = l->silent || compression_possible(l->packs);
+    bool secure = terms->tls != NULL && kind->tls_first;
+    if (secure || !l->patient)
+        net_arm(loop, &l->auth_timer, loop->now + terms->auth_timeout, on_auth_timeout, l);
+    if (l->silent)
+        arm_ping(l, ping_interval(l) * (watch_of(l)->ping_max + 1));
+    else
+        begin_pinging(l);
+    net_conn_start(&l->conn);
+    if (secure)
+        link_secure(l, terms->tls, SLICE_EMPTY);
+    else
+        kind->begin(l);
+}
+
+bool link_begin(const struct link_kind *kind, const struct link_terms *terms, void *owner, uint64_t number,
+                struct net_loop *loop, struct env_pipe *pipe, struct dial *dial)
+{
+    struct link *l = make_link(kind);
+    if (l == NULL) {
+        env_pipe_close(pipe, true);
+        return false;
+    }
+    if (net_conn_init(&l->conn, loop, pipe, &handler, SIZE_MAX) < 0) {
+        free(l);
+        return false;
+    }
+    begin(l, kind, terms, owner, number, dial);
+    return true;
+}
+
+bool link_begin_websocket(const struct link_kind *kind, const struct link_terms *terms, void *owner,
+                          uint64_t number, struct websocket_door *d, const struct websocket_request *r)
+{
+    struct link *l = make_link(kind);
+    if (l == NULL || !websocket_enter(d, r, &l->conn, &handler, SIZE_MAX)) {
+        free(l);
+        return false;
+    }
+    begin(l, kind, terms, owner, number, NULL);
+    return true;
+}

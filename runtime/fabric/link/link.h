@@ -1,0 +1,236 @@
+/* link.h: one connection to another server; the part that routes, gateways and leaf nodes share. Private
+ * to this directory.
+ *
+ * A link parses the protocol, answers PINGs, handles TLS and compression, and closes on a protocol error
+ * or a stale connection. It passes all other operations to its kind (route.h, gateway.h, leaf.h), which
+ * adds the handshake, interest propagation and permissions.
+ *
+ * A link belongs to the loop of its connection, and functions and callbacks run there unless marked
+ * otherwise. Other threads write to its outbox. The connection frees the link after it has closed. See
+ * docs/spec/fabric.md 1. */
+#ifndef FABRIC_LINK_H
+#define FABRIC_LINK_H
+
+#include "account/accounts.h"
+#include "base/log.h"
+#include "delivery/delivery.h"
+#include "fabric/link/compression.h"
+#include "fabric/link/dial.h"
+#include "net/addr.h"
+#include "net/conn.h"
+#include "net/tls.h"
+#include <midge/fabric.h>
+
+enum { LINK_TRACES = 3 }; /* our server protocol version, the first with message tracing */
+
+struct link;
+
+/* Keepalive, write deadline and certificate pins for one kind of link. Immutable: a reload replaces it as
+ * a whole. */
+struct link_watch {
+    struct epoch_node dead;                /* first */
+    int64_t ping_interval, write_deadline; /* ns */
+    uint32_t ping_max;                     /* unanswered PINGs after which the connection is stale */
+    bool late_closes; /* a missed write deadline always closes; otherwise only if nothing was written */
+    size_t pin_count;
+    slice pins[]; /* if there are any, the peer's key must match one; the strings follow the array */
+};
+
+/* The options of one kind of link. They must outlive the links. */
+struct link_terms {
+    struct env *env;
+    struct log *log;
+    struct net_loops *loops;
+    struct delivery_host *delivery;
+    const struct accounts_ref *accounts;
+    const _Atomic uint32_t *dial_reports;      /* the two values of dial_kind.reports */
+    const _Atomic(struct link_watch *) *watch; /* the current settings; never NULL */
+    int64_t auth_timeout;                      /* ns */
+    int32_t max_payload;                       /* bytes of a message; 0 or less: no limit */
+    struct compression compression;            /* all zero: this kind does not support compression */
+    struct net_tls_context *tls;               /* NULL: none */
+    slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
+};
+
+/* The credentials required of an inbound route or gateway. */
+struct peer_login {
+    slice user, password; /* the password is plain or bcrypt; an empty user admits every peer */
+    bool check_hosts;     /* instead, the peer's certificate must name one of `hosts` */
+    bool map_user;        /* instead, the peer's certificate must name `user` */
+    const slice *hosts;   /* of the configured URLs */
+    size_t host_count;
+};
+
+/* The constants and callbacks of one kind of link. Callbacks must copy the slices that they keep. */
+struct link_kind {
+    const char *name;     /* in logged errors, such as "Route" */
+    const char *closed;   /* in "... connection closed", such as "Router" */
+    const char *id;       /* "rid" */
+    const char *tls_name; /* "route" */
+    size_t size;          /* of the struct that begins with a struct link */
+    enum codec_fabric_dialect dialect;
+    enum delivery_kind delivery;
+    int64_t ping_most; /* upper bound in ns on the configured ping interval; 0: none */
+    bool packs_first;  /* the dialler sends an INFO before CONNECT to negotiate compression */
+    bool asks_less;    /* the acceptor skips PINGs while it receives traffic */
+    bool tls_first;    /* TLS, if configured, precedes the protocol; otherwise link_secure starts it */
+    /* Initializes the kind's fields. Nothing has been sent yet. */
+    void (*init)(struct link *l);
+    /* Starts the handshake. With `tls_first` it is called after the TLS handshake. */
+    void (*begin)(struct link *l);
+    /* The TLS handshake of link_secure has completed; NULL with tls_first. */
+    void (*secured)(struct link *l);
+    void (*on_connect)(struct link *l, slice json);
+    void (*on_info)(struct link *l, slice json);
+    void (*on_interest)(struct link *l, const struct codec_fabric_interest *in, bool gained);
+    void (*on_account)(struct link *l, slice account, bool gained); /* A+ and A-; NULL ignores them */
+    /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
+    void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
+    void (*on_pong)(struct link *l); /* or NULL */
+    /* Called after a received -ERR has been logged. If NULL, the link closes. */
+    void (*on_err)(struct link *l, slice text);
+    void (*renewed)(struct link *l); /* called as requested by link_renew; may be NULL */
+    /* Called once, when the link closes or its loop ends. Removes the link from all shared state. */
+    void (*end)(struct link *l);
+    void (*free)(struct link *l); /* frees the kind's fields, not the link; runs on any thread */
+};
+
+/* A message whose payload is incomplete: its control line and, for a large one, the buffer being filled. */
+struct link_pending {
+    struct codec_fabric_msg msg; /* slices point into text */
+    struct body *body;
+    uint8_t text[];
+};
+
+struct link {
+    struct net_conn conn;      /* first */
+    struct delivery_peer peer; /* the target of its subscriptions */
+    const struct link_kind *kind;
+    const struct link_terms *terms;
+    void *owner;       /* the kind's context, as given to link_begin */
+    struct dial *dial; /* the dial that made the connection; NULL: it was accepted */
+    struct codec_fabric parser;
+    /* If set, receives input that precedes the protocol and returns the bytes consumed, like net_conn's
+     * `bytes`. It clears this field when it is done. */
+    size_t (*raw)(struct link *l, slice in);
+    enum compression_mode packs;    /* the mode offered: that of `terms`, or UNSUPPORTED over WebSocket */
+    struct compression compression; /* the settings of `terms`, or those of a later reload */
+    struct link_pending *pending;
+    struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
+    struct net_timer auth_timer, ping_timer;
+    uint32_t pings_out;
+    uint32_t max_payload;                 /* a limit in bytes besides the server's; the kind may lower it */
+    bool said_connect;                    /* the acceptor has received CONNECT */
+    bool silent;                          /* no PING may be sent until link_may_ping */
+    bool patient;                         /* the authentication timeout covers only TLS; set by the kind */
+    bool to_proxy;                        /* the TLS handshake is with a proxy; set by the kind */
+    _Atomic(const char *) asked_to_close; /* the reason given to link_ask_to_close, or NULL */
+    atomic_bool renew;                    /* the configuration has changed */
+    const char *unwanted; /* the reason given to link_replace, or NULL; under the outbox lock */
+    bool ended;           /* kind->end was called */
+    const char *reason;   /* the close reason, valid during kind->end; NULL: none, as when the loop ends */
+    char ip[NET_ADDR_TEXT];
+    char label[96];
+    uint16_t port;   /* of the peer, as the label shows it */
+    int64_t started; /* ns of Unix time */
+    int64_t pinged;  /* monotonic ns: when the last PING was sent, or the link began */
+    int64_t lively;  /* monotonic ns: when the peer last sent anything but PONG */
+    /* The compression mode of the output. It is negotiated from the peer's INFO, which sets `agreed`;
+     * nothing is compressed before that. */
+    _Atomic(enum compression_mode) packing;
+    struct net_layer *pack; /* the compression layer; NULL: none */
+    bool websocket;         /* the connection was accepted over WebSocket */
+    bool late_closes;       /* copied from the link_watch when the link began */
+    bool agreed;
+    bool repacked;        /* buffered input after the current line is compressed */
+    _Atomic int64_t rtt;  /* ns; monitoring reads this and the following fields */
+    _Atomic int64_t last; /* ns of Unix time: when input last arrived */
+    _Atomic uint64_t in_msgs, in_bytes;
+};
+
+/* [loop l] Creates a link on `pipe`, which was accepted (`dial` is NULL) or dialled, and takes ownership
+ * of the pipe. `number` is the connection id. Returns false on allocation failure; the pipe is then
+ * closed. */
+bool link_begin(const struct link_kind *kind, const struct link_terms *terms, void *owner, uint64_t number,
+                struct net_loop *l, struct env_pipe *pipe, struct dial *dial);
+
+struct websocket_door;
+struct websocket_request;
+/* [loop of `d`] Like link_begin, for a WebSocket upgrade request. On failure `d` keeps the connection. */
+bool link_begin_websocket(const struct link_kind *kind, const struct link_terms *terms, void *owner,
+                          uint64_t number, struct websocket_door *d, const struct websocket_request *r);
+/* Closes a dialled link and reports it to its dial as a failed attempt. `why` is copied. */
+void link_give_up(struct link *l, const char *why);
+
+/* Logs a line that starts with the link's label. Control characters are escaped. */
+__attribute__((format(printf, 3, 4))) void link_log(const struct link *l, enum log_level level,
+                                                    const char *fmt, ...);
+/* Logs the reason, calls kind->end and closes the connection. Does nothing if it is already closing. */
+void link_close(struct link *l, const char *reason);
+/* [any loop, online] Makes the link's own loop close it after `t` is flushed. `reason` must be static. */
+void link_ask_to_close(struct link *l, struct touched *t, const char *reason);
+/* Sends a PING. The PONG updates `rtt`. */
+void link_ping(struct link *l);
+/* Starts the PINGs of a `silent` link once the handshake allows them. Without this call the link is closed
+ * as stale after ping_max + 1 ping intervals. */
+void link_may_ping(struct link *l);
+/* Logs the formatted text, sends it as -ERR, and closes the link with `reason`. */
+__attribute__((format(printf, 3, 4))) void link_refuse(struct link *l, const char *reason, const char *fmt,
+                                                       ...);
+/* Logs an authentication error, sends -ERR 'Authorization Violation' and closes the link. `user` is the
+ * name that the peer gave, or empty. */
+void link_refuse_login(struct link *l, slice user);
+/* [any loop] Makes the link's own loop send `reason` as -ERR and close, because another connection
+ * replaces it. `reason` must be static. */
+void link_replace(struct link *l, struct touched *t, const char *reason);
+/* Starts TLS with the context `tls`, as the server on an accepted link and as the client on a dialled one.
+ * `first` holds handshake bytes that were already read. */
+void link_secure(struct link *l, struct net_tls_context *tls, slice first);
+/* Negotiates compression from the mode in the peer's INFO. Returns true if both sides compress: the
+ * acceptor then calls link_pack before its next protocol line, the dialler after its next one. Returns
+ * false if there is no compression, or if the mode is invalid, which closes the link. */
+bool link_agree(struct link *l, slice theirs);
+/* Installs the compression layer for both directions. Closes the link on allocation failure. */
+void link_pack(struct link *l);
+/* Applies reloaded compression settings. Closes the link if both sides must negotiate again. */
+void link_repack(struct link *l, const struct compression *c);
+/* [any loop, online] Makes the link's own loop call kind->renewed after a reload. */
+void link_renew(struct link *l, struct touched *t);
+/* Checks the peer's key against the current pins. If none matches, closes the link and returns false. */
+bool link_stays_pinned(struct link *l);
+/* Returns the compression mode to announce in INFO, or an empty slice to omit it. */
+slice link_compression(const struct link *l);
+/* Cancels the authentication timeout. Call it when the handshake is complete. */
+void link_authenticated(struct link *l);
+/* [any loop] Queues the frame `e` with the payload of `m`. Returns the number of bytes now pending, or 0
+ * if the outbox is no longer open. */
+size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
+
+/* Selects the list that collects the outboxes written while peers are notified of a change. A loop uses
+ * its own list, which it flushes at the end of its turn. Another thread, such as that of a reload, uses
+ * `own`. */
+struct teller {
+    struct touched own;
+    struct touched *touched;
+};
+/* Sets t->touched for the calling thread. `caller` is that thread's epoch reader, or NULL. */
+static inline void teller_begin(struct teller *t, const struct epoch_reader *caller)
+{
+    struct net_loop *l = caller == NULL ? NULL : caller->owner;
+    t->own = (struct touched){0};
+    t->touched = l == NULL ? &t->own : &l->touched;
+}
+/* Flushes the outboxes at once if the caller is not a loop. */
+static inline void teller_end(struct teller *t)
+{
+    if (t->own.head != NULL)
+        net_touched_flush(&t->own, NULL);
+}
+
+/* Returns the link that embeds `p`. */
+static inline struct link *link_of_peer(const struct delivery_peer *p)
+{
+    return (struct link *)(void *)((char *)(uintptr_t)p - offsetof(struct link, peer));
+}
+
+#endif

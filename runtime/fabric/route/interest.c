@@ -1,0 +1,137 @@
+/* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
+#include "fabric/leaf/leaf.h"
+
+static void write_line(struct route *r, struct touched *t, const struct account *a, const struct told_key *k,
+                       uint64_t number)
+{
+    bool leaf = k->origin.len > 0 && (slice_eq_str(k->origin, "_") ? r->unnamed_leafs : r->leafs);
+    struct codec_fabric_event e = {
+        .kind = number > 0 ? CODEC_FABRIC_SUB : CODEC_FABRIC_UNSUB,
+        .verb = number > 0 ? leaf ? CODEC_VERB_LS_ADD : CODEC_VERB_RS_ADD
+                : leaf     ? CODEC_VERB_LS_DEL
+                           : CODEC_VERB_RS_DEL,
+        .interest = {.origin = leaf && (number > 0 || r->forgets_leafs) ? k->origin : SLICE_EMPTY,
+                     .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name,
+                     .subject = k->subject,
+                     .queue = k->queue,
+                     .weight = number > UINT32_MAX ? UINT32_MAX : (uint32_t)number}};
+    struct outbox *o = &r->link.conn.out;
+    size_t room = k->origin.len + a->name.len + k->subject.len + k->queue.len + 32;
+    outbox_lock(o);
+    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
+    if (at != NULL)
+        outbox_put(o, codec_fabric_encode(CODEC_ROUTE, &e, at, room), t);
+    outbox_unlock(o);
+}
+
+/* Tell what differs from what the peer was told, or `again` all that is wanted: what is not to be imported
+ * counts as not wanted. The lock of the account's sublist is held. */
+static void tell(struct route *r, struct touched *t, const struct account *a, const struct told_key *key,
+                 uint64_t number, bool again)
+{
+    uint64_t before, now = key->queue.len > 0 || number == 0 ? number : 1;
+    if (!route_may(rights_of(fabric_of(r))->import, key->subject))
+        now = 0;
+    pthread_mutex_lock(&r->lock);
+    if (r->tells && told_set(&r->told, key, now, &before) && (before != now || (again && now > 0)))
+        write_line(r, t, a, key, now);
+    pthread_mutex_unlock(&r->lock);
+}
+
+static void tell_all(const struct account_link *at, const struct epoch_reader *caller,
+                     const struct told_key *key, uint64_t number)
+{
+    struct teller t;
+    teller_begin(&t, caller);
+    const struct route_set *set = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (pool_serves(set->routes[i], at))
+            tell(set->routes[i], t.touched, at->account, key, number, false);
+    }
+    teller_end(&t);
+}
+
+void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
+                            uint64_t before, uint64_t after)
+{
+    const struct account_link *link = ctx;
+    const struct told_key key = {link->account->id, subject, queue, SLICE_EMPTY};
+    (void)before;
+    tell_all(link, caller, &key, after);
+}
+
+void route_leaf_interest(struct account_link *at, const struct epoch_reader *caller, slice origin,
+                         slice subject, slice queue, uint64_t number)
+{
+    const struct told_key key = {at->account->id, subject, queue, origin};
+    tell_all(at, caller, &key, number);
+}
+
+struct present {
+    struct route *route;
+    const struct account *account;
+    struct account_link *at;
+};
+
+static void tell_leafs(void *ctx, slice origin, slice subject, slice queue, uint64_t number)
+{
+    const struct present *p = ctx;
+    const struct told_key key = {p->account->id, subject, queue, origin};
+    tell(p->route, &p->route->link.conn.loop->touched, p->account, &key, number, p->route->retells);
+}
+
+static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
+                         uint64_t after)
+{
+    const struct present *p = ctx;
+    (void)caller;
+    (void)before;
+    tell_leafs(ctx, SLICE_EMPTY, subject, queue, after);
+    if (p->at->leafs != NULL)
+        leaf_each_origin(p->at->leafs, subject, queue, tell_leafs, ctx);
+}
+
+/* Advertises one page of one account's interest a turn. The walk follows the fabric's list, which only grows
+ * at its head: accounts that are loaded meanwhile advertise themselves, and none is skipped. */
+static void replay_some(void *ctx)
+{
+    struct route *r = ctx;
+    struct net_loop *l = r->link.conn.loop;
+    struct account_link *at = r->replay_at;
+    if (at == NULL || r->link.conn.closing) {
+        r->retells = false;
+        return;
+    }
+    struct present p = {r, at->account, at};
+    bool removed = accounts_find(accounts_now(r->link.terms->accounts), at->account->name) != at->account;
+    if (removed || !pool_serves(r, at) ||
+        !sublist_replay_step(at->account->sublist, &r->replay, &l->reader, tell_present, &p)) {
+        r->replay_at = at->next;
+        r->replay = (struct sublist_scan){0};
+    }
+    net_arm(l, &r->replay_timer, l->now, replay_some, r);
+}
+
+void route_begin_interest(struct route *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->tells = true;
+    pthread_mutex_unlock(&r->lock);
+    route_tell_anew(r, false);
+}
+
+void route_tell_anew(struct route *r, bool all)
+{
+    r->retells = r->retells || all;
+    r->replay_at = fabric_first_link(fabric_of(r));
+    r->replay = (struct sublist_scan){0};
+    replay_some(r);
+}
+
+void route_end_interest(struct route *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->tells = false;
+    told_free(&r->told);
+    pthread_mutex_unlock(&r->lock);
+}

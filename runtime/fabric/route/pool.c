@@ -1,0 +1,139 @@
+/* Several connections to one server: docs/spec/fabric.md 3.7. Each account's interest is told on one of them,
+ * and messages leave where the interest came from. */
+#include "fabric/route/route.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+bool pool_is_dedicated(const struct fabric *f, slice account)
+{
+    const struct own_accounts *own = pool_own(f);
+    size_t i = 0;
+    while (i < own->count && !slice_eq(own->names[i], account))
+        i++;
+    return i < own->count;
+}
+
+struct own_accounts *pool_own_new(const slice *accounts, size_t count)
+{
+    size_t size = count * sizeof(slice);
+    for (size_t i = 0; i < count; i++)
+        size += accounts[i].len;
+    struct own_accounts *own = malloc(sizeof *own + size);
+    if (own == NULL)
+        return NULL;
+    uint8_t *at = (uint8_t *)(own->names + count);
+    own->count = count;
+    for (size_t i = 0; i < count; at += accounts[i].len, i++) {
+        if (accounts[i].len > 0)
+            memcpy(at, accounts[i].ptr, accounts[i].len);
+        own->names[i] = slice_make(at, accounts[i].len);
+    }
+    return own;
+}
+
+bool pool_keeps(const struct route *r)
+{
+    const struct fabric *f = fabric_of(r);
+    return r->account[0] != '\0' && pool_size(f) > 0 && pool_is_dedicated(f, slice_str(r->account));
+}
+
+bool pool_wants(const struct route *r)
+{
+    return r->pool_number == atomic_load(&fabric_of(r)->pool_number) || pool_keeps(r);
+}
+
+unsigned pool_slot(const struct fabric *f, slice account)
+{
+    uint32_t hash = 2166136261u; /* FNV-1a */
+    for (size_t i = 0; i < account.len; i++)
+        hash = (hash ^ account.ptr[i]) * 16777619u;
+    return pool_size(f) == 0 ? 0 : hash % pool_size(f);
+}
+
+bool pool_serves(const struct route *r, const struct account_link *link)
+{
+    if (!r->pooled)
+        return true;
+    if (r->account[0] != '\0')
+        return slice_eq_str(link->account->name, r->account);
+    return !link->dedicated && link->slot == r->slot;
+}
+
+bool pool_has(const struct route_set *set, const struct route *r)
+{
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct route *o = set->routes[i];
+        if (strcmp(o->id, r->id) == 0 && strcmp(o->account, r->account) == 0 && o->slot == r->slot)
+            return true;
+    }
+    return false;
+}
+
+unsigned pool_free_slot(const struct route_set *set, const struct route *r)
+{
+    struct route wanted = {.slot = 0};
+    memcpy(wanted.id, r->id, sizeof wanted.id);
+    while (wanted.slot < r->slots && pool_has(set, &wanted))
+        wanted.slot++;
+    return wanted.slot;
+}
+
+/* ---- agreeing ---- */
+
+#define NOT_POSSIBLE "Not possible to have a dedicated route for account \"%.*s\" between those servers"
+#define NO_ROUTE     "No route for account \"%.*s\""
+
+static bool agree_dedicated(struct route *r, slice account)
+{
+    struct fabric *f = fabric_of(r);
+    if (r->pooled && pool_is_dedicated(f, account) && account.len < sizeof r->account) {
+        memcpy(r->account, account.ptr, account.len);
+        r->link.parser.accountless = true;
+        return true;
+    }
+    if (r->link.dial != NULL)
+        r->link.dial->over = true;
+    link_refuse(&r->link, "Protocol Violation", r->pooled ? NO_ROUTE : NOT_POSSIBLE, LOG_SLICE(account));
+    return false;
+}
+
+bool pool_agree(struct route *r, const struct codec_info *info)
+{
+    struct fabric *f = fabric_of(r);
+    int64_t theirs = info->route_pool_size;
+    r->pool_number = atomic_load(&f->pool_number); /* first: a reload may come now */
+    unsigned own = pool_size(f);
+    r->pooled = own > 0 && theirs > 0;
+    r->slots = !r->pooled ? 0 : theirs > own ? (theirs < ROUTE_SLOTS ? (unsigned)theirs : ROUTE_SLOTS) : own;
+    slice account = r->link.dial != NULL ? server_of(r->link.dial)->account : info->route_account;
+    if (account.len > 0)
+        return agree_dedicated(r, account);
+    if (!r->pooled)
+        return true;
+    if (r->link.dial != NULL && info->route_pool_idx != 0) {
+        link_refuse(&r->link, "Protocol Violation", "Route pool index should not be set but is set to %lld",
+                    (long long)info->route_pool_idx);
+        return false;
+    }
+    if (info->route_pool_idx < 0 || info->route_pool_idx >= r->slots) {
+        link_refuse(&r->link, "Protocol Violation", "Invalid route pool index: %lld - pool size is %lld",
+                    (long long)info->route_pool_idx, (long long)theirs);
+        return false;
+    }
+    r->slot = (unsigned)info->route_pool_idx;
+    return true;
+}
+
+/* A wrong password must not cause a storm of connections: the next one waits until this one works. */
+void pool_on_pong(struct link *l)
+{
+    struct route *r = route_of(l);
+    if (r->asked_more || l->dial == NULL || !r->registered || !r->pooled || r->account[0] != '\0')
+        return;
+    r->asked_more = true;
+    servers_add_dedicated(r);
+    const struct route_set *set = atomic_load_explicit(&fabric_of(r)->routes, memory_order_acquire);
+    if (pool_free_slot(set, r) < r->slots)
+        servers_one_more(r);
+}

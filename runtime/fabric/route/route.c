@@ -1,0 +1,111 @@
+#include "fabric/route/route.h"
+
+#include <stdlib.h>
+
+static void init(struct link *l)
+{
+    struct route *r = route_of(l);
+    struct env *env = l->terms->env;
+    struct fabric *f = fabric_of(r);
+    l->peer.name = r->name;
+    l->peer.id = r->id;
+    l->compression = fabric_compression(f);
+    l->packs = l->compression.mode;
+    r->rights_number = rights_of(f)->number;
+    pthread_mutex_init(&r->lock, NULL);
+    env_random(env, &r->seed, sizeof r->seed);
+    env_random(env, &r->told.table.seed, sizeof r->told.table.seed);
+    codec_route_init(&l->parser);
+    l->patient = l->dial != NULL || !route_must_log_in(fabric_of(r));
+}
+
+static void begin(struct link *l)
+{
+    link_log(l, LOG_INF, "Route connection created");
+    route_greet(route_of(l));
+}
+
+static void end(struct link *l)
+{
+    struct route *r = route_of(l);
+    net_disarm(l->conn.loop, &r->replay_timer);
+    /* One that was only heard of, and has worked, has nothing else to wait for. */
+    if (l->dial != NULL && r->registered && !route_explicit(r))
+        l->dial->hold = -l->dial->kind->wait;
+    if (r->registered)
+        fabric_unregister(r);
+    route_end_interest(r);
+    route_drop_interest(r);
+}
+
+static void destroy(struct link *l)
+{
+    free(route_of(l)->urls.plain.items);
+    free(route_of(l)->urls.websocket.items);
+    free(route_of(l)->said);
+    free(atomic_load(&route_of(l)->said_rights));
+    pthread_mutex_destroy(&route_of(l)->lock);
+}
+
+void route_follow(struct route *r)
+{
+    struct fabric *f = fabric_of(r);
+    if (!link_stays_pinned(&r->link))
+        return;
+    if (!pool_wants(r)) {
+        link_close(&r->link, "Client Closed");
+        return;
+    }
+    const struct compression packs = fabric_compression(f);
+    uint64_t number = rights_of(f)->number;
+    if (!compression_same(&packs, &r->link.compression))
+        link_repack(&r->link, &packs);
+    if (r->link.conn.closing || r->rights_number == number)
+        return;
+    r->rights_number = number;
+    route_drop_unexported(r);
+    route_send_info(r);
+    route_tell_anew(r, false);
+}
+
+/* Who has not been let in yet looks when it is. */
+static void renewed(struct link *l)
+{
+    if (route_of(l)->registered)
+        route_follow(route_of(l));
+}
+
+static const struct link_kind kind = {.name = "Route",
+                                      .closed = "Router",
+                                      .id = "rid",
+                                      .tls_name = "route",
+                                      .tls_first = true,
+                                      .init = init,
+                                      .size = sizeof(struct route),
+                                      .dialect = CODEC_ROUTE,
+                                      .delivery = DELIVERY_ROUTE,
+                                      .ping_most = 30 * INT64_C(1000000000),
+                                      .begin = begin,
+                                      .on_connect = route_on_connect,
+                                      .on_info = route_on_info,
+                                      .on_interest = route_on_interest,
+                                      .on_message = route_on_message,
+                                      .on_pong = pool_on_pong,
+                                      .renewed = renewed,
+                                      .end = end,
+                                      .free = destroy};
+
+static bool take(struct fabric *f, struct net_loop *l, struct env_pipe *pipe, struct dial *d)
+{
+    return link_begin(&kind, atomic_load(&f->terms), f, atomic_fetch_add(&f->next_rid, 1), l, pipe, d);
+}
+
+void route_accept(struct net_loop *l, struct env_pipe *pipe, void *fabric)
+{
+    take(fabric, l, pipe, NULL);
+}
+
+bool route_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
+{
+    return take(d->owner, l, pipe, d);
+}

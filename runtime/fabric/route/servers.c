@@ -1,0 +1,251 @@
+#include "fabric/route/route.h"
+#include "codec/bytes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+
+static bool needless(struct dial *d)
+{
+    struct known_server *s = server_of(d);
+    if (s->id[0] != '\0' && fabric_knows(d->owner, s->id, s->account))
+        return true;
+    s->id[0] = '\0';
+    return false;
+}
+
+/* ---- one server ---- */
+
+/* [any] With texts of its own. */
+static struct known_server *new_server(struct fabric *f, const struct fabric_url *url, slice account)
+{
+    struct known_server *s =
+        calloc(1, sizeof *s + url->host.len + url->user.len + url->password.len + account.len);
+    if (s == NULL)
+        return NULL;
+    uint8_t *at = s->text;
+    s->url.host = bytes_keep(&at, url->host);
+    s->url.user = bytes_keep(&at, url->user);
+    s->url.password = bytes_keep(&at, url->password);
+    s->url.port = url->port;
+    s->url.no_port = url->no_port;
+    s->account = bytes_keep(&at, account);
+    s->dial.kind = &f->dialling;
+    s->dial.owner = f;
+    s->dial.urls = &s->url;
+    s->dial.url_count = 1;
+    s->dial.tries = atomic_load(&f->retries) + 1;
+    return s;
+}
+
+static void free_server(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct known_server, dead));
+}
+
+/* [first loop] Those that are given up. Monitoring may still look at them. */
+static void prune(struct fabric *f)
+{
+    struct known_server **at = &f->servers;
+    while (*at != NULL) {
+        struct known_server *s = *at;
+        if (s->dial.over && !s->dial.busy) {
+            *at = s->next;
+            epoch_retire(&f->options.terms.loops->loops[0].reader, &s->dead, free_server);
+        } else {
+            at = &s->next;
+        }
+    }
+}
+
+/* [first loop] */
+static void add_server(struct fabric *f, struct known_server *s)
+{
+    prune(f);
+    s->next = f->servers;
+    f->servers = s;
+    dial_begin(&s->dial);
+}
+
+static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
+{
+    return a->port == b->port && slice_eq(a->host, b->host);
+}
+
+static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
+{
+    return same_place(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
+}
+
+/* ---- the configuration's ---- */
+
+/* Does the configuration want such a connection at present? Empty: one for the accounts that share. */
+static bool is_wanted(const struct fabric *f, slice account)
+{
+    return account.len == 0 || (pool_size(f) > 0 && pool_is_dedicated(f, account));
+}
+
+static void add_explicit(struct fabric *f, const struct fabric_url *url, slice account)
+{
+    struct known_server *s = f->servers;
+    while (s != NULL &&
+           (s->dial.over || !s->explicit || !same_url(url, &s->url) || !slice_eq(account, s->account)))
+        s = s->next;
+    if (s != NULL)
+        return;
+    s = new_server(f, url, account);
+    if (s == NULL) {
+        log_err(f->options.terms.log, "out of memory for a route");
+        return;
+    }
+    s->explicit = true;
+    s->dial.tries = 0;
+    add_server(f, s);
+}
+
+/* One connection for the accounts that share, and one for each that does not; but for those that there are.
+ */
+static void add_configured(struct fabric *f, const struct fabric_url *url)
+{
+    const struct own_accounts *own = pool_own(f);
+    for (size_t k = 0; pool_size(f) > 0 && k < own->count; k++)
+        add_explicit(f, url, own->names[k]);
+    add_explicit(f, url, SLICE_EMPTY);
+}
+
+void servers_start(struct fabric *f)
+{
+    const struct fabric_options *o = &f->options;
+    f->dialling = (struct dial_kind){.env = o->terms.env,
+                                     .log = o->terms.log,
+                                     .loops = o->terms.loops,
+                                     .reports = o->terms.dial_reports,
+                                     .error = "Error trying to connect to route",
+                                     .trying = "Trying to connect to route on",
+                                     .wait = SECOND,
+                                     .timeout = SECOND,
+                                     .backoff = o->backoff,
+                                     .connected = route_dialled,
+                                     .needless = needless};
+    for (size_t i = 0; i < o->url_count; i++)
+        add_configured(f, &o->urls[i]);
+}
+
+/* Whose URL is no longer among those, or whose account shares again: not dialled again, and the connections
+ * are closed.
+ */
+static void remove_others(struct fabric *f, const struct fabric_url *urls, size_t count)
+{
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    for (struct known_server *s = f->servers; s != NULL; s = s->next) {
+        size_t i = 0;
+        while (i < count && !same_url(&urls[i], &s->url))
+            i++;
+        bool stays = is_wanted(f, s->account) && (i < count || !s->explicit);
+        if (stays || s->dial.over)
+            continue;
+        dial_stop(&s->dial);
+        for (size_t k = 0; set != NULL && k < set->count; k++) {
+            if (set->routes[k]->link.dial == &s->dial)
+                link_ask_to_close(&set->routes[k]->link, &f->options.terms.loops->loops[0].touched,
+                                  "Route Removed");
+        }
+    }
+}
+
+void servers_set(struct fabric *f, const struct fabric_url *urls, size_t count)
+{
+    remove_others(f, urls, count);
+    for (size_t i = 0; i < count; i++)
+        add_configured(f, &urls[i]);
+}
+
+void servers_stop(struct fabric *f)
+{
+    f->stopped = true;
+    for (struct known_server *s = f->servers; s != NULL; s = s->next)
+        dial_stop(&s->dial);
+}
+
+void servers_free(struct fabric *f)
+{
+    while (f->servers != NULL) {
+        struct known_server *s = f->servers;
+        f->servers = s->next;
+        free(s);
+    }
+}
+
+/* ---- those that were heard of, and more connections to the same ---- */
+
+/* Somebody tells of a server that is dialled already: what has failed until now does not count any more. */
+static bool dials_already(const struct fabric *f, const struct known_server *new)
+{
+    struct known_server *s = f->servers;
+    while (s != NULL &&
+           (s->dial.over || !same_place(&s->url, &new->url) || !slice_eq(s->account, new->account)))
+        s = s->next;
+    if (s != NULL && s->dial.tries > 0)
+        s->dial.tries = s->dial.attempts + new->dial.tries;
+    return s != NULL;
+}
+
+static void run_add(struct net_task *task, struct net_loop *l)
+{
+    struct known_server *s = server_of((struct dial *)((char *)task - offsetof(struct dial, task)));
+    struct fabric *f = s->dial.owner;
+    (void)l;
+    if (f->stopped || (!s->extra && dials_already(f, s)))
+        free(s);
+    else
+        add_server(f, s);
+}
+
+static void post(struct known_server *s)
+{
+    if (s == NULL)
+        return; /* the next word of that server asks again */
+    s->dial.task.fn = run_add;
+    net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
+}
+
+void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip)
+{
+    struct fabric *f = fabric_of(by);
+    const struct fabric_url url = {.host = host, .port = port};
+    struct known_server *s = is_wanted(f, account) ? new_server(f, &url, account) : NULL;
+    if (s != NULL) {
+        s->gossip = gossip;
+        s->unpooled = !by->pooled;
+    }
+    post(s);
+}
+
+void servers_add_dedicated(struct route *r)
+{
+    struct fabric *f = fabric_of(r);
+    const struct known_server *s = server_of(r->link.dial);
+    const struct own_accounts *own = pool_own(f);
+    for (size_t i = 0; !s->extra && !s->dial.over && !f->stopped && i < own->count; i++) {
+        if (fabric_knows(f, r->id, own->names[i]))
+            continue;
+        if (s->explicit) /* it was given up if the server had no pool before its restart */
+            add_explicit(f, &s->url, own->names[i]);
+        else if (s->unpooled)
+            servers_heard_of(r, s->url.host, s->url.port, own->names[i], s->gossip);
+    }
+}
+
+void servers_one_more(struct route *r)
+{
+    struct known_server *s = new_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
+    if (s != NULL) {
+        s->extra = true;
+        s->dial.prefer = r->link.dial->addr;
+        s->gossip = server_of(r->link.dial)->gossip;
+        s->explicit = route_explicit(r);
+        s->dial.tries = s->explicit ? 0 : s->dial.tries;
+    }
+    post(s);
+}

@@ -1,0 +1,129 @@
+/* Which account carries what the members of a group tell each other: the system account, or the one that the
+ * group's stream belongs to, when that wants it (`cluster_traffic: owner`) and all members can do it
+ * (docs/spec/raft.md 2.2). All of them come to the same result as soon as they have heard of each other. */
+#include "jetstream/cluster/groups/host_i.h"
+
+#include "account/accounts.h"
+
+#include <stdlib.h>
+
+struct seat {
+    struct raft_group *group;
+    struct account *account; /* that carries it now: a reference */
+    struct seat *next;       /* of those of the same hash */
+    size_t len;
+    uint8_t owner[]; /* a name */
+};
+
+struct seat *js_seat_new(slice owner)
+{
+    struct seat *s = calloc(1, sizeof *s + owner.len);
+    if (s == NULL)
+        return NULL;
+    s->len = owner.len;
+    memcpy(s->owner, slice_ptr(owner), owner.len);
+    return s;
+}
+
+static struct seat **find(struct js_wire *w, const struct raft_group *g)
+{
+    struct seat **at = &w->seats[js_wire_bucket(g)];
+    while (*at != NULL && (*at)->group != g)
+        at = &(*at)->next;
+    return at;
+}
+
+struct account *js_wire_account(const struct js_wire *w, const struct raft_group *g)
+{
+    const struct seat *s = w->seats[js_wire_bucket(g)];
+    while (s != NULL && s->group != g)
+        s = s->next;
+    return s == NULL ? w->account : s->account;
+}
+
+/* Servers that were never heard of are not counted against it. */
+static bool all_can(const struct js_cluster *c, const struct raft_group *g)
+{
+    const struct js_peers *known = js_cluster_peers(c);
+    struct raft_status s;
+    js_group_status(g, &s);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_peers_find(known, s.peers.ids[i]);
+        if (p != NULL && !p->account_nrg)
+            return false;
+    }
+    return true;
+}
+
+static struct account *carrier(const struct js_wire *w, const struct seat *s)
+{
+    const struct accounts *t = accounts_now(w->cluster->options.accounts);
+    slice owner = slice_make(s->owner, s->len);
+    const struct account_jetstream *js = t == NULL ? NULL : accounts_jetstream_of(t, owner);
+    bool own = js != NULL && js->enabled && js->owner_traffic && all_can(w->cluster, s->group);
+    return own ? accounts_find(t, owner) : w->account;
+}
+
+/* With new inboxes, so that nothing that is on its way in the other account is taken for an answer. */
+static void reconsider(struct js_wire *w, struct seat *s)
+{
+    struct account *to = carrier(w, s), *from = s->account;
+    if (to == from || (to = account_ref(to)) == NULL)
+        return;
+    s->account = to;
+    js_group_event(s->group, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
+    account_unref(from, &w->delivery->loop->reader);
+}
+
+void js_wire_sit(struct js_wire *w, struct seat *s, struct raft_group *g)
+{
+    struct seat **first = &w->seats[js_wire_bucket(g)];
+    s->group = g;
+    s->account = account_ref(w->account);
+    s->next = *first;
+    *first = s;
+    reconsider(w, s);
+}
+
+void js_wire_rise(struct js_wire *w, const struct raft_group *g)
+{
+    struct seat **at = find(w, g), *s = *at;
+    if (s == NULL)
+        return;
+    *at = s->next;
+    account_unref(s->account, &w->delivery->loop->reader);
+    free(s);
+}
+
+void js_cluster_reloaded(struct js_cluster *c, unsigned loop)
+{
+    struct js_wire *w = &c->wires[loop];
+    for (size_t i = 0; w->open && i < WIRE_BUCKETS; i++) {
+        for (struct seat *s = w->seats[i]; s != NULL; s = s->next)
+            reconsider(w, s);
+    }
+}
+
+static void look_here(struct net_loop *l, void *ctx)
+{
+    js_cluster_reloaded(ctx, l->index);
+}
+
+void js_traffic_look(struct js_cluster *c)
+{
+    if (net_gather(c->options.loops, look_here, NULL, c) != 0)
+        log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");
+}
+
+struct account *js_group_account(const struct js_cluster *c, const struct raft_group *g)
+{
+    return js_wire_account(&c->wires[raft_group_loop(g)], g);
+}
+
+void js_group_put_traffic(const struct js_cluster *c, const struct raft_group *g, struct codec_json_writer *w)
+{
+    const struct account *a = js_group_account(c, g);
+    if (a == c->wires[raft_group_loop(g)].account)
+        codec_json_put_bool(w, "system_account", true);
+    codec_json_put_string(w, "traffic_account", a->name);
+}

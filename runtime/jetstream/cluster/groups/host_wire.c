@@ -1,0 +1,219 @@
+/* $NRG subjects, mostly in the system account. Each loop has one mailbox for all its groups.
+ *
+ * A letter is for the subscription that its tag names, if that still has the letter's subject: tags are used
+ * again. What a group says does not come back to its own server. */
+#include "jetstream/cluster/groups/host_i.h"
+
+#include "account/accounts.h"
+
+#include <stdlib.h>
+
+#define LETTERS_MAX   ((size_t)1 << 20) /* more than that a network may lose */
+#define LETTERS_BYTES ((size_t)512 << 20)
+
+#define BACKLOG_MIN 64 /* letters */
+
+#define NONE UINT32_MAX
+
+struct ear {
+    struct sub *sub;         /* NULL: unused */
+    struct account *account; /* in which it hears: a reference */
+    struct raft_group *group;
+    uint32_t next; /* of those of the same hash, or unused */
+};
+
+size_t js_wire_bucket(const struct raft_group *g)
+{
+    uint64_t h = (uint64_t)(uintptr_t)g * UINT64_C(0x9e3779b97f4a7c15);
+    return (size_t)(h >> 54) & (WIRE_BUCKETS - 1);
+}
+
+/* ---- subscriptions ---- */
+
+static uint32_t take_unused(struct js_wire *w)
+{
+    if (w->free == NONE) {
+        uint32_t count = w->count == 0 ? 16 : 2 * w->count;
+        struct ear *grown = realloc(w->ears, count * sizeof *grown);
+        if (grown == NULL)
+            return NONE;
+        w->ears = grown;
+        for (; w->count < count; w->count++) {
+            grown[w->count] = (struct ear){.next = w->free};
+            w->free = w->count;
+        }
+    }
+    uint32_t i = w->free;
+    w->free = w->ears[i].next;
+    return i;
+}
+
+static void put_back(struct js_wire *w, uint32_t i)
+{
+    w->ears[i] = (struct ear){.next = w->free};
+    w->free = i;
+}
+
+static void add(struct js_wire *w, struct raft_group *g, slice subject)
+{
+    uint32_t i = take_unused(w);
+    struct account *a = i == NONE ? NULL : account_ref(js_wire_account(w, g));
+    struct sub *sub = a == NULL ? NULL : letterbox_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
+    if (sub != NULL) {
+        uint32_t *first = &w->groups[js_wire_bucket(g)];
+        w->ears[i] = (struct ear){sub, a, g, *first};
+        *first = i;
+        return;
+    }
+    log_err(w->cluster->options.log, "out of memory: a raft group is not subscribed to \"%.*s\"",
+            LOG_SLICE(subject));
+    account_unref(a, &w->delivery->loop->reader);
+    if (i != NONE)
+        put_back(w, i);
+}
+
+/* All of the group's, or (not empty) that of one subject. */
+static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
+{
+    for (uint32_t *at = &w->groups[js_wire_bucket(g)]; *at != NONE;) {
+        uint32_t i = *at;
+        struct ear *e = &w->ears[i];
+        if (e->group != g || (subject.len > 0 && !slice_eq(sub_subject(e->sub), subject))) {
+            at = &e->next;
+            continue;
+        }
+        *at = e->next;
+        letterbox_unsubscribe(&w->box, e->account, e->sub);
+        account_unref(e->account, &w->delivery->loop->reader);
+        put_back(w, i);
+    }
+}
+
+/* ---- the transport of raft/shard.h ---- */
+
+static void wire_subscribe(void *ctx, struct raft_group *g, slice subject, bool on)
+{
+    struct js_wire *w = ctx;
+    if (on)
+        add(w, g, subject);
+    else
+        drop(w, g, subject);
+}
+
+static void wire_send(void *ctx, struct raft_group *g, slice subject, slice reply, slice body)
+{
+    struct js_wire *w = ctx;
+    struct origin from = {.from = FROM_INTERNAL, .self = &w->box, .no_echo = true};
+    struct message_sizes sizes;
+    struct message m = {.subject = subject, .reply = reply, .data = body};
+    message_sizes(&m, &sizes);
+    delivery_publish(w->delivery, &from, js_wire_account(w, g), &m);
+}
+
+static void forget_deaf(struct js_wire *w, const struct raft_group *g)
+{
+    for (size_t i = 0; i < w->deaf_count; i++) {
+        if (w->deaf[i] == g) {
+            w->deaf[i] = w->deaf[--w->deaf_count];
+            return;
+        }
+    }
+}
+
+static void wire_forget(void *ctx, struct raft_group *g)
+{
+    drop(ctx, g, SLICE_EMPTY);
+    js_wire_rise(ctx, g);
+    forget_deaf(ctx, g);
+}
+
+/* More letters wait than a quiet shard ever has, and the last one that was read is older than `since`. */
+static bool wire_lags(void *ctx, int64_t since)
+{
+    struct js_wire *w = ctx;
+    return w->open && w->read_through < since && mailbox_count(&w->box.mail) > BACKLOG_MIN;
+}
+
+const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire_forget, wire_lags};
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct js_wire *w = (struct js_wire *)box;
+    const struct ear *e = l->tag < w->count ? &w->ears[l->tag] : NULL;
+    w->read_through = l->came;
+    if (w->delivery->loop == w->cluster->home)
+        js_hub_save(w->cluster);
+    if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject))
+        raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
+    return true;
+}
+
+/* ---- the way to the others ---- */
+
+static void join(struct raft_group *g)
+{
+    js_group_event(g, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+}
+
+void js_wire_join(struct js_wire *w, struct raft_group *g)
+{
+    if (atomic_load(&w->cluster->online)) {
+        join(g);
+        return;
+    }
+    if (w->deaf_count == w->deaf_cap) {
+        size_t cap = w->deaf_cap == 0 ? 8 : 2 * w->deaf_cap;
+        struct raft_group **grown = realloc(w->deaf, cap * sizeof *grown);
+        if (grown == NULL) {
+            join(g); /* too early, which costs it an election at the most */
+            return;
+        }
+        w->deaf = grown;
+        w->deaf_cap = cap;
+    }
+    w->deaf[w->deaf_count++] = g;
+}
+
+void js_wire_online(struct js_wire *w)
+{
+    while (w->deaf_count > 0)
+        join(w->deaf[--w->deaf_count]);
+}
+
+/* ---- life ---- */
+
+bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
+{
+    struct account *system = accounts_system(accounts_now(c->options.accounts));
+    w->cluster = c;
+    w->delivery = delivery_on(c->options.delivery, &c->options.loops->loops[loop]);
+    w->free = NONE;
+    for (size_t i = 0; i < WIRE_BUCKETS; i++)
+        w->groups[i] = NONE;
+    if (system == NULL)
+        return false;
+    w->account = account_ref(system);
+    letterbox_init(&w->box, w->delivery, LETTERS_MAX, LETTERS_BYTES, read_letter);
+    w->open = true;
+    return true;
+}
+
+static void box_gone(struct letterbox *box)
+{
+    (void)box; /* its memory stays until the end */
+}
+
+void js_wire_close(struct js_wire *w)
+{
+    if (!w->open)
+        return;
+    w->open = false;
+    letterbox_close(&w->box, box_gone);
+    account_unref(w->account, &w->delivery->loop->reader);
+}
+
+void js_wire_free(struct js_wire *w)
+{
+    free(w->ears);
+    free(w->deaf);
+}

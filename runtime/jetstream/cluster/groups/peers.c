@@ -1,0 +1,317 @@
+#include "jetstream/cluster/groups/host_i.h"
+
+#include "store/format/hash.h"
+
+#include <stdlib.h>
+
+#define SECOND      INT64_C(1000000000)
+#define CHECK_EVERY (90 * SECOND)
+#define SILENT      (150 * SECOND) /* then it is gone */
+
+enum {
+    LETTERS_MAX = 16384,
+    PEERS_MAX = 4096, /* more are not remembered */
+};
+#define LETTERS_BYTES ((size_t)64 << 20)
+
+enum tag { TAG_STATS, TAG_GONE, TAG_DUCK, TAGS };
+
+/* What readers see. */
+struct shown {
+    struct epoch_node dead; /* first */
+    struct js_peers peers;
+    struct js_peer list[];
+};
+
+struct known {
+    struct js_peer peer;
+    struct told_peer *told;
+    int64_t heard;
+};
+
+struct peer_book {
+    struct letterbox box; /* first */
+    struct js_cluster *cluster;
+    struct account *account;
+    struct sub *subs[TAGS];
+    struct net_timer check;
+    struct known *list;
+    size_t count, cap;
+    _Atomic(struct shown *) shown;
+};
+
+raft_id js_peer_id(slice server_name)
+{
+    char text[8];
+    hash_name8(server_name, text);
+    return raft_id_of(text);
+}
+
+const struct js_peer *js_peers_find(const struct js_peers *all, raft_id id)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->list[i].id == id)
+            return &all->list[i];
+    }
+    return NULL;
+}
+
+const struct js_peer *js_peers_named(const struct js_peers *all, slice name_or_id)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (slice_eq(all->list[i].name, name_or_id))
+            return &all->list[i];
+    }
+    return name_or_id.len == sizeof(raft_id) ? js_peers_find(all, raft_id_of((const char *)name_or_id.ptr))
+                                             : NULL;
+}
+
+const struct js_peers *js_peers_now(const struct peer_book *b)
+{
+    return &atomic_load_explicit(&b->shown, memory_order_acquire)->peers;
+}
+
+/* ---- what readers see ---- */
+
+static void free_shown(struct epoch_node *n)
+{
+    free(n);
+}
+
+static void free_told(struct epoch_node *n)
+{
+    told_peer_free((struct told_peer *)n);
+}
+
+/* false without memory: they see what was before. */
+static bool show(struct peer_book *b)
+{
+    struct epoch_reader *r = &b->cluster->home->reader;
+    struct shown *s = malloc(sizeof *s + b->count * sizeof s->list[0]);
+    if (s == NULL)
+        return false;
+    for (size_t i = 0; i < b->count; i++)
+        s->list[i] = b->list[i].peer;
+    s->peers = (struct js_peers){.count = b->count, .list = s->list};
+    struct shown *old = atomic_exchange(&b->shown, s);
+    if (old != NULL)
+        epoch_retire(r, &old->dead, free_shown);
+    return true;
+}
+
+/* ---- what is known ---- */
+
+static struct known *find(struct peer_book *b, raft_id id)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        if (b->list[i].peer.id == id)
+            return &b->list[i];
+    }
+    return NULL;
+}
+
+static struct known *add(struct peer_book *b)
+{
+    if (b->count == b->cap) {
+        size_t cap = b->cap == 0 ? 8 : 2 * b->cap;
+        struct known *grown = b->count >= PEERS_MAX ? NULL : realloc(b->list, cap * sizeof *grown);
+        if (grown == NULL)
+            return NULL;
+        b->list = grown;
+        b->cap = cap;
+    }
+    b->list[b->count] = (struct known){.told = NULL};
+    return &b->list[b->count++];
+}
+
+static void tell_meta(struct peer_book *b)
+{
+    const struct js_cluster_options *o = &b->cluster->options;
+    if (o->meta != NULL && o->meta->peers_changed != NULL)
+        o->meta->peers_changed(o->meta_ctx);
+}
+
+static bool same_domain(const struct peer_book *b, slice domain)
+{
+    slice ours = b->cluster->options.domain;
+    return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
+}
+
+static void on_stats(struct peer_book *b, const struct letter *l)
+{
+    struct told_peer *told = told_peer_read(l->data, false);
+    if (told == NULL || !same_domain(b, told->doc.server.domain)) {
+        if (told != NULL)
+            told_peer_free(told);
+        return;
+    }
+    struct js_peer peer;
+    told_peer_show(told, &peer);
+    struct known *k = find(b, peer.id);
+    bool news = k == NULL || k->peer.selectable != peer.selectable || !k->peer.online;
+    bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
+    if (k == NULL && (k = add(b)) == NULL) {
+        told_peer_free(told);
+        return;
+    }
+    struct known before = *k;
+    *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->home->now};
+    if (!show(b)) { /* what readers may still see has to stay */
+        *k = before;
+        b->count -= before.peer.id == 0;
+        told_peer_free(told);
+        return;
+    }
+    if (before.told != NULL)
+        epoch_retire(&b->cluster->home->reader, &before.told->dead, free_told);
+    if (other_traffic)
+        js_traffic_look(b->cluster);
+    if (news) {
+        tell_meta(b);
+        js_meta_greet(b->cluster);
+    }
+}
+
+static void set_offline(struct peer_book *b, struct known *k)
+{
+    if (k == NULL || !k->peer.online || k->peer.id == b->cluster->self)
+        return;
+    k->peer.online = false;
+    if (show(b))
+        tell_meta(b);
+    else
+        k->peer.online = true; /* its silence tells it later */
+}
+
+void js_peers_linked(struct peer_book *b, raft_id id, bool there)
+{
+    struct known *k = find(b, id);
+    if (!there) {
+        set_offline(b, k);
+    } else if (k != NULL && !k->peer.online) {
+        k->peer.online = true;
+        k->heard = b->cluster->home->now;
+        if (show(b))
+            tell_meta(b);
+        else
+            k->peer.online = false; /* its statistics tell it later */
+    }
+}
+
+static void on_gone(struct peer_book *b, const struct letter *l)
+{
+    struct told_peer *told = told_peer_read(l->data, true);
+    if (told == NULL)
+        return;
+    set_offline(b, find(b, js_peer_id(told->doc.server.name)));
+    told_peer_free(told);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct peer_book *b = (struct peer_book *)box;
+    if (l->tag == TAG_STATS)
+        on_stats(b, l);
+    else
+        on_gone(b, l);
+    return true;
+}
+
+static void check(void *ctx)
+{
+    struct peer_book *b = ctx;
+    struct net_loop *home = b->cluster->home;
+    for (size_t i = 0; i < b->count; i++) {
+        if (home->now - b->list[i].heard > SILENT)
+            set_offline(b, &b->list[i]);
+    }
+    net_arm(home, &b->check, home->now + CHECK_EVERY, check, b);
+}
+
+/* ---- life ---- */
+
+/* Ourselves, until our own statistics come by. */
+static bool add_self(struct peer_book *b)
+{
+    const struct js_cluster_options *o = &b->cluster->options;
+    struct known *k = add(b);
+    if (k == NULL)
+        return false;
+    k->peer = (struct js_peer){.id = b->cluster->self,
+                               .name = o->server,
+                               .cluster = o->cluster,
+                               .domain = o->domain,
+                               .online = true,
+                               .jetstream = true,
+                               .account_nrg = true,
+                               .consumer_settings = true};
+    k->heard = env_mono_ns(o->env);
+    return true;
+}
+
+static bool listen_to_servers(struct peer_book *b)
+{
+    static const char *const subjects[TAGS] = {
+        [TAG_STATS] = "$SYS.SERVER.*.STATSZ",
+        [TAG_GONE] = "$SYS.SERVER.*.SHUTDOWN",
+        [TAG_DUCK] = "$SYS.SERVER.*.LAMEDUCK",
+    };
+    for (uint32_t i = 0; i < TAGS; i++) {
+        b->subs[i] = letterbox_subscribe(&b->box, b->account, slice_str(subjects[i]), SLICE_EMPTY, i);
+        if (b->subs[i] == NULL)
+            return false;
+    }
+    return true;
+}
+
+struct peer_book *js_peers_new(struct js_cluster *c)
+{
+    struct peer_book *b = calloc(1, sizeof *b);
+    if (b == NULL)
+        return NULL;
+    b->cluster = c;
+    if (add_self(b) && show(b))
+        return b;
+    js_peers_free(b);
+    return NULL;
+}
+
+bool js_peers_listen(struct peer_book *b, struct account *system)
+{
+    struct net_loop *home = b->cluster->home;
+    b->account = account_ref(system);
+    letterbox_init(&b->box, delivery_on(b->cluster->options.delivery, home), LETTERS_MAX, LETTERS_BYTES,
+                   read_letter);
+    net_arm(home, &b->check, home->now + CHECK_EVERY, check, b);
+    return listen_to_servers(b);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    (void)box; /* its memory stays until the end */
+}
+
+void js_peers_close(struct peer_book *b)
+{
+    if (b->account == NULL)
+        return;
+    net_disarm(b->cluster->home, &b->check);
+    for (size_t i = 0; i < TAGS; i++) {
+        if (b->subs[i] != NULL)
+            letterbox_unsubscribe(&b->box, b->account, b->subs[i]);
+    }
+    letterbox_close(&b->box, box_gone);
+    account_unref(b->account, &b->cluster->home->reader);
+    b->account = NULL;
+}
+
+void js_peers_free(struct peer_book *b)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        if (b->list[i].told != NULL)
+            told_peer_free(b->list[i].told);
+    }
+    free(atomic_load(&b->shown));
+    free(b->list);
+    free(b);
+}

@@ -1,0 +1,140 @@
+/* Consumers that are there without having been asked for here (a backup had them), and such that nobody uses
+ * any more. */
+#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/config/document.h"
+#include "jetstream/config/fields.h"
+
+#include "base/s2.h"
+
+#include <stdlib.h>
+
+struct notice {
+    void *memory;
+    slice account, stream, consumer;
+    struct js_time created;
+    slice config, state; /* JSON */
+};
+
+#define N struct notice
+static const struct codec_json_field notice_rows[] = {
+    FIELD(N, account, CODEC_JSON_T_STRING, KEEP),  FIELD(N, stream, CODEC_JSON_T_STRING, KEEP),
+    FIELD(N, consumer, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(N, created, "created"),
+    FIELD(N, config, CODEC_JSON_T_RAW, KEEP),      FIELD(N, state, CODEC_JSON_T_RAW, OMIT),
+};
+#undef N
+static const struct codec_json_table create_table =
+    CODEC_JSON_TABLE("server.consumerAssignmentCreate", struct notice, notice_rows);
+static const struct codec_json_table delete_table = {"server.consumerAssignmentDelete", notice_rows, 4,
+                                                     sizeof(struct notice)};
+
+/* One with a state comes packed, behind a byte 1. */
+static bool read_create(slice body, struct notice *n)
+{
+    struct js_failure unread = {0};
+    uint8_t *json;
+    size_t len;
+    if (body.len == 0 || body.ptr[0] != 1)
+        return js_document_read(&create_table, n, body, true, &unread);
+    if (s2_stream_decode(slice_from(body, 1), META_ENTRY_MAX, &json, &len) != S2_OK)
+        return false;
+    bool ok = js_document_read(&create_table, n, slice_make(json, len), true, &unread);
+    free(json);
+    return ok;
+}
+
+/* The assignment as servers will read it; NULL: it is none that can run. */
+static struct consumer_assignment *as_read(const struct consumer_assignment *a)
+{
+    struct codec_out entry = js_out();
+    struct js_failure unread = {0};
+    consumer_assignment_write(&entry, META_ASSIGN_CONSUMER, a);
+    struct consumer_assignment *read =
+        codec_out_ok(&entry)
+            ? consumer_assignment_read(META_ASSIGN_CONSUMER, slice_from(codec_out_slice(&entry), 1), &unread)
+            : NULL;
+    free(entry.ptr);
+    if (read == NULL || read->unsupported == NULL)
+        return read;
+    consumer_assignment_free(read);
+    return NULL;
+}
+
+static bool adopt(struct meta_lead *l, const struct stream_assignment *s, const struct notice *n,
+                  struct js_failure *f)
+{
+    struct consumer_assignment a = {.client = s->client,
+                                    .has_client = true,
+                                    .created = n->created,
+                                    .name = n->consumer,
+                                    .stream_name = n->stream,
+                                    .consumer = n->config,
+                                    .state = n->state,
+                                    .has_group = true};
+    struct consumer_assignment *read = as_read(&a);
+    struct js_failure no_place = {0};
+    struct group_draft d;
+    bool ok = true;
+    lead_look(l, false);
+    if (read != NULL && lead_place_consumer(l, s, &read->config, &d, &no_place)) {
+        a.group = *regroup_done(&d);
+        ok = lead_propose_consumer(l, n->state.len > 0 ? META_ASSIGN_CONSUMER_PACKED : META_ASSIGN_CONSUMER,
+                                   &a, f);
+    }
+    consumer_assignment_free(read);
+    return ok;
+}
+
+bool meta_lead_adopt_consumer(struct meta_lead *l, slice body, struct js_failure *f)
+{
+    struct notice n = {0};
+    bool ok = true;
+    if (!read_create(body, &n))
+        return true;
+    const struct asset_stream *s = meta_engine_stream(l->ahead, n.account, n.stream);
+    if (s != NULL && n.consumer.len > 0 && n.config.len > 0 && meta_engine_consumer(s, n.consumer) == NULL)
+        ok = adopt(l, s->now, &n, f);
+    js_document_free(&create_table, &n);
+    return ok;
+}
+
+bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct stream_config *c,
+                            int64_t created, slice peer, struct js_failure *f)
+{
+    const struct placement_scene *scene = lead_look(l, false);
+    const struct placement_member *m = placement_member(scene, peer);
+    struct client_info client = {.account = account};
+    const struct meta_ask ask = {&client, SLICE_EMPTY, SLICE_EMPTY, created};
+    struct group_draft d = {.group = {.store = c->storage}};
+    struct stream_assignment a = lead_stream_asked(&ask);
+    char sync[LEAD_SYNC_LEN];
+    if (m == NULL || m->peer == NULL || meta_engine_stream(l->ahead, account, c->name) != NULL)
+        return true; /* it asks again */
+    peer_set_add(&d.peers, placement_id(m));
+    d.group.cluster = m->peer->cluster;
+    d.group.preferred = placement_id(m);
+    regroup_name(&d, 'S', 1, &l->scene);
+    a.config = *c;
+    a.config.num_replicas = 1;
+    a.sync = lead_sync(l, sync);
+    a.group = *regroup_done(&d);
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+/* Another one of that name may be there by now. */
+bool meta_lead_expire_consumer(struct meta_lead *l, slice body, struct js_failure *f)
+{
+    struct notice n = {0};
+    struct js_failure unread = {0};
+    bool ok = true;
+    if (!js_document_read(&delete_table, &n, body, true, &unread))
+        return true;
+    const struct asset_stream *s = meta_engine_stream(l->ahead, n.account, n.stream);
+    const struct consumer_assignment *c = s == NULL ? NULL : meta_engine_consumer(s, n.consumer);
+    if (c != NULL && js_time_cmp(c->created, n.created) == 0) {
+        struct consumer_assignment a = *c;
+        a.reply = SLICE_EMPTY;
+        ok = lead_propose_consumer(l, META_REMOVE_CONSUMER, &a, f);
+    }
+    js_document_free(&delete_table, &n);
+    return ok;
+}

@@ -1,0 +1,90 @@
+/* meta_engine_i.h: the inside of the meta engine, for meta_engine.c, meta_tell.c and meta_restore.c.
+ *
+ * A node is behind each stream and consumer that the table has, or had when it was told of last. Assignments
+ * belong to nodes; `now` and `told` may be the same one. */
+#ifndef JETSTREAM_CLUSTER_META_ENGINE_I_H
+#define JETSTREAM_CLUSTER_META_ENGINE_I_H
+
+#include "jetstream/cluster/metagroup/meta_engine.h"
+
+struct consumer_node {
+    struct asset_consumer shown; /* first */
+    struct consumer_assignment *told;
+    struct consumer_assignment *removed; /* while staged: the first that was taken away */
+};
+struct stream_node {
+    struct asset_stream shown; /* first */
+    struct stream_assignment *told;
+    struct stream_assignment *removed; /* the same */
+};
+struct account_node {
+    struct names streams; /* first; of struct stream_node */
+    slice name;
+};
+
+struct meta_engine {
+    struct meta_sink sink;
+    struct names accounts; /* of struct account_node */
+    uint8_t id[16];
+    slice self;
+    bool staged, start, failed;
+    bool old_entries; /* meta_engine_old_entries */
+    struct js_failure why;
+};
+
+static inline struct stream_assignment *stream_now(const struct stream_node *s)
+{
+    return (struct stream_assignment *)(uintptr_t)s->shown.now;
+}
+static inline struct consumer_assignment *consumer_now(const struct consumer_node *c)
+{
+    return (struct consumer_assignment *)(uintptr_t)c->shown.now;
+}
+static inline struct stream_node *stream_node_at(const struct account_node *a, size_t i)
+{
+    return a->streams.items[i].value;
+}
+static inline struct consumer_node *consumer_node_at(const struct stream_node *s, size_t i)
+{
+    return s->shown.consumers.items[i].value;
+}
+
+/* The one that has this name now is not the one that had it. */
+static inline bool is_another(struct js_time made_a, const struct asset_group *a, struct js_time made_b,
+                              const struct asset_group *b)
+{
+    return js_time_cmp(made_a, made_b) != 0 && (a->name.len == 0 || !slice_eq(a->name, b->name));
+}
+static inline bool stream_is_another(const struct stream_assignment *a, const struct stream_assignment *b)
+{
+    return is_another(a->created, &a->group, b->created, &b->group);
+}
+static inline bool consumer_is_another(const struct consumer_assignment *a,
+                                       const struct consumer_assignment *b)
+{
+    return is_another(a->created, &a->group, b->created, &b->group);
+}
+
+/* Find, or make. NULL without memory. */
+struct account_node *meta_node_account(struct names *accounts, slice name);
+struct stream_node *meta_node_stream(struct account_node *, slice name);
+struct consumer_node *meta_node_consumer(struct stream_node *, slice name);
+void meta_nodes_free(struct names *accounts);
+void meta_node_drop_consumer(struct stream_node *, struct consumer_node *);
+void meta_node_drop_stream(struct names *accounts, struct stream_node *);
+
+/* This one (NULL: none) takes the place of `now`, and belongs to the node. false without memory for why it
+ * can not run. */
+bool meta_node_put_stream(struct stream_node *, struct stream_assignment *);
+bool meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
+
+/* false, always: the engine has failed, with *why or for want of memory. */
+bool meta_engine_fail(struct meta_engine *, struct js_failure *why);
+bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
+
+/* meta_tell.c: tell what has changed of one stream, or of one consumer; the node may be gone afterwards.
+ * false without memory. */
+bool meta_tell_stream(struct meta_engine *, struct stream_node *);
+bool meta_tell_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
+
+#endif

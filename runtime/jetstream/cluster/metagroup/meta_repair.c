@@ -1,0 +1,252 @@
+/* Servers that leave streams, and streams that lack servers. */
+#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "store/format/hash.h"
+
+/* Who is to go, and how. */
+struct leaving {
+    struct peer_set ids;
+    bool wait;                   /* until the others have the data */
+    size_t replicas;             /* the group grows to so many, if there are servers */
+    const struct peer_set *only; /* that may be added; NULL: any */
+    int64_t now;
+};
+
+static struct peer_set base_of(const struct asset_group *g)
+{
+    struct peer_set s = {0};
+    peer_set_add_all(&s, g->has_desired ? &g->desired.peers : &g->peers);
+    return s;
+}
+
+static bool lacks_peers(const struct stream_config *c, struct group_draft *d)
+{
+    return group_target(regroup_done(d))->count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
+}
+
+/* As many servers as can be had, those that stay in front. */
+static bool choose(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
+                   const struct peer_set *stay, const struct peer_set *excluded, size_t most, slice cluster,
+                   struct peer_set *out)
+{
+    struct peer_set avoid = w->ids;
+    struct placement_refusal why = {0};
+    for (size_t i = 0; i < excluded->count; i++)
+        peer_set_add(&avoid, excluded->ids[i]);
+    for (size_t n = most;; n--) {
+        const struct placement_wish wish = {
+            .replicas = n,
+            .cluster = cluster,
+            .config = &a->config,
+            .keep = stay,
+            .avoid = &avoid,
+            .only = w->only,
+            .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
+        if (placement_choose(&l->scene, &wish, out, &why))
+            return true;
+        if (n <= stay->count + 1)
+            break;
+    }
+    *out = *stay;
+    return false;
+}
+
+/* Returns whether dropping the servers at once would leave the data only on servers that are down, or
+ * nowhere, although one of them is up and has it. */
+static bool has_last_copy(const struct placement_scene *scene, const struct group_draft *d,
+                          const struct peer_set *ids)
+{
+    const struct peer_set *holders = d->members.count > 0 ? &d->members : &d->peers;
+    bool leaves = false;
+    for (size_t i = 0; i < holders->count; i++) {
+        if (!placement_online(scene, holders->ids[i]))
+            continue;
+        if (!peer_set_has(ids, holders->ids[i]))
+            return false;
+        leaves = true;
+    }
+    return leaves;
+}
+
+/* The group without them. false: nothing would change, or nobody would be left. */
+static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
+                     struct group_draft *d)
+{
+    const struct asset_group *g = &a->group;
+    struct peer_set base = base_of(g), stay = base, excluded = {0}, next;
+    slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
+    if (!regroup_begin(d, g))
+        return false;
+    for (size_t i = 0; i < w->ids.count; i++)
+        peer_set_remove(&stay, w->ids.ids[i]);
+    for (size_t i = 0; i < d->excluded.count; i++) {
+        if (placement_member(&l->scene, d->excluded.ids[i]) != NULL)
+            peer_set_add(&excluded, d->excluded.ids[i]);
+    }
+    choose(l, a, w, &stay, &excluded, base.count > w->replicas ? base.count : w->replicas, cluster, &next);
+    bool scale_down = g->has_desired && g->desired.scale_down;
+    regroup_aim(d, &(struct regroup_aim){&next, cluster, g->preferred, w->now}, &l->scene);
+    d->group.desired.scale_down = scale_down;
+    if (lead_is_legacy_move(a)) {
+        d->group.desired.move = true;
+        d->members.count = (size_t)a->config.num_replicas;
+    }
+    if (!w->wait && !has_last_copy(&l->scene, d, &w->ids)) /* else it leaves when others have the data */
+        regroup_drop(d, &w->ids);
+    if (d->desired.count == 0)
+        return false;
+    struct peer_set there = {0};
+    peer_set_add_all(&there, &g->peers);
+    if (peer_set_equal(&there, &d->peers) && peer_set_equal(&base, &d->desired))
+        return false;
+    if (d->peers.count == 0)
+        d->group.cluster = d->group.desired.cluster;
+    regroup_tidy(d);
+    d->excluded = excluded;
+    if (!lacks_peers(&a->config, d))
+        d->excluded.count = 0;
+    return true;
+}
+
+static bool propose(struct meta_lead *l, const struct stream_assignment *old, struct group_draft *d,
+                    struct js_failure *f)
+{
+    struct stream_assignment a = *old;
+    a.restore_state = SLICE_EMPTY; /* that was when it was made */
+    a.group = *regroup_done(d);
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+/* With its consumers, which can not stay where it is not. */
+static bool propose_with_consumers(struct meta_lead *l, const struct stream_assignment *old,
+                                   struct group_draft *d, struct js_failure *f)
+{
+    struct stream_assignment *kept = stream_assignment_share((struct stream_assignment *)(uintptr_t)old);
+    bool settled, ok = propose(l, old, d, f);
+    if (ok) {
+        const struct asset_stream *s =
+            meta_engine_stream(l->ahead, client_info_owner(&kept->client), kept->config.name);
+        ok = lead_move_consumers(l, s->now, true, &settled, f);
+    }
+    stream_assignment_free(kept);
+    return ok;
+}
+
+/* ---- one stream ---- */
+
+/* A name stands for the id that is its hash. */
+static slice id_in(const struct asset_group *g, slice peer, char hashed[8])
+{
+    hash_name8(peer, hashed);
+    slice by_name = slice_make(hashed, 8);
+    return group_touches(g, by_name) ? by_name : group_touches(g, peer) ? peer : SLICE_EMPTY;
+}
+
+static bool replace_in_stream(struct meta_lead *l, const struct stream_assignment *a, slice peer, bool wait,
+                              int64_t now, struct js_failure *f)
+{
+    struct leaving w = {.wait = wait, .now = now};
+    struct group_draft d;
+    peer_set_add(&w.ids, peer);
+    if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
+        return js_fail(f, JS_ERR_PEER_REMAP);
+    return wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
+}
+
+bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_ask *ask, slice stream, slice consumer,
+                            slice peer, bool wait, struct js_failure *f)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
+    const struct consumer_assignment *c =
+        s == NULL || consumer.len == 0 ? NULL : meta_engine_consumer(s, consumer);
+    char hashed[8];
+    if (s == NULL)
+        return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
+    if (consumer.len > 0 && c == NULL)
+        return js_fail(f, JS_ERR_CONSUMER_NOT_FOUND);
+    slice id = id_in(c != NULL ? &c->group : &s->now->group, peer, hashed);
+    if (id.len == 0)
+        return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
+    lead_look(l, true);
+    return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, ask->now, f)
+                     : replace_in_stream(l, s->now, id, wait, ask->now, f);
+}
+
+/* ---- all streams ---- */
+
+typedef bool (*stream_fn)(struct meta_lead *, const struct asset_stream *, const struct leaving *,
+                          struct js_failure *);
+
+/* Proposals take no stream away. */
+static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving *w, struct js_failure *f)
+{
+    const struct names *accounts = meta_engine_accounts(l->ahead);
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++) {
+            const struct asset_stream *s = streams->items[j].value;
+            if (s->stopped == NULL && !fn(l, s, w, f))
+                return false;
+        }
+    }
+    return true;
+}
+
+static bool leave(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                  struct js_failure *f)
+{
+    struct group_draft d;
+    if (!group_touches(&s->now->group, w->ids.ids[0]) || !reassign(l, s->now, w, &d))
+        return true;
+    if (!w->wait)
+        return propose_with_consumers(l, s->now, &d, f);
+    if (lacks_peers(&s->now->config, &d)) /* it must not come back with the next repair */
+        peer_set_add(&d.excluded, w->ids.ids[0]);
+    return propose(l, s->now, &d, f);
+}
+
+bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t now, struct js_failure *f)
+{
+    struct leaving w = {.wait = wait, .now = now};
+    peer_set_add(&w.ids, peer);
+    lead_look(l, true);
+    return each_stream(l, leave, &w, f);
+}
+
+/* Servers of the group that the meta group does not have. */
+static struct peer_set strangers(const struct placement_scene *s, const struct asset_group *g)
+{
+    struct peer_set all = {0}, out = {0};
+    peer_set_add_all(&all, &g->peers);
+    peer_set_add_all(&all, &g->desired.peers);
+    for (size_t i = 0; i < all.count; i++) {
+        if (placement_member(s, all.ids[i]) == NULL)
+            peer_set_add(&out, all.ids[i]);
+    }
+    return out;
+}
+
+static bool repair(struct meta_lead *l, const struct asset_stream *s, const struct leaving *how,
+                   struct js_failure *f)
+{
+    struct leaving w = *how;
+    struct peer_set target;
+    struct group_draft d;
+    bool settled;
+    lead_stream_target(s->now, &target);
+    w.ids = strangers(&l->scene, &s->now->group);
+    w.replicas = s->now->config.num_replicas < 1 ? 1 : (size_t)s->now->config.num_replicas;
+    bool wrong = w.ids.count > 0 || target.count < w.replicas;
+    if (wrong && reassign(l, s->now, &w, &d) && !propose(l, s->now, &d, f))
+        return false;
+    return lead_move_consumers(l, s->now, true, &settled, f);
+}
+
+bool meta_lead_repair(struct meta_lead *l, const struct peer_set *joined, int64_t now, struct js_failure *f)
+{
+    const struct leaving w = {.only = joined, .now = now};
+    const struct placement_scene *scene = lead_look(l, true);
+    bool any = joined == NULL;
+    for (size_t i = 0; i < scene->count; i++)
+        any = any || peer_set_has(joined, placement_id(&scene->members[i]));
+    return !any || each_stream(l, repair, &w, f); /* not in the meta group yet: nothing to do */
+}

@@ -1,0 +1,112 @@
+/* When the state takes the place of the log (docs/spec/jetstream-cluster.md 4). What the log forgets must be
+ * safe in the store: where it can wait the state is drafted, and saved when the store has come that far. */
+#include "jetstream/cluster/replication/stream_group_i.h"
+
+#include <stdlib.h>
+
+#define S             INT64_C(1000000000)
+#define STATE_ENTRIES 65536u
+#define STATE_BYTES   (8u << 20)
+#define STATE_EVERY   (120 * S)
+#define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
+#define STATE_RETRY   (15 * S)
+#define STATE_TRIES   5 /* then it is saved though others catch up */
+
+/* The stream is as the log has made it up to some index. */
+static bool is_between_entries(const struct stream_group *g)
+{
+    return g->batch.count == 0 && (g->log.first == NULL || g->log.first->at == 0) &&
+           !catchup_fetch_runs(&g->fetch) && !g->policy.expiring && !g->purging && !group_is_replaying(g);
+}
+
+static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
+{
+    uint64_t spread = 0;
+    g->link.random(g->link.ctx, &spread, sizeof spread);
+    bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* that one: it says the same already */
+    g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * S : STATE_RETRY);
+    g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
+    g->unsaved = done ? 0 : g->unsaved + 1;
+    if (done)
+        g->since_entries = g->since_bytes = 0;
+    return done;
+}
+
+static bool save(struct stream_group *g, bool force, int64_t now)
+{
+    uint8_t *state = NULL;
+    enum raft_rc rc = RAFT_WRITE_ERROR;
+    if (!is_between_entries(g))
+        return false;
+    if (store_sync_now(stream_store(g->stream)) == STORE_OK &&
+        group_encode(g, &state, &g->state_len) == STORE_OK)
+        rc = g->sink.snapshot(g->sink.ctx, slice_make(state, g->state_len), force);
+    free(state);
+    g->has_state |= rc == RAFT_OK;
+    if (!plan_next(g, rc, now))
+        return false;
+    g->save_soon = g->drafted = g->draft_waits = false;
+    g->saved_failed = g->failed;
+    return true;
+}
+
+bool group_save(struct stream_group *g, int64_t now)
+{
+    return save(g, true, now);
+}
+
+static void draft(struct stream_group *g, int64_t now)
+{
+    struct store *store = stream_store(g->stream);
+    struct store_progress p;
+    uint8_t *state = NULL;
+    enum raft_rc rc = RAFT_WRITE_ERROR;
+    if (!is_between_entries(g))
+        return;
+    if (store_commit(store) == STORE_OK && group_encode(g, &state, &g->state_len) == STORE_OK)
+        rc = g->sink.draft(g->sink.ctx, slice_make(state, g->state_len));
+    free(state);
+    store_progress(store, &p);
+    g->draft_mark = p.written;
+    g->draft_waits = rc == RAFT_OK;
+    g->drafted |= rc == RAFT_OK;
+    plan_next(g, rc, now);
+}
+
+/* A state with many gaps is large: the log that it replaces is to be no smaller. */
+static bool is_due(struct stream_group *g, int64_t now)
+{
+    if (g->since_entries == 0)
+        return false;
+    if (g->state_at == STORE_TIME_NONE)
+        g->state_at = now + STATE_EVERY;
+    bool full = g->since_entries >= STATE_ENTRIES ||
+                g->since_bytes >= (g->log_bytes > 0 ? g->log_bytes : STATE_BYTES);
+    return now >= g->state_at || (full && g->since_bytes >= g->state_len && now >= g->save_after);
+}
+
+void group_save_when_due(struct stream_group *g, int64_t now)
+{
+    if (g->stopped)
+        return;
+    /* What was refused can not be found out again from the messages: that is saved at once. */
+    if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
+        (void)save(g, true, now);
+    if (!g->draft_waits && is_due(g, now)) {
+        if (g->adopted || g->unsaved >= STATE_TRIES)
+            (void)save(g, g->unsaved >= STATE_TRIES, now);
+        else
+            draft(g, now);
+    }
+    if (g->draft_waits && stream_losses(g->stream) == g->losses &&
+        stream_is_durable(g->stream, g->draft_mark)) {
+        g->draft_waits = false;
+        g->sink.save_draft(g->sink.ctx);
+    }
+}
+
+void stream_group_rest(struct stream_group *g, int64_t now)
+{
+    if (g->stream != NULL && stream_ready(g->stream) && !g->stopped && (g->since_entries > 0 || g->drafted))
+        (void)save(g, true, now);
+}

@@ -1,0 +1,192 @@
+/* A restored backup lies in files. Streams and consumers that live in memory take from there what they are to
+ * hold. */
+#include "jetstream/node/backup/transfer.h"
+
+#include "jetstream/node/node_i.h"
+#include "store/mem_store.h"
+#include "store/msg_ttl.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define BATCH       256
+#define PIECE_MSGS  2048
+#define PIECE_BYTES (4u << 20)
+
+struct js_refill {
+    struct store *from; /* NULL: all is there, or it has failed */
+    struct store *to;
+    uint64_t at, next; /* to be read, and stored */
+    enum store_rc rc;
+    bool ttl;
+    void (*fn)(void *ctx);
+    void *ctx;
+};
+
+/* With the same sequences, gaps too. */
+static enum store_rc copy_message(struct js_refill *f, const struct store_msg *m)
+{
+    const struct store_append a = {.seq = m->seq,
+                                   .ts = m->ts,
+                                   .ttl_s = f->ttl ? msg_ttl(m->hdr) : 0,
+                                   .subject = m->subject,
+                                   .hdr = m->hdr,
+                                   .data = m->data};
+    uint64_t seq;
+    enum store_rc rc = m->seq > f->next ? store_skip(f->to, f->next, m->seq - f->next, m->ts) : STORE_OK;
+    f->next = m->seq + 1;
+    return rc == STORE_OK ? store_append(f->to, &a, m->ts, &seq) : rc;
+}
+
+/* STORE_OK: there are more. */
+static enum store_rc copy_piece(struct js_refill *f)
+{
+    struct store_msg batch[BATCH];
+    enum store_rc rc = STORE_OK;
+    for (size_t msgs = 0, bytes = 0; rc == STORE_OK && msgs < PIECE_MSGS && bytes < PIECE_BYTES;) {
+        size_t n = 0;
+        rc = store_batch(f->from, STORE_ALL, f->at, batch, BATCH, &n, &f->at);
+        enum store_rc copied = STORE_OK;
+        for (size_t i = 0; i < n && copied == STORE_OK; i++) {
+            copied = copy_message(f, &batch[i]);
+            bytes += batch[i].hdr.len + batch[i].data.len;
+        }
+        msgs += n + 1;
+        if (copied != STORE_OK)
+            return copied;
+    }
+    return rc;
+}
+
+static enum store_rc copy_end(struct js_refill *f)
+{
+    struct store_state st;
+    store_state(f->from, &st);
+    return st.last >= f->next ? store_skip(f->to, f->next, st.last + 1 - f->next, st.last_ts) : STORE_OK;
+}
+
+static void close_source(struct hosted_stream *h)
+{
+    if (h->refill->from != NULL)
+        store_close(h->refill->from, js_shard_now(h->shard)); /* whoever restores removes the folder */
+    h->refill->from = NULL;
+}
+
+void js_refill_piece(struct hosted_stream *h)
+{
+    struct js_refill *f = h->refill;
+    if (f == NULL || f->from == NULL)
+        return;
+    f->rc = copy_piece(f);
+    if (f->rc == STORE_AGAIN) /* it wakes the stream when it has read more */
+        return;
+    if (f->rc == STORE_OK) {
+        hosted_stream_wake(h);
+        return;
+    }
+    if (f->rc == STORE_EOF)
+        f->rc = copy_end(f);
+    close_source(h);
+    f->fn(f->ctx);
+}
+
+static void read_more(void *ctx)
+{
+    hosted_stream_wake(ctx);
+}
+
+static void log_line(void *ctx, int level, const char *line)
+{
+    js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
+}
+
+static enum store_rc open_source(struct hosted_stream *h, const struct stream_config *c, struct store **out)
+{
+    const struct js_node_options *node = &h->shard->node->options;
+    struct file_store_options o = {.host = &h->shard->host,
+                                   .hooks = {.ctx = h, .ready = read_more, .log = log_line},
+                                   .loop = h->shard->loop->el,
+                                   .dir = h->restored,
+                                   .name = slice_str(h->name),
+                                   .keys = node->keys,
+                                   .block_size = hosted_block_size(node, c),
+                                   .sync = STORE_SYNC_NEVER,
+                                   .now = js_shard_now(h->shard)};
+    o.keys.info = h->account->name;
+    return file_store_open(&o, out);
+}
+
+bool js_refill_begin(struct hosted_stream *h, const struct stream_config *c, void (*fn)(void *ctx), void *ctx,
+                     struct js_failure *why)
+{
+    struct store_state st;
+    struct mem_store_options m = {
+        .limits = stream_store_limits(c), .first_seq = c->first_seq, .track_subjects = true};
+    struct js_refill *f = h->refill = calloc(1, sizeof *f);
+    env_random(h->shard->loop->env, m.hash_seed, sizeof m.hash_seed);
+    enum store_rc rc = f == NULL ? STORE_NO_MEMORY : mem_store_new(&m, &f->to);
+    if (rc == STORE_OK)
+        rc = open_source(h, c, &f->from);
+    if (rc != STORE_OK) {
+        js_refill_end(h);
+        return js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
+    }
+    store_state(f->to, &st);
+    f->next = st.last + 1;
+    f->ttl = c->allow_msg_ttl;
+    f->fn = fn;
+    f->ctx = ctx;
+    hosted_stream_wake(h);
+    return true;
+}
+
+struct store *js_refill_take(struct hosted_stream *h, const struct store_hooks *hooks, enum store_rc *rc)
+{
+    struct js_refill *f = h->refill;
+    *rc = f == NULL ? STORE_OK : f->rc;
+    if (f == NULL || f->rc != STORE_OK)
+        return NULL;
+    struct store *store = f->to;
+    f->to = NULL;
+    mem_store_move(store, hooks);
+    js_refill_end(h);
+    return store;
+}
+
+void js_refill_end(struct hosted_stream *h)
+{
+    struct js_refill *f = h->refill;
+    if (f == NULL)
+        return;
+    close_source(h);
+    if (f->to != NULL)
+        store_close(f->to, js_shard_now(h->shard));
+    free(f);
+    h->refill = NULL;
+}
+
+enum store_rc js_refill_consumer(struct hosted_stream *h, slice name, struct consumer_store *to)
+{
+    char dir[DISK_PATH_MAX], why[64];
+    struct consumer_store *from;
+    struct consumer_state state = {0};
+    if ((size_t)snprintf(dir, sizeof dir, "%s/obs/%.*s", h->restored, LOG_SLICE(name)) >= sizeof dir)
+        return STORE_INVALID;
+    struct consumer_store_options o = {.host = &h->shard->host,
+                                       .dir = dir,
+                                       .stream = slice_str(h->name),
+                                       .name = name,
+                                       .keys = h->shard->node->options.keys};
+    o.keys.info = h->account->name;
+    enum store_rc rc = consumer_store_open(&o, &from, why);
+    if (rc != STORE_OK)
+        return rc;
+    if (consumer_store_has_state(from)) {
+        rc = consumer_state_copy(&state, consumer_store_state(from))
+                 ? consumer_store_update(to, &state, true, js_shard_now(h->shard), why)
+                 : STORE_NO_MEMORY;
+        consumer_state_free(&state);
+    }
+    consumer_store_destroy(from);
+    return rc;
+}

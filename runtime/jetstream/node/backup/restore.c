@@ -1,0 +1,579 @@
+/* A backup that comes in chunks. Its bytes are unpacked and stored by a job, one at a time. */
+#include "jetstream/node/backup/transfer.h"
+
+#include "jetstream/api/advisory.h"
+#include "jetstream/api/screen.h"
+#include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/node_i.h"
+#include "store/backup.h"
+#include "store/files.h"
+#include "store/meta_file.h"
+#include <midge/quote.h>
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define STALL_NS      INT64_C(5000000000) /* without a chunk */
+#define WAITING_MSGS  4096
+#define WAITING_BYTES ((size_t)128 << 20)
+#define GATHERED      ((size_t)16 << 20) /* bytes for one job; what comes meanwhile waits in the box */
+#define CACHE         ((size_t)16 << 20)
+
+/* Chunks that were taken, and who is to be told when they are stored. */
+struct chunks {
+    struct byte_buf data;
+    struct byte_buf replies; /* each behind its length, a u32 */
+};
+
+/* What the jobs have for themselves. */
+struct workshop {
+    char root[DISK_PATH_MAX]; /* folder of this restore, with the two below */
+    char staging[DISK_PATH_MAX];
+    char place[DISK_PATH_MAX]; /* where the stream is found in the end */
+    struct codec_out meta;
+    struct storage *storage;
+    struct store_host host;
+    struct restore *restore;
+    struct restore_options options;
+    enum store_rc rc;
+    char why[256];
+    int64_t created;
+    bool assigned; /* by a cluster, which says when it was made */
+};
+
+struct js_restore {
+    struct letterbox box; /* first: chunks */
+    struct js_node *node;
+    struct js_account *account;
+    struct js_restore *next;
+    char name[JS_NAME_MAX + 1];
+    struct codec_out client;
+    struct stream_config config;
+    struct sub *sub;
+    struct chunks waiting, working;
+    struct codec_out last_reply;
+    uint64_t bytes;
+    int64_t start;
+    struct net_timer stall;
+    struct workshop shop;
+    struct js_task task; /* to open it in the end */
+    bool busy;           /* a job is out, or the stream is being opened */
+    bool complete;       /* all chunks are here */
+    bool finish;         /* the job that is out is the last one */
+    bool over;           /* no more chunks are taken */
+    bool silent;         /* and nobody is told */
+    bool stopped;        /* the server ends */
+    struct js_failure failure;
+    struct net_task last;
+    struct epoch_node dead;
+    char id[JS_ID_LEN];
+};
+
+/* ---- jobs: on a thread of the pool ---- */
+
+static enum store_rc open_shop(struct workshop *s)
+{
+    char journal[DISK_PATH_MAX];
+    const struct storage_options so = {.disk = s->host.disk, .dir = journal, .journal_above = UINT_MAX};
+    enum store_rc rc = files_path(journal, s->root, "journal") ? files_make_dirs(s->host.disk, journal, false)
+                                                               : STORE_INVALID;
+    if (rc == STORE_OK)
+        rc = files_rc(storage_open(&so, &s->storage));
+    if (rc != STORE_OK)
+        return rc;
+    s->host.port = storage_port_new(s->storage, NULL, NULL);
+    s->host.cache = store_cache_new(CACHE);
+    if (s->host.port == NULL || s->host.cache == NULL)
+        return STORE_NO_MEMORY;
+    return restore_new(&s->options, &s->restore);
+}
+
+static void close_shop(struct workshop *s)
+{
+    restore_free(s->restore);
+    if (s->host.port != NULL)
+        storage_port_free(s->host.port);
+    if (s->storage != NULL)
+        storage_close(s->storage);
+    if (s->host.cache != NULL)
+        store_cache_free(s->host.cache);
+    s->restore = NULL;
+    s->host.port = NULL;
+    s->storage = NULL;
+    s->host.cache = NULL;
+}
+
+/* An old backup brings its own metadata: its time of creation counts, the configuration is that of the
+ * request. */
+static enum store_rc settle_meta(struct workshop *s)
+{
+    const struct restore_options *o = &s->options;
+    const struct hash_key key = hash_key_of(o->store.name);
+    struct meta_file file;
+    struct stream_config old;
+    struct js_failure why;
+    int64_t created;
+    enum store_rc rc = STORE_CORRUPT;
+    if (meta_read(s->host.disk, s->place, &key, true, &o->store.keys, o->store.name, &file) == META_GOOD &&
+        stream_meta_read(buf_view(&file.json), false, &created, &old, &why)) {
+        struct codec_out meta = js_out();
+        struct stream_config next = {.max_msgs = 0}; /* read below */
+        stream_config_free(&old);
+        s->created = s->assigned ? s->created : created;
+        if (stream_meta_read(codec_out_slice(&s->meta), false, &(int64_t){0}, &next, &why)) {
+            stream_meta_write(&meta, s->created, &next);
+            stream_config_free(&next);
+            rc = STORE_OK;
+        }
+        if (rc == STORE_OK && !slice_eq(codec_out_slice(&meta), buf_view(&file.json)))
+            rc = meta_write(s->host.disk, s->place, &key, file.encrypted ? &file.key : NULL, s->host.random,
+                            s->host.random_ctx, codec_out_slice(&meta));
+        free(meta.ptr);
+    }
+    meta_free(&file);
+    return rc;
+}
+
+static void work(void *ctx)
+{
+    struct js_restore *r = ctx;
+    struct workshop *s = &r->shop;
+    if (s->rc == STORE_OK && s->storage == NULL)
+        s->rc = open_shop(s);
+    if (s->rc == STORE_OK && r->working.data.len > 0)
+        s->rc = restore_feed(s->restore, buf_view(&r->working.data));
+    if (s->rc == STORE_OK && r->finish)
+        s->rc = restore_finish(s->restore);
+    if (s->rc == STORE_OK && r->finish)
+        s->rc = settle_meta(s);
+    if (s->rc != STORE_OK && s->why[0] == 0)
+        snprintf(s->why, sizeof s->why, "%s",
+                 s->restore != NULL && restore_why(s->restore)[0] != 0 ? restore_why(s->restore)
+                                                                       : store_rc_text(s->rc));
+    if (r->finish || s->rc != STORE_OK)
+        close_shop(s);
+}
+
+static void clean(void *ctx)
+{
+    struct js_restore *r = ctx;
+    close_shop(&r->shop);
+    files_remove_tree(r->shop.host.disk, r->shop.root);
+}
+
+/* [job] Is there room for so much? */
+static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
+{
+    struct js_restore *r = ctx;
+    bool memory = r->config.storage == STORE_MEMORY;
+    const struct js_account *a = r->account;
+    int64_t of_account = atomic_load(memory ? &a->max_memory : &a->max_storage);
+    int64_t of_server = atomic_load(memory ? &r->node->max_memory : &r->node->max_storage);
+    int64_t used = atomic_load(memory ? &a->memory : &a->storage);
+    int64_t in_all = atomic_load(memory ? &r->node->memory : &r->node->storage);
+    (void)msgs;
+    return (of_account < 0 || (used <= of_account && bytes <= (uint64_t)(of_account - used))) &&
+           (of_server < 0 || (in_all <= of_server && bytes <= (uint64_t)(of_server - in_all)));
+}
+
+/* ---- the end ---- */
+
+static void free_restore(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct js_restore, dead));
+}
+
+static void run_last(struct net_task *task, struct net_loop *l)
+{
+    struct js_restore *r = (struct js_restore *)((char *)task - offsetof(struct js_restore, last));
+    epoch_retire(&l->reader, &r->dead, free_restore);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct js_restore *r = (struct js_restore *)box;
+    r->last.fn = run_last;
+    net_post(box->mail.owner, &r->last);
+}
+
+/* Its files are cleaned away; nothing is out any more. */
+static void cleaned(void *ctx)
+{
+    struct js_restore *r = ctx;
+    buf_free(&r->waiting.data);
+    buf_free(&r->waiting.replies);
+    buf_free(&r->working.data);
+    buf_free(&r->working.replies);
+    stream_config_free(&r->config);
+    free(r->last_reply.ptr);
+    free(r->client.ptr);
+    free(r->shop.meta.ptr);
+    letterbox_close(&r->box, box_gone);
+}
+
+static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
+{
+    const struct env_job job = {.work = fn, .done = done, .ctx = r, .disk = true};
+    if (env_job(r->node->home->el, &job) < 0) { /* the pool is full: rather late than never */
+        fn(r);
+        done(r);
+    }
+}
+
+static void release(struct js_restore *r)
+{
+    struct js_restore **at = &r->node->restores;
+    while (*at != NULL && *at != r)
+        at = &(*at)->next;
+    if (*at == r)
+        *at = r->next;
+    if (r->sub != NULL)
+        letterbox_unsubscribe(&r->box, r->account->account, r->sub);
+    r->sub = NULL;
+    net_disarm(r->node->home, &r->stall);
+    run_job(r, clean, cleaned);
+}
+
+static void end(struct js_restore *r, slice state)
+{
+    struct js_node *n = r->node;
+    bool failed = r->failure.error != JS_OK;
+    const struct js_answer answer = {.failure = failed ? &r->failure : NULL, .state = state};
+    const struct js_transfer t = {.account = r->account->account->name,
+                                  .stream = slice_str(r->name),
+                                  .client = codec_out_slice(&r->client),
+                                  .start = r->start,
+                                  .reply = codec_out_slice(&r->last_reply),
+                                  .answer = &answer,
+                                  .created = r->shop.created,
+                                  .bytes = r->bytes};
+    if (failed)
+        log_wrn(n->options.log, "Restore for stream '%.*s > %s' failed: %s",
+                LOG_SLICE(r->account->account->name), r->name, r->failure.text);
+    else
+        log_inf(n->options.log, "Completed restore of %llu bytes for stream '%.*s > %s'",
+                (unsigned long long)r->bytes, LOG_SLICE(r->account->account->name), r->name);
+    js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));
+    if (failed && n->clustered != NULL) {
+        log_wrn(n->options.log, "Stream restore failed for '%.*s > %s': %s",
+                LOG_SLICE(r->account->account->name), r->name, r->failure.text);
+        js_clustered_failed(n->clustered,
+                            &(struct js_task){.kind = JS_STREAM_RESTORE,
+                                              .account = r->account->account->name,
+                                              .stream = slice_str(r->name)},
+                            &r->failure);
+    }
+    release(r);
+}
+
+/* The client has done something that ends it, or nothing for too long. */
+static void give_up(struct js_restore *r, const char *what, bool silent)
+{
+    js_fail_text(&r->failure, JS_ERR_STREAM_RESTORE, "restore for stream '%.*s > %s' %s",
+                 LOG_SLICE(r->account->account->name), r->name, what);
+    r->over = true;
+    r->silent = silent;
+    if (!r->busy)
+        end(r, SLICE_EMPTY);
+}
+
+static void on_stall(void *ctx)
+{
+    give_up(ctx, "is stalled", true);
+}
+
+static void watch(struct js_restore *r)
+{
+    struct net_loop *l = r->node->home;
+    net_arm(l, &r->stall, l->now + STALL_NS, on_stall, r);
+}
+
+/* ---- opening what has come ---- */
+
+const char *js_restore_place(const struct js_restore *r)
+{
+    return r->shop.place;
+}
+
+void js_restore_opened(struct js_restore *r, const struct js_answer *answer,
+                       const struct found_consumer *consumers)
+{
+    r->busy = false;
+    if (answer->failure != NULL) {
+        r->failure = *answer->failure;
+        files_remove_tree(r->shop.host.disk, r->shop.place);
+    } else if (r->node->clustered != NULL) {
+        js_clustered_restored(r->node->clustered, r->account, slice_str(r->name), consumers);
+    }
+    end(r, answer->state);
+}
+
+bool js_restore_runs(const struct js_node *n, slice account, slice stream)
+{
+    const struct js_restore *r = n->restores;
+    while (r != NULL && !(slice_eq_str(stream, r->name) && slice_eq(r->account->account->name, account)))
+        r = r->next;
+    return r != NULL;
+}
+
+/* Restoring a consumer creates it, so the same rules hold for its midge.* settings. */
+static void check_settings(struct js_restore *r, const struct found_consumer *consumers,
+                           struct js_failure *why)
+{
+    struct account *a = r->account->account;
+    for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = js_load_next(f)) {
+        const struct consumer_config *c = js_load_named(f).config;
+        if (js_screen_allows_restore(codec_out_slice(&r->client), a, c, why) && r->node->clustered != NULL &&
+            consumer_needs_midge(c) &&
+            !js_clustered_on_midge(r->node->clustered, a->name, slice_str(r->name)))
+            placement_refuse_settings(why);
+    }
+}
+
+static void open_stream(struct js_restore *r)
+{
+    slice account = r->account->account->name;
+    const struct meta_account *a = meta_account(r->node->meta, account);
+    struct meta_stream *m = a == NULL ? NULL : meta_stream(a, slice_str(r->name));
+    if (m == NULL || !m->hidden) { /* the account was purged */
+        struct js_failure why = {0};
+        js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
+        js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);
+        return;
+    }
+    struct js_failure why = {0};
+    struct found_consumer *consumers = js_load_consumers(r->account, m, r->shop.place, &why);
+    check_settings(r, consumers, &why);
+    if (why.error != JS_OK) {
+        js_load_forget(consumers);
+        js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);
+        return;
+    }
+    r->busy = true;
+    r->task = (struct js_task){.kind = JS_STREAM_CREATE,
+                               .account = account,
+                               .stream = slice_str(r->name),
+                               .stream_config = r->config,
+                               .created = r->shop.created};
+    js_task_restored(r->node, &r->task, r, consumers);
+}
+
+static void note_failure(struct js_restore *r)
+{
+    const struct workshop *s = &r->shop;
+    if (s->rc == STORE_OK || r->failure.error != JS_OK)
+        return;
+    if (s->rc == STORE_MAX_BYTES)
+        js_fail(&r->failure, r->config.storage == STORE_MEMORY ? JS_ERR_MEMORY_RESOURCES_EXCEEDED
+                                                               : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
+    else
+        js_fail_text(&r->failure, JS_ERR_STREAM_RESTORE, "%s", s->why);
+}
+
+/* ---- chunks ---- */
+
+static void begin_job(struct js_restore *r);
+
+/* Each chunk is acknowledged, also when it was for nothing: the last message of the upload gets the reason.
+ */
+static void acknowledge(struct js_restore *r)
+{
+    struct byte_reader in = byte_reader_of(buf_view(&r->working.replies));
+    while (reader_left(&in) > 0) {
+        const struct js_outgoing out = {.to = take_bytes(&in, take_u32(&in))};
+        js_shard_send(r->node->home_shard, r->account->account, &out);
+    }
+    r->working.replies.len = r->working.data.len = 0;
+}
+
+static void job_done(void *ctx)
+{
+    struct js_restore *r = ctx;
+    r->busy = false;
+    if (r->stopped) {
+        clean(r);
+        cleaned(r);
+        return;
+    }
+    note_failure(r);
+    if (r->over) {
+        end(r, SLICE_EMPTY);
+        return;
+    }
+    acknowledge(r);
+    if (r->finish && r->failure.error == JS_OK)
+        open_stream(r);
+    else if (r->finish)
+        end(r, SLICE_EMPTY);
+    else if (r->waiting.replies.len > 0 || r->complete)
+        begin_job(r);
+    else
+        watch(r);
+}
+
+static void begin_job(struct js_restore *r)
+{
+    struct chunks t = r->working;
+    r->working = r->waiting;
+    r->waiting = t;
+    r->busy = true;
+    r->finish = r->complete;
+    net_disarm(r->node->home, &r->stall);
+    run_job(r, work, job_done);
+}
+
+static bool read_chunk(struct letterbox *box, const struct letter *l)
+{
+    struct js_restore *r = (struct js_restore *)box;
+    if (r->over || r->complete || r->sub == NULL)
+        return true;
+    if (r->busy && r->waiting.data.len >= GATHERED)
+        return false;
+    if (l->reply.len == 0) {
+        give_up(r, "requires reply subject for each chunk", false);
+        return true;
+    }
+    if (l->data.len == 0) {
+        r->complete = true;
+        codec_out_put(&r->last_reply, l->reply);
+    } else {
+        r->bytes += l->data.len;
+        if (r->failure.error == JS_OK)
+            buf_slice(&r->waiting.data, l->data);
+        buf_u32(&r->waiting.replies, (uint32_t)l->reply.len);
+        buf_slice(&r->waiting.replies, l->reply);
+    }
+    if (r->waiting.data.failed || r->waiting.replies.failed)
+        give_up(r, "needs more memory than there is", false);
+    else if (!r->busy)
+        begin_job(r);
+    return true;
+}
+
+/* ---- the beginning ---- */
+
+static bool name_places(struct js_restore *r)
+{
+    struct workshop *s = &r->shop;
+    char account[DISK_PATH_MAX];
+    const char *dir = r->node->dir;
+    slice name = r->account->account->name;
+    if ((size_t)snprintf(account, sizeof account, "%s/%.*s", dir, LOG_SLICE(name)) >= sizeof account ||
+        (size_t)snprintf(s->root, sizeof s->root, "%s/__snapshots__/snap-%.*s", account, JS_ID_LEN, r->id) >=
+            sizeof s->root ||
+        !files_path(s->staging, s->root, "stream"))
+        return false;
+    return r->config.storage == STORE_MEMORY ? files_path(s->place, s->root, "restored")
+                                             : (size_t)snprintf(s->place, sizeof s->place, "%s/streams/%s",
+                                                                account, r->name) < sizeof s->place;
+}
+
+static bool prepare(struct js_restore *r, const struct js_task *t)
+{
+    struct workshop *s = &r->shop;
+    const struct js_node_options *o = &r->node->options;
+    if (!stream_config_copy(&r->config, &t->stream_config) || !name_places(r))
+        return false;
+    s->created = t->created;
+    s->assigned = t->call == NULL;
+    stream_meta_write(&s->meta, t->created, &r->config);
+    s->host = r->node->home_shard->host;
+    s->host.port = NULL;
+    s->host.cache = NULL;
+    s->options = (struct restore_options){.store = {.host = &s->host,
+                                                    .dir = s->place,
+                                                    .name = slice_str(r->name),
+                                                    .meta = codec_out_slice(&s->meta),
+                                                    .limits = {.allow_ttl = r->config.allow_msg_ttl},
+                                                    .keys = o->keys,
+                                                    .block_size = hosted_block_size(o, &r->config),
+                                                    .compress = r->config.compression == COMPRESSION_S2,
+                                                    .track_subjects = true,
+                                                    .allow_schedules = r->config.allow_msg_schedules,
+                                                    .now = t->created},
+                                          .staging = s->staging,
+                                          .account = r->account->account->name,
+                                          .max_payload = o->max_payload,
+                                          .max_msg_size = r->config.max_msg_size,
+                                          .admit = admit,
+                                          .ctx = r};
+    s->options.store.keys.info = r->account->account->name;
+    return codec_out_ok(&s->meta) && codec_out_ok(&r->client);
+}
+
+static void random_bytes(void *ctx, void *buf, size_t len)
+{
+    env_random(ctx, buf, len);
+}
+
+static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t)
+{
+    struct js_restore *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return NULL;
+    const struct js_api_sink sink = {.random = random_bytes, .ctx = n->options.env};
+    r->node = n;
+    r->account = a;
+    r->start = t->created;
+    r->client = js_out();
+    r->last_reply = js_out();
+    r->shop.meta = js_out();
+    codec_out_put(&r->client, t->client);
+    snprintf(r->name, sizeof r->name, "%.*s", LOG_SLICE(t->stream));
+    js_id(&sink, r->id);
+    letterbox_init(&r->box, n->home_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
+    r->next = n->restores;
+    n->restores = r;
+    return r;
+}
+
+void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t)
+{
+    struct js_restore *r = make(n, a, t);
+    struct js_failure why = {0};
+    char subject[JS_NAME_MAX + 64];
+    struct codec_out quoted = js_out();
+    if (r != NULL && prepare(r, t)) {
+        int len =
+            snprintf(subject, sizeof subject, "$JS.SNAPSHOT.RESTORE.%s.%.*s", r->name, JS_ID_LEN, r->id);
+        slice to = slice_make(subject, (size_t)len);
+        codec_quote(&quoted, to);
+        if (codec_out_ok(&quoted))
+            r->sub = letterbox_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
+    }
+    bool ok = r != NULL && r->sub != NULL;
+    if (!ok)
+        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
+    const struct js_answer answer = {.failure = ok ? NULL : &why, .object = codec_out_slice(&quoted)};
+    if (ok) {
+        log_inf(n->options.log, "Starting restore for stream '%.*s > %s'", LOG_SLICE(a->account->name),
+                r->name);
+        watch(r);
+    }
+    if (t->call == NULL)
+        js_clustered_done(n, t, &answer);
+    else
+        js_api_done(t, &answer, env_wall_ns(n->options.env));
+    free(quoted.ptr);
+    if (r != NULL && !ok)
+        release(r);
+}
+
+void js_restores_stop(struct js_node *n)
+{
+    while (n->restores != NULL) {
+        struct js_restore *r = n->restores;
+        n->restores = r->next;
+        r->over = r->stopped = true;
+        if (r->sub != NULL)
+            letterbox_unsubscribe(&r->box, r->account->account, r->sub);
+        net_disarm(n->home, &r->stall);
+        if (r->busy)
+            continue;
+        clean(r);
+        cleaned(r);
+    }
+}

@@ -1,0 +1,466 @@
+/* A stream as a backup, sent in chunks. */
+#include "jetstream/node/backup/transfer.h"
+
+#include "jetstream/api/advisory.h"
+#include "jetstream/node/node_i.h"
+#include "store/backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Without an ack the receiver has stalled. He waits 5 s for the news. */
+#define ACK_WAIT_NS      INT64_C(4990000000)
+#define INTEREST_WAIT_NS INT64_C(2000000000) /* for somebody to subscribe */
+#define FIRST_LOOK_NS    INT64_C(10000000)   /* between checks for that subscription */
+#define LOOK_NS          INT64_C(100000000)  /* how often it is looked whether anybody still does */
+
+#define WHY_MAX (2 * JS_NAME_MAX + 64)
+
+struct js_snapshot {
+    struct letterbox box; /* first: acks */
+    struct js_snapshot *next;
+    struct hosted_stream *stream;
+    struct js_saved_consumer *consumers;
+    struct backup_consumer *items; /* the same, for the backup */
+    size_t count;
+    struct backup *backup;
+    struct byte_buf bytes; /* of the backup, from `sent` on not sent yet */
+    size_t sent;
+    struct sub *acks;
+    struct net_task run;
+    struct net_timer look;
+    bool queued, going, whole, fetching;
+    bool exact; /* the receiver has subscribed to the deliver subject itself, not to a wildcard */
+    size_t chunk;
+    uint64_t slots; /* chunks that may still leave */
+    uint64_t index;
+    uint64_t messages;
+    int64_t start, heard;
+    struct codec_out client, deliver;
+    struct net_task last;
+    struct epoch_node dead;
+    char id[JS_ID_LEN];
+};
+
+/* ---- what meta's loop tells ---- */
+
+struct ended {
+    struct net_task post; /* first */
+    struct js_node *node;
+    struct codec_out account, client;
+    char stream[JS_NAME_MAX + 1];
+    char error[WHY_MAX];
+    int64_t start;
+};
+
+static void run_ended(struct net_task *t, struct net_loop *l)
+{
+    struct ended *e = (struct ended *)t;
+    const struct js_transfer transfer = {.account = codec_out_slice(&e->account),
+                                         .stream = slice_str(e->stream),
+                                         .client = codec_out_slice(&e->client),
+                                         .start = e->start};
+    js_api_snapshot_ended(e->node->api, &transfer, e->error[0] != 0 ? e->error : NULL, env_wall_ns(l->env));
+    free(e->account.ptr);
+    free(e->client.ptr);
+    free(e);
+}
+
+static void tell_ended(const struct js_snapshot *s, const char *error)
+{
+    struct hosted_stream *h = s->stream;
+    struct ended *e = calloc(1, sizeof *e);
+    if (e == NULL)
+        return;
+    *e = (struct ended){.post = {.fn = run_ended},
+                        .node = h->shard->node,
+                        .account = js_out(),
+                        .client = js_out(),
+                        .start = s->start};
+    codec_out_put(&e->account, h->account->name);
+    codec_out_put(&e->client, codec_out_slice(&s->client));
+    snprintf(e->stream, sizeof e->stream, "%s", h->name);
+    snprintf(e->error, sizeof e->error, "%s", error != NULL ? error : "");
+    net_post(h->shard->node->home, &e->post);
+}
+
+/* ---- the end ---- */
+
+static void free_snapshot(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct js_snapshot, dead));
+}
+
+static void run_last(struct net_task *task, struct net_loop *l)
+{
+    struct js_snapshot *s = (struct js_snapshot *)((char *)task - offsetof(struct js_snapshot, last));
+    if (s->queued)
+        net_post(l, task);
+    else
+        epoch_retire(&l->reader, &s->dead, free_snapshot);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct js_snapshot *s = (struct js_snapshot *)box;
+    s->last.fn = run_last;
+    net_post(box->mail.owner, &s->last);
+}
+
+static void release(struct js_snapshot *s)
+{
+    struct js_snapshot **at = &s->stream->snapshots;
+    while (*at != s)
+        at = &(*at)->next;
+    *at = s->next;
+    if (s->acks != NULL)
+        letterbox_unsubscribe(&s->box, s->stream->account, s->acks);
+    net_disarm(s->stream->shard->loop, &s->look);
+    backup_free(s->backup);
+    js_saved_free(s->consumers);
+    free(s->items);
+    buf_free(&s->bytes);
+    free(s->client.ptr);
+    free(s->deliver.ptr);
+    s->backup = NULL;
+    letterbox_close(&s->box, box_gone);
+}
+
+static bool publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
+{
+    const struct js_outgoing out = {
+        .to = codec_out_slice(&s->deliver), .reply = reply, .hdr = hdr, .data = data};
+    return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
+}
+
+/* `status` of the last message, and what the advisory says; both NULL: all is sent. */
+static void end(struct js_snapshot *s, const char *status, const char *error)
+{
+    struct hosted_stream *h = s->stream;
+    struct log *log = h->shard->node->options.log;
+    char hdr[WHY_MAX + 32];
+    if (status == NULL && s->index > 0)
+        status = "204";
+    int n = status == NULL ? 0 : snprintf(hdr, sizeof hdr, "NATS/1.0 %s\r\n\r\n", status);
+    publish(s, SLICE_EMPTY, slice_make(hdr, (size_t)n), SLICE_EMPTY);
+    tell_ended(s, error);
+    if (error != NULL)
+        log_wrn(log, "Snapshot for stream '%.*s > %s' failed: %s", LOG_SLICE(h->account->name), h->name,
+                error);
+    else
+        log_inf(log, "Completed snapshot of %" PRIu64 " messages for stream '%.*s > %s'", s->messages,
+                LOG_SLICE(h->account->name), h->name);
+    release(s);
+}
+
+static void fail(struct js_snapshot *s, const char *why)
+{
+    char status[WHY_MAX + 4];
+    snprintf(status, sizeof status, "500 %.*s", WHY_MAX - 1, why);
+    end(s, status, why);
+}
+
+/* ---- chunks ---- */
+
+static void queue_run(struct js_snapshot *s)
+{
+    if (s->queued)
+        return;
+    s->queued = true;
+    net_soon(s->stream->shard->loop, &s->run);
+}
+
+static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    struct js_snapshot *s = ctx;
+    (void)count;
+    s->fetching = false;
+    if (failure != NULL)
+        fail(s, failure->text);
+    else
+        queue_run(s);
+}
+
+/* The next piece of the backup. false: not now. */
+static bool write_more(struct js_snapshot *s)
+{
+    if (s->sent > 0) {
+        memmove(s->bytes.ptr, s->bytes.ptr + s->sent, s->bytes.len - s->sent);
+        s->bytes.len -= s->sent;
+        s->sent = 0;
+    }
+    enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
+    if (rc == STORE_OK)
+        return true;
+    if (rc == STORE_AGAIN) {
+        s->fetching = true;
+        stream_when_ready(s->stream->engine, fetched, s);
+    } else {
+        fail(s, store_rc_text(rc));
+    }
+    return false;
+}
+
+static void send_chunk(struct js_snapshot *s)
+{
+    char reply[JS_NAME_MAX + 96];
+    s->index++;
+    s->slots--;
+    int n = snprintf(reply, sizeof reply, "$JS.SNAPSHOT.ACK.%s.%.*s.%zu.%" PRIu64, s->stream->name, JS_ID_LEN,
+                     s->id, s->chunk, s->index);
+    publish(s, slice_make(reply, (size_t)n), SLICE_EMPTY, slice_make(s->bytes.ptr + s->sent, s->chunk));
+    s->sent += s->chunk;
+    s->heard = s->stream->shard->loop->now;
+}
+
+/* All chunks that may leave, and at most one piece of the backup more. */
+static void run(struct net_task *task, struct net_loop *l)
+{
+    struct js_snapshot *s = (struct js_snapshot *)((char *)task - offsetof(struct js_snapshot, run));
+    (void)l;
+    s->queued = false;
+    if (s->backup == NULL || s->fetching)
+        return;
+    while (s->slots > 0 && s->bytes.len - s->sent >= s->chunk)
+        send_chunk(s);
+    if (s->slots == 0)
+        return; /* an ack goes on */
+    if (!s->whole) {
+        if (write_more(s))
+            queue_run(s);
+        return;
+    }
+    if (s->bytes.len > s->sent)
+        publish(s, SLICE_EMPTY, SLICE_EMPTY, slice_from(buf_view(&s->bytes), s->sent));
+    end(s, NULL, NULL);
+}
+
+static bool read_ack(struct letterbox *box, const struct letter *l)
+{
+    struct js_snapshot *s = (struct js_snapshot *)box;
+    (void)l;
+    if (s->backup == NULL)
+        return true;
+    s->slots++;
+    queue_run(s);
+    return true;
+}
+
+/* ---- the receiver ---- */
+
+static void ignore_interest(void *ctx, bool interest)
+{
+    (void)ctx;
+    (void)interest;
+}
+
+/* Clients subscribe to the deliver subject after the reply, and that subject often matches the wildcard of
+ * their inbox. So only a subscription to the subject itself shows that the receiver is ready. */
+static bool has_exact_subscriber(const struct js_snapshot *s)
+{
+    struct sublist *list = s->stream->account->sublist;
+    bool there = false;
+    struct sublist_watch *w =
+        sublist_watch_new(list, codec_out_slice(&s->deliver), SLICE_EMPTY, ignore_interest, NULL, &there);
+    if (w != NULL)
+        sublist_watch_free(list, w);
+    return there;
+}
+
+static bool has_receiver(const struct js_snapshot *s)
+{
+    if (s->exact)
+        return has_exact_subscriber(s);
+    return sublist_has_interest(s->stream->account->sublist, codec_out_slice(&s->deliver),
+                                s->stream->shard->delivery->scratch);
+}
+
+/* Whoever leads that consumer has not said where it is. */
+static bool misses_state(struct js_snapshot *s)
+{
+    char why[WHY_MAX];
+    const struct js_saved_consumer *k = s->consumers;
+    while (k != NULL && k->known)
+        k = k->next;
+    if (k == NULL)
+        return false;
+    snprintf(why, sizeof why, "failed to get consumer state for '%s > %s'", s->stream->name, k->name);
+    fail(s, why);
+    return true;
+}
+
+static void look(void *ctx)
+{
+    struct js_snapshot *s = ctx;
+    struct net_loop *l = s->stream->shard->loop;
+    int64_t waited = l->now - s->heard;
+    if (!s->going)
+        s->exact = has_exact_subscriber(s);
+    if (!s->going && !s->exact && waited < INTEREST_WAIT_NS) {
+        net_arm(l, &s->look, l->now + FIRST_LOOK_NS, look, s);
+    } else if (!s->going) {
+        if (misses_state(s))
+            return;
+        s->going = true;
+        s->heard = l->now;
+        queue_run(s);
+        net_arm(l, &s->look, l->now + LOOK_NS, look, s);
+    } else if (s->slots == 0 && !has_receiver(s)) {
+        end(s, "408 No Interest", "no interest");
+    } else if (waited >= ACK_WAIT_NS && s->slots == 0) {
+        end(s, "408 No Flow Response", "no flow response");
+    } else {
+        int64_t left = ACK_WAIT_NS - waited;
+        net_arm(l, &s->look, l->now + (left > 0 && left < LOOK_NS ? left : LOOK_NS), look, s);
+    }
+}
+
+struct go {
+    struct net_task post; /* first */
+    struct hosted_stream *stream;
+};
+
+static void run_go(struct net_task *t, struct net_loop *l)
+{
+    struct go *g = (struct go *)t;
+    (void)l;
+    /* The oldest is the last, and it may be that one which is meant: they are answered in their order. */
+    struct js_snapshot *first = NULL;
+    for (struct js_snapshot *s = g->stream->snapshots; s != NULL; s = s->next) {
+        if (s->heard == 0)
+            first = s;
+    }
+    if (first != NULL) {
+        first->heard = l->now;
+        look(first);
+    }
+    free(g);
+}
+
+void js_snapshot_go(struct hosted_stream *h)
+{
+    struct go *g = calloc(1, sizeof *g);
+    if (g == NULL)
+        return;
+    g->post.fn = run_go;
+    g->stream = h;
+    net_post(h->shard->loop, &g->post);
+}
+
+void js_snapshots_end(struct hosted_stream *h)
+{
+    while (h->snapshots != NULL)
+        fail(h->snapshots, store_rc_text(STORE_CLOSED));
+}
+
+/* ---- the beginning ---- */
+
+struct js_saved_consumer *js_saved_consumer(struct js_saved_consumer **list, slice name,
+                                            const struct consumer_config *config)
+{
+    struct js_saved_consumer *k = *list;
+    while (k != NULL && !slice_eq_str(name, k->name))
+        k = k->next;
+    if (k != NULL)
+        return k;
+    k = calloc(1, sizeof *k);
+    if (k == NULL)
+        return NULL;
+    k->config = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&k->config);
+    consumer_config_write(&w, config);
+    snprintf(k->name, sizeof k->name, "%.*s", LOG_SLICE(name));
+    k->next = *list;
+    *list = k;
+    return codec_out_ok(&k->config) ? k : NULL;
+}
+
+void js_saved_free(struct js_saved_consumer *list)
+{
+    while (list != NULL) {
+        struct js_saved_consumer *k = list;
+        list = k->next;
+        consumer_state_free(&k->state);
+        free(k->config.ptr);
+        free(k);
+    }
+}
+
+/* What is led here is known best here. Those of mirrors and sources that are made anew whenever they are
+ * needed stay here. */
+static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < h->consumers.count; i++) {
+        const struct hosted_consumer *c = h->consumers.items[i].value;
+        const struct consumer_config *config = consumer_config(c->engine);
+        struct js_saved_consumer *k =
+            config->direct ? NULL : js_saved_consumer(&s->consumers, consumer_name(c->engine), config);
+        if (config->direct)
+            continue;
+        if (k == NULL)
+            return false;
+        consumer_state_free(&k->state);
+        k->known = consumer_state_copy(&k->state, consumer_store_state(consumer_state_store(c->engine)));
+        if (!k->known)
+            return false;
+    }
+    for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
+        count++;
+    s->items = calloc(count + 1, sizeof *s->items);
+    for (const struct js_saved_consumer *k = s->consumers; s->items != NULL && k != NULL; k = k->next)
+        s->items[s->count++] = (struct backup_consumer){
+            .name = slice_str(k->name), .config = codec_out_slice(&k->config), .state = &k->state};
+    return s->items != NULL;
+}
+
+static void random_bytes(void *ctx, void *buf, size_t len)
+{
+    env_random(ctx, buf, len);
+}
+
+static bool subscribe_acks(struct js_snapshot *s)
+{
+    char subject[JS_NAME_MAX + 64];
+    int n =
+        snprintf(subject, sizeof subject, "$JS.SNAPSHOT.ACK.%s.%.*s.>", s->stream->name, JS_ID_LEN, s->id);
+    s->acks =
+        letterbox_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, 0);
+    return s->acks != NULL;
+}
+
+bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
+                       struct js_failure *why)
+{
+    const struct js_snapshot_request *r = &t->snapshot;
+    const struct js_api_sink sink = {.random = random_bytes, .ctx = h->shard->loop->env};
+    struct js_snapshot *s = calloc(1, sizeof *s);
+    struct store_state state;
+    if (s == NULL) {
+        js_saved_free(elsewhere);
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    }
+    store_state(stream_store(h->engine), &state);
+    s->stream = h;
+    s->consumers = elsewhere;
+    s->run.fn = run;
+    s->chunk = (size_t)r->chunk_size;
+    s->slots = (uint64_t)(r->window_size / r->chunk_size);
+    s->start = js_shard_now(h->shard);
+    s->messages = state.msgs;
+    s->client = js_out();
+    s->deliver = js_out();
+    codec_out_put(&s->client, t->client);
+    codec_out_put(&s->deliver, r->deliver_subject);
+    js_id(&sink, s->id);
+    letterbox_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
+    s->next = h->snapshots;
+    h->snapshots = s;
+    bool ok = codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
+              (r->no_consumers || add_consumers(s, h)) && subscribe_acks(s) &&
+              backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK;
+    if (!ok)
+        release(s);
+    return ok || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}

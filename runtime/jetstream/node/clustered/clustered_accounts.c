@@ -1,0 +1,167 @@
+/* Accounts that a request or an assignment names before this server has loaded them (operator mode).
+ *
+ * A request waits, with the later requests of its account, until the resolver has answered; it is then served
+ * as any other. An assignment stays in the table: js_clustered_account runs it when the account arrives, and
+ * the account is requested again for as long as it has streams. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "account/loader.h"
+#include "codec/bytes.h"
+
+#include <stdlib.h>
+
+#define HELD_BYTES_MAX    ((size_t)64 << 20) /* of waiting requests ... */
+#define HELD_ACCOUNT_MAX  ((size_t)8 << 20)  /* ... and of those of one account, beyond its first */
+#define HELD_ACCOUNTS_MAX 1024
+
+struct held_request {
+    struct held_request *next;
+    struct letter letter; /* its slices lie in `bytes` */
+    uint8_t bytes[];
+};
+
+/* An account that is being fetched for requests. */
+struct awaited_account {
+    struct account_wish wish; /* first */
+    struct js_clustered *clustered;
+    struct held_request *first, **last;
+    size_t bytes;
+};
+
+static const struct accounts_ref *accounts_of(const struct js_clustered *c)
+{
+    return c->node->options.accounts;
+}
+
+/* Returns whether the resolver could bring the account, and JetStream does not have it yet or any more. */
+static bool is_missing(const struct js_clustered *c, slice account)
+{
+    if (c->node->off || meta_account(c->node->meta, account) != NULL ||
+        !accounts_can_load(accounts_of(c), account))
+        return false;
+    return accounts_find(accounts_now(accounts_of(c)), account) == NULL ||
+           js_account_find(c->node, account) == NULL;
+}
+
+/* ---- requests ---- */
+
+/* Frees the account's requests, serving each first if `serve` is set. */
+static void release(struct js_clustered *c, struct awaited_account *a, bool serve)
+{
+    names_take(&c->fetching, slice_str(a->wish.account));
+    c->fetching_bytes -= a->bytes;
+    for (struct held_request *r = a->first, *next; r != NULL; r = next) {
+        next = r->next;
+        if (serve)
+            js_clustered_request(c, &r->letter, false);
+        free(r);
+    }
+    free(a);
+}
+
+static void on_fetched(struct net_task *task, struct net_loop *l)
+{
+    struct awaited_account *a = (struct awaited_account *)task;
+    net_enter(l);
+    release(a->clustered, a, !a->clustered->ended && !a->clustered->gone);
+}
+
+static struct awaited_account *fetch(struct js_clustered *c, slice account)
+{
+    struct awaited_account *a = c->fetching.count < HELD_ACCOUNTS_MAX ? calloc(1, sizeof *a) : NULL;
+    if (a == NULL)
+        return NULL;
+    memcpy(a->wish.account, account.ptr, account.len);
+    a->clustered = c;
+    a->last = &a->first;
+    if (!names_put(&c->fetching, slice_make(a->wish.account, account.len), a)) {
+        free(a);
+        return NULL;
+    }
+    if (accounts_fetch(accounts_of(c), account, &a->wish, c->node->home, on_fetched))
+        return a;
+    release(c, a, false);
+    return NULL;
+}
+
+static bool hold(struct js_clustered *c, struct awaited_account *a, const struct letter *l)
+{
+    size_t size = sizeof(struct held_request) + l->subject.len + l->reply.len + l->hdr.len + l->data.len;
+    bool fits =
+        c->fetching_bytes + size <= HELD_BYTES_MAX && (a->bytes == 0 || a->bytes + size <= HELD_ACCOUNT_MAX);
+    struct held_request *r = fits ? calloc(1, size) : NULL;
+    if (r == NULL)
+        return false;
+    uint8_t *to = r->bytes;
+    r->letter = (struct letter){.tag = l->tag, .from = l->from, .client = l->client, .came = l->came};
+    r->letter.subject = bytes_keep(&to, l->subject);
+    r->letter.reply = bytes_keep(&to, l->reply);
+    r->letter.hdr = bytes_keep(&to, l->hdr);
+    r->letter.data = bytes_keep(&to, l->data);
+    *a->last = r;
+    a->last = &r->next;
+    a->bytes += size;
+    c->fetching_bytes += size;
+    return true;
+}
+
+bool js_clustered_hold_request(struct js_clustered *c, slice account, const struct letter *l)
+{
+    struct awaited_account *a = names_get(&c->fetching, account);
+    if (a == NULL && !is_missing(c, account))
+        return false;
+    if (a == NULL)
+        a = fetch(c, account);
+    if (a == NULL || !hold(c, a, l))
+        log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("held requests"),
+                        "JetStream request of account %.*s dropped: too many requests wait for the resolver",
+                        LOG_SLICE(account));
+    return true;
+}
+
+/* ---- assignments ---- */
+
+static void retry(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    for (size_t i = c->unresolved.count; i-- > 0;) {
+        slice account = c->unresolved.items[i].name;
+        const struct names *streams = meta_engine_streams(c->table, account);
+        if (streams == NULL || streams->count == 0 || accounts_lookup(accounts_of(c), account) != NULL)
+            free(names_take(&c->unresolved, account));
+    }
+    if (c->unresolved.count > 0)
+        net_arm(c->node->home, &c->resolve, c->node->home->now + ACCOUNTS_RETRY_NS, retry, c);
+}
+
+static void keep_requesting(struct js_clustered *c, slice account)
+{
+    accounts_lookup(accounts_of(c), account);
+    if (c->ended || names_get(&c->unresolved, account) != NULL)
+        return;
+    uint8_t *name = malloc(account.len);
+    if (name != NULL)
+        memcpy(name, account.ptr, account.len);
+    if (name == NULL || !names_put(&c->unresolved, slice_make(name, account.len), name))
+        free(name); /* the next request or assignment of the account tries again */
+    if (c->resolve.slot == 0)
+        net_arm(c->node->home, &c->resolve, c->node->home->now + ACCOUNTS_RETRY_NS, retry, c);
+}
+
+bool js_clustered_lacks_account(struct js_clustered *c, slice account)
+{
+    if (!is_missing(c, account))
+        return false;
+    keep_requesting(c, account);
+    return js_account_find(c->node, account) == NULL; /* a deleted account's files can still be removed */
+}
+
+void js_clustered_accounts_free(struct js_clustered *c)
+{
+    while (c->fetching.count > 0)
+        release(c, c->fetching.items[c->fetching.count - 1].value, false);
+    for (size_t i = 0; i < c->unresolved.count; i++)
+        free(c->unresolved.items[i].value);
+    free(c->fetching.items);
+    free(c->unresolved.items);
+}

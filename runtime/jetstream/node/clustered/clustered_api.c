@@ -1,0 +1,240 @@
+/* Requests in a cluster: they come by the system account, each to all servers. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "delivery/client_info.h"
+
+#include <midge/headers.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REQUESTS_MAX       100000
+#define REQUESTS_MAX_BYTES ((size_t)256 << 20)
+
+enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE };
+
+/* ---- who answers ---- */
+
+bool js_clustered_is_online(void *ctx, slice peer)
+{
+    const struct js_clustered *c = ctx;
+    const struct js_peer *p =
+        peer.len == 8 ? js_peers_find(js_cluster_peers(c->node->cluster), raft_id_of((const char *)peer.ptr))
+                      : NULL;
+    return p != NULL && p->online;
+}
+
+size_t js_clustered_online(const struct js_clustered *c, const struct asset_group *g)
+{
+    size_t online = 0;
+    for (size_t i = 0; i < g->peers.count; i++)
+        online += js_clustered_is_online((void *)(uintptr_t)c, g->peers.items[i]);
+    return online;
+}
+
+bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice stream)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    bool all = s != NULL && s->now != NULL;
+    for (size_t i = 0; all && i < s->now->group.peers.count; i++) {
+        const struct js_peer *p =
+            js_peers_named(js_cluster_peers(c->node->cluster), s->now->group.peers.items[i]);
+        all = p != NULL && p->consumer_settings;
+    }
+    return all;
+}
+
+/* Since then, if not 0. */
+static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
+{
+    return since != 0 && c->node->home->now - since > (quorum ? CLUSTERED_PATIENCE : CLUSTERED_ALONE);
+}
+
+/* Nobody leads the cluster, and that will last. */
+static bool is_leaderless(const struct js_clustered *c)
+{
+    struct raft_status s;
+    size_t online = 0;
+    if (c->lead != NULL || c->leaderless == 0)
+        return false;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), s.peers.ids[i]);
+        online += p != NULL && p->online;
+    }
+    return has_waited(c, c->leaderless, online >= s.quorum);
+}
+
+enum api_part js_clustered_part(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
+{
+    const struct js_clustered *c = ctx;
+    const struct asset_group *g = a != NULL ? &a->now->group : &s->now->group;
+    if (!asset_group_has(g, slice_str(c->self)))
+        return API_ABSENT;
+    const struct js_account *account = js_account_find(c->node, s->account);
+    struct hosted_stream *h = account == NULL ? NULL : names_get(&account->streams, s->name);
+    const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
+    if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))
+        return API_FOLLOWS; /* the table is still being read or caught up: the API does not know the stream
+                               yet */
+    int64_t since = h == NULL ? 0 : atomic_load(&h->leaderless);
+    size_t members = s->now->group.peers.count;
+    if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2)) /* nor its consumers */
+        return API_LEADERLESS;
+    if (a != NULL) /* on its loop it is known who leads: the others say nothing */
+        return API_LEADS;
+    return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
+}
+
+enum js_share js_clustered_whose(void *node, enum js_asked asked, slice account, slice stream, slice consumer,
+                                 struct js_failure *why)
+{
+    struct js_clustered *c = ((struct js_node *)node)->clustered;
+    const struct api_scene scene = {.table = js_clustered_table(c),
+                                    .leader = c->lead != NULL,
+                                    .leaderless = is_leaderless(c),
+                                    .ctx = c,
+                                    .part = js_clustered_part,
+                                    .online = js_clustered_is_online};
+    return api_whose(&scene, asked, account, stream, consumer, why);
+}
+
+/* ---- requests ---- */
+
+static void tick(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    int64_t next = js_api_tick(c->node->api, env_wall_ns(c->node->options.env), c->node->home->now);
+    net_disarm(c->node->home, &c->late);
+    if (next != INT64_MAX)
+        net_arm(c->node->home, &c->late, next, tick, c);
+}
+
+/* Of the system account itself only some may be asked by anybody; for the rest the server answers that the
+ * client is connected to. */
+static bool is_for_all(slice subject)
+{
+    slice rest = slice_from(subject, sizeof("$JS.API.") - 1);
+    return slice_eq_str(rest, "INFO") || slice_starts(rest, SLICE_LIT("ACCOUNT.")) ||
+           slice_starts(rest, SLICE_LIT("META.")) || slice_starts(rest, SLICE_LIT("SERVER."));
+}
+
+/* On any server: one of them may have the JetStream that is asked. */
+static bool has_leafs(const struct js_clustered *c, slice account)
+{
+    const struct account *a = accounts_find(accounts_now(c->node->options.accounts), account);
+    return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
+}
+
+void js_clustered_request(struct js_clustered *c, const struct letter *l, bool may_wait)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info info;
+    struct js_api_request r = {.account = c->system->name,
+                               .subject = l->subject,
+                               .reply = l->reply,
+                               .reply_in = c->system->name,
+                               .hdr = l->hdr,
+                               .data = l->data};
+    if (codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client)) {
+        if (!client_info_read(l->hdr, &info, room)) { /* it must not pass for a system account request */
+            log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT(CLIENT_INFO_HEADER),
+                            "JetStream request dropped: its " CLIENT_INFO_HEADER " header cannot be read");
+            return;
+        }
+        r.account = client_info_owner(&info);
+    } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
+        return;
+    }
+    if (may_wait && js_clustered_hold_request(c, r.account, l))
+        return;
+    r.elsewhere = has_leafs(c, r.account);
+    if (slice_eq(r.account, c->system->name) && slice_eq_str(l->subject, "$JS.API.META.RESCUE")) {
+        js_clustered_rescue(c, l);
+        return;
+    }
+    js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
+    tick(c);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct js_clustered *c = (struct js_clustered *)box;
+    if (c->gone)
+        return true;
+    switch (l->tag) {
+    case TAG_API:
+        js_clustered_request(c, l, true);
+        break;
+    case TAG_STREAM_INFO:
+    case TAG_CONSUMER_INFO:
+        js_clustered_asked(c, l, l->tag == TAG_CONSUMER_INFO);
+        break;
+    case TAG_REPORT:
+        js_clustered_report(c, l->subject, l->data);
+        break;
+    case TAG_USAGE:
+        js_clustered_usage_told(c, l->subject, l->data);
+        break;
+    default:
+        js_clustered_answered(c, l->subject, l->data);
+    }
+    return true;
+}
+
+void js_clustered_publish(struct js_clustered *c, slice subject, slice reply, slice data)
+{
+    const struct js_outgoing out = {.to = subject, .reply = reply, .data = data};
+    if (!c->ended)
+        js_shard_send(c->node->home_shard, c->system, &out);
+}
+
+/* ---- life ---- */
+
+bool js_clustered_listen(struct js_clustered *c)
+{
+    char inbox[40];
+    snprintf(inbox, sizeof(inbox), "$SYS._INBOX.%s.*", c->self);
+    const char *const subjects[CLUSTERED_SUBS] = {"$JS.API.>",  "$JSC.SI.>", "$JSC.CI.>",
+                                                  "$SYS.JSC.>", inbox,       "$JSC.ARU.>"};
+    struct account *system =
+        accounts_find(accounts_now(c->node->options.accounts), c->node->options.system_account);
+    if (system == NULL)
+        return false;
+    c->system = account_ref(system);
+    letterbox_init(&c->box, c->node->home_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+    for (uint32_t i = 0; i < CLUSTERED_SUBS; i++) {
+        c->subs[i] = letterbox_subscribe(&c->box, c->system, slice_str(subjects[i]), SLICE_EMPTY, i);
+        if (c->subs[i] == NULL)
+            return false;
+    }
+    js_clustered_usage_tick(c);
+    return true;
+}
+
+static void box_gone(struct letterbox *box)
+{
+    (void)box; /* its memory stays until the end */
+}
+
+void js_clustered_end(struct js_clustered *c, struct net_loop *l)
+{
+    c->ended = true;
+    net_disarm(l, &c->late);
+    net_disarm(l, &c->usage);
+    net_disarm(l, &c->adopt);
+    net_disarm(l, &c->resolve);
+    js_clustered_close_table(c);
+    js_clustered_forget_asks(c);
+    js_clustered_forget_backups(c);
+    js_clustered_forget_early(c);
+    js_clustered_forget_restored(c);
+    js_converge_end(c);
+    if (c->system == NULL)
+        return;
+    for (size_t i = 0; i < CLUSTERED_SUBS; i++) {
+        if (c->subs[i] != NULL)
+            letterbox_unsubscribe(&c->box, c->system, c->subs[i]);
+    }
+    letterbox_close(&c->box, box_gone);
+    account_unref(c->system, &l->reader);
+}

@@ -1,0 +1,216 @@
+/* Lists tell of streams and consumers on all servers: the leader asks each, and waits for a while. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "jetstream/config/document.h"
+
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND   INT64_C(1000000000)
+#define PATIENCE (4 * SECOND)
+#define NO_STATE                                                                                        \
+    "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
+    "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
+
+enum { TOKEN = CLUSTERED_TOKEN };
+
+struct clustered_ask {
+    struct clustered_ask *next;
+    struct js_clustered *clustered;
+    struct js_task *task;
+    struct net_timer timer;
+    char token[TOKEN];
+};
+
+static void take_out(struct clustered_ask *a)
+{
+    struct clustered_ask **at = &a->clustered->asks;
+    while (*at != a)
+        at = &(*at)->next;
+    *at = a->next;
+    net_disarm(a->clustered->node->home, &a->timer);
+}
+
+static void end(struct clustered_ask *a, const struct js_answer *answer)
+{
+    struct js_clustered *c = a->clustered;
+    struct js_task *task = a->task;
+    take_out(a);
+    free(a);
+    js_api_done(task, answer, env_wall_ns(c->node->options.env));
+}
+
+static void give_up(void *ctx)
+{
+    struct js_failure why = {0};
+    js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
+    end(ctx, &(struct js_answer){.failure = &why});
+}
+
+void js_clustered_token(const struct js_clustered *c, char text[TOKEN])
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    uint8_t random[TOKEN];
+    env_random(c->node->options.env, random, sizeof(random));
+    for (size_t i = 0; i < TOKEN; i++)
+        text[i] = digits[random[i] % (sizeof(digits) - 1)];
+}
+
+void js_clustered_ask_leader(struct js_clustered *c, const char token[TOKEN], const struct clustered_whom *w,
+                             slice body)
+{
+    struct codec_out subject = js_out();
+    char reply[48];
+    int len = snprintf(reply, sizeof(reply), "$SYS._INBOX.%s.%.*s", c->self, TOKEN, token);
+    codec_out_put(&subject, w->consumer.len > 0 ? SLICE_LIT("$JSC.CI.") : SLICE_LIT("$JSC.SI."));
+    codec_out_put(&subject, w->account);
+    codec_out_byte(&subject, '.');
+    codec_out_put(&subject, w->stream);
+    if (w->consumer.len > 0) {
+        codec_out_byte(&subject, '.');
+        codec_out_put(&subject, w->consumer);
+    }
+    if (codec_out_ok(&subject))
+        js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
+    free(subject.ptr);
+}
+
+/* ---- what nobody can tell, because all its servers are gone ---- */
+
+static void put_gone(const struct js_clustered *c, const struct asset_group *g, struct codec_out *out)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "name", c->node->options.clustering.name);
+    codec_json_put_string(&w, "raft_group", g->name);
+    codec_json_key(&w, SLICE_LIT("replicas"));
+    codec_json_array(&w);
+    for (size_t i = 0; i < g->peers.count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster),
+                                                raft_id_of((const char *)g->peers.items[i].ptr));
+        if (p == NULL)
+            continue;
+        codec_json_object(&w);
+        codec_json_put_string(&w, "name", p->name);
+        codec_json_put_bool(&w, "current", false);
+        codec_json_put_bool(&w, "offline", true);
+        codec_json_put_int(&w, "active", 0);
+        codec_json_put_string(&w, "peer", g->peers.items[i]);
+        codec_json_object_end(&w);
+    }
+    codec_json_array_end(&w);
+    codec_json_object_end(&w);
+}
+
+/* The list has what the table knows. false: somebody can be asked. */
+static bool answer_gone(struct js_clustered *c, struct js_task *t)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
+    const struct asset_consumer *a =
+        s == NULL || t->kind != JS_CONSUMER_INFO ? NULL : names_get(&s->consumers, t->consumer);
+    const struct asset_group *g = a != NULL ? &a->now->group : s == NULL ? NULL : &s->now->group;
+    static const struct consumer_state nothing = {.pending = {0}};
+    struct js_failure why = {0};
+    int64_t now = env_wall_ns(c->node->options.env);
+    if (g == NULL || (t->kind == JS_CONSUMER_INFO && a == NULL) || js_clustered_online(c, g) > 0)
+        return false;
+    struct codec_out cluster = js_out(), object = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&object);
+    put_gone(c, g, &cluster);
+    js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
+    if (a != NULL && codec_out_ok(&cluster)) {
+        codec_json_object(&w);
+        consumer_rest_write(&w, s->name, a->name, js_time_ns(a->now->created), &a->now->config, &nothing,
+                            codec_out_slice(&cluster), now, true);
+        codec_json_object_end(&w);
+    }
+    const struct js_answer said = {.failure = &why,
+                                   .state = SLICE_LIT(NO_STATE),
+                                   .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
+                                   .cluster =
+                                       codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
+    js_api_done(t, &said, now);
+    free(cluster.ptr);
+    free(object.ptr);
+    return true;
+}
+
+void js_clustered_ask(struct js_clustered *c, struct js_task *t)
+{
+    if (answer_gone(c, t))
+        return;
+    struct clustered_ask *a = calloc(1, sizeof(*a));
+    if (a == NULL) {
+        struct js_failure why = {0};
+        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
+        js_api_done(t, &(struct js_answer){.failure = &why}, env_wall_ns(c->node->options.env));
+        return;
+    }
+    *a = (struct clustered_ask){.next = c->asks, .clustered = c, .task = t};
+    c->asks = a;
+    js_clustered_token(c, a->token);
+    net_arm(c->node->home, &a->timer, c->node->home->now + PATIENCE, give_up, a);
+    js_clustered_ask_leader(c, a->token,
+                            &(struct clustered_whom){t->account, t->stream,
+                                                     t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
+                            SLICE_EMPTY);
+}
+
+void js_clustered_answered(struct js_clustered *c, slice subject, slice body)
+{
+    slice id = subject.len > TOKEN ? slice_from(subject, subject.len - TOKEN) : SLICE_EMPTY;
+    struct clustered_ask *a = c->asks;
+    while (a != NULL && !slice_eq(slice_make(a->token, TOKEN), id))
+        a = a->next;
+    if (a != NULL)
+        end(a, &(struct js_answer){.object = body});
+    else if (!js_clustered_backup_told(c, id, body))
+        js_converge_told(c, id, body);
+}
+
+void js_clustered_forget_asks(struct js_clustered *c)
+{
+    struct clustered_ask *next;
+    for (struct clustered_ask *a = c->asks; a != NULL;
+         a = next) { /* the API ends, too, and with it every task */
+        next = a->next;
+        net_disarm(c->node->home, &a->timer);
+        free(a);
+    }
+    c->asks = NULL;
+}
+
+/* ---- the other side ---- */
+
+/* "$JSC.SI.ACCOUNT.STREAM", "$JSC.CI.ACCOUNT.STREAM.CONSUMER". Account names may have dots. */
+static bool split(slice subject, bool consumer, slice part[3])
+{
+    slice rest = slice_from(subject, sizeof("$JSC.SI.") - 1);
+    for (int i = consumer ? 2 : 1; i > 0; i--) {
+        size_t at = rest.len;
+        while (at > 0 && rest.ptr[at - 1] != '.')
+            at--;
+        if (at == 0)
+            return false;
+        part[i] = slice_from(rest, at);
+        rest = slice_first(rest, at - 1);
+    }
+    part[0] = rest;
+    return true;
+}
+
+void js_clustered_asked(struct js_clustered *c, const struct letter *l, bool consumer)
+{
+    slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
+    if (l->reply.len == 0 || !split(l->subject, consumer, part))
+        return;
+    const struct asset_stream *s = meta_engine_stream(c->table, part[0], part[1]);
+    const struct asset_consumer *a = s == NULL || !consumer ? NULL : names_get(&s->consumers, part[2]);
+    if (s == NULL || (consumer && a == NULL) || (!consumer && js_converge_asked(c, s, l->reply, l->data)) ||
+        js_clustered_part(c, s, a) != API_LEADS)
+        return;
+    const struct js_api_request r = {
+        .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};
+    js_api_describe(c->node->api, &r, part[1], part[2], env_wall_ns(c->node->options.env));
+}

@@ -1,0 +1,396 @@
+/* Streams and consumers on their way to other servers: what this one leads of them it brings there.
+ *
+ *     [meta's loop]  timer --> look                 decide (cluster/metagroup/converge.h) --> act
+ *     [the stream's]             '--> raft group --'                                 '--> raft group
+ *
+ * One walk at a time for each; the assignment is only read on meta's loop, the group only on its own. */
+#include "jetstream/node/clustered/clustered_converge.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/node/replica/peer_state.h"
+#include "codec/bytes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND    INT64_C(1000000000)
+#define SOON      (SECOND / 20)
+#define LATER     (SECOND / 2)
+#define RETRY     (5 * SECOND) /* a report that has changed nothing */
+#define ASK       (2 * SECOND)
+#define LONG_WAIT 12u           /* steps that only waited: about five seconds */
+#define STALLED   (6 * SECOND)  /* without progress: most of the new servers are enough */
+#define SILENT    (10 * SECOND) /* longer than an election takes, in which all that are there speak */
+
+/* ---- on meta's loop ---- */
+
+static void begin(void *ctx);
+
+static void again(struct converging *g, int64_t wait)
+{
+    struct net_loop *l = g->clustered->node->home;
+    net_disarm(l, &g->timer);
+    net_arm(l, &g->timer, l->now + wait, begin, g);
+}
+
+static void go_there(struct converging *g, int what)
+{
+    struct js_account *a = js_account_find(g->clustered->node, g->account);
+    g->stream = a == NULL ? NULL : names_get(&a->streams, g->name);
+    if (g->stream == NULL) {
+        again(g, LATER);
+        return;
+    }
+    g->act = what;
+    g->away = true;
+    g->post.fn = js_converge_there;
+    net_post(g->stream->shard->loop, &g->post);
+}
+
+static void begin(void *ctx)
+{
+    struct converging *g = ctx;
+    if (!g->away)
+        go_there(g, CONVERGE_WAIT);
+}
+
+/* ---- who has the messages ---- */
+
+static void ask(struct converging *g)
+{
+    struct js_clustered *c = g->clustered;
+    int64_t now = c->node->home->now;
+    if (g->asked != 0 && now - g->asked < ASK / 5)
+        return;
+    if (g->asked == 0) {
+        g->bar = g->view.last;
+        g->moved = now;
+    }
+    g->asked = now;
+    js_clustered_ask_leader(c, g->token, &(struct clustered_whom){g->account, g->name, SLICE_EMPTY},
+                            SLICE_LIT("{\"state\":true}"));
+}
+
+static void note(struct converging *g, const struct peer_state *told)
+{
+    struct holder *h = g->holders;
+    while (h < g->holders + g->holder_count && memcmp(h->id, told->peer, 8) != 0)
+        h++;
+    if (h == g->holders + PEER_SET_MAX)
+        return;
+    if (h == g->holders + g->holder_count) {
+        *h = (struct holder){.last = 0};
+        memcpy(h->id, told->peer, 8);
+        g->holder_count++;
+    }
+    if (told->last > h->last)
+        g->moved = g->clustered->node->home->now;
+    h->last = told->last;
+}
+
+bool js_converge_told(struct js_clustered *c, slice token, slice body)
+{
+    struct peer_state told;
+    struct converging *g = c->converging;
+    while (g != NULL && !slice_eq(slice_make(g->token, CLUSTERED_TOKEN), token))
+        g = g->next;
+    if (g == NULL || !peer_state_read(body, &told))
+        return g != NULL;
+    if (told.named)
+        note(g, &told);
+    if (!g->away)
+        again(g, SOON);
+    return true;
+}
+
+/* ---- decisions ---- */
+
+struct scene {
+    struct converge_scene s;
+    struct peer_set meta, online, hosts, holders;
+    char ids[RAFT_PEERS_MAX][9];
+};
+
+static void see_servers(const struct js_clustered *c, struct scene *to)
+{
+    struct raft_status s;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    for (uint32_t i = 0; i < s.peers.count && i < PEER_SET_MAX; i++) {
+        raft_id_text(s.peers.ids[i], to->ids[i]);
+        slice id = slice_make(to->ids[i], 8);
+        peer_set_add(&to->meta, id);
+        if (js_clustered_is_online((void *)(uintptr_t)c, id))
+            peer_set_add(&to->online, id);
+    }
+    to->s.meta = &to->meta;
+    to->s.online = &to->online;
+}
+
+/* Its consumers keep their servers, and the stream on them, until they have moved. */
+static void see_consumers(const struct asset_stream *s, struct scene *to)
+{
+    const struct asset_group wanted = {.peers = s->now->group.desired.peers};
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *c = s->consumers.items[i].value;
+        const struct codec_json_strings *on = &c->now->group.peers;
+        for (size_t j = 0; c->stopped == NULL && j < on->count; j++) {
+            peer_set_add(&to->hosts, on->items[j]);
+            if (!asset_group_has(&wanted, on->items[j]))
+                to->s.straggler = c->name;
+        }
+    }
+    to->s.hosts = &to->hosts;
+}
+
+static void see_holders(const struct converging *g, struct scene *to)
+{
+    for (size_t i = 0; i < g->holder_count; i++) {
+        if (g->asked != 0 && g->holders[i].last >= g->bar)
+            peer_set_add(&to->holders, slice_make(g->holders[i].id, 8));
+    }
+    to->s.holders = &to->holders;
+    to->s.patient = g->clustered->node->home->now - g->moved < STALLED;
+}
+
+static bool lacks_word(const struct scene *s)
+{
+    for (size_t i = 0; i < s->s.view->count; i++) {
+        const struct converge_peer *p = &s->s.view->peers[i];
+        slice id = slice_make(p->id, 8);
+        const struct asset_group wanted = {.peers = s->s.group->desired.peers};
+        if (p->member && !slice_eq(id, s->s.self) && asset_group_has(&wanted, id) &&
+            !peer_set_has(&s->holders, id))
+            return true;
+    }
+    return false;
+}
+
+static void report(const struct converging *g, const struct converge_scene *s,
+                   const struct converge_step *step)
+{
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    converge_write(&w, g->account, g->name, g->consumer, s, step);
+    if (codec_out_ok(&out))
+        js_clustered_publish(g->clustered,
+                             g->consumer.len > 0 ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RECONCILE")
+                                                 : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RECONCILE"),
+                             SLICE_EMPTY, codec_out_slice(&out));
+    free(out.ptr);
+}
+
+static void take_step(struct converging *g, const struct scene *s, const struct converge_step *step)
+{
+    g->peers[0] = step->peer.len == 8 ? raft_id_of((const char *)step->peer.ptr) : 0;
+    log_dbg(g->clustered->node->options.log, "JetStream cluster '%.*s > %.*s%s%.*s': %s %.*s",
+            LOG_SLICE(g->account), LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "", (int)g->consumer.len,
+            (const char *)slice_ptr(g->consumer), step->text, (int)step->peer.len,
+            (const char *)slice_ptr(step->peer));
+    g->waits = step->act == CONVERGE_WAIT ? g->waits + 1 : 0;
+    g->type = step->type;
+    memcpy(g->text, step->text, sizeof g->text);
+    switch (step->act) {
+    case CONVERGE_REPORT:
+    case CONVERGE_BLOCKED:
+        report(g, &s->s, step);
+        again(g, RETRY);
+        return;
+    case CONVERGE_ADD:
+    case CONVERGE_REMOVE:
+    case CONVERGE_STEP_DOWN:
+        go_there(g, (int)step->act);
+        return;
+    case CONVERGE_WAIT: /* others say how far they are when they hear from us */
+        go_there(g, CONVERGE_HEARTBEAT);
+        return;
+    }
+}
+
+/* It has left the cluster, or does not even take part in elections. */
+static bool is_gone(const struct converging *g, slice id)
+{
+    struct raft_status meta;
+    const struct converge_peer *p = g->view.peers;
+    bool known = false;
+    js_group_status(js_cluster_meta(g->clustered->node->cluster), &meta);
+    for (uint32_t i = 0; i < meta.peers.count; i++)
+        known |= meta.peers.ids[i] == raft_id_of((const char *)id.ptr);
+    while (p < g->view.peers + g->view.count && !slice_eq(slice_make(p->id, 8), id))
+        p++;
+    bool silent = p == g->view.peers + g->view.count || p->silent >= SILENT;
+    return !known || (silent && g->clustered->node->home->now - g->leaderless >= SILENT);
+}
+
+/* Nobody leads, and too few are left who could elect: those who were removed for good do not count. */
+static bool evict(struct converging *g, const struct asset_group *group)
+{
+    const struct codec_json_strings *gone = &group->desired.removed;
+    g->peer_count = 0;
+    if (!g->view.leaderless)
+        g->leaderless = 0;
+    else if (g->leaderless == 0)
+        g->leaderless = g->clustered->node->home->now;
+    for (size_t i = 0; g->leaderless != 0 && group->has_desired && i < gone->count && i < PEER_SET_MAX; i++) {
+        if (gone->items[i].len == 8 && is_gone(g, gone->items[i]))
+            g->peers[g->peer_count++] = raft_id_of((const char *)gone->items[i].ptr);
+    }
+    if (g->peer_count == 0)
+        return false;
+    go_there(g, CONVERGE_EVICT);
+    return true;
+}
+
+static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
+{
+    struct js_clustered *c = g->clustered;
+    const struct asset_group *group = a != NULL ? &a->group : &s->now->group;
+    struct converge_step step;
+    if (g->view.term == 0) {
+        if (!evict(g, group))
+            again(g, LATER);
+        return;
+    }
+    g->leaderless = 0;
+    if (g->view.term != g->term) { /* what others have said was said to another one */
+        g->term = g->view.term;
+        g->asked = 0;
+        g->holder_count = 0;
+    }
+    struct scene *to = calloc(1, sizeof *to);
+    if (to == NULL) {
+        again(g, LATER);
+        return;
+    }
+    int64_t replicas =
+        a != NULL ? consumer_config_replicas(&a->config, &s->now->config) : s->now->config.num_replicas;
+    to->s = (struct converge_scene){.self = slice_str(c->self),
+                                    .view = &g->view,
+                                    .group = group,
+                                    .waited = g->waits >= LONG_WAIT,
+                                    .replicas = replicas < 1 ? 1 : (size_t)replicas,
+                                    .stream = a != NULL ? &s->now->group : NULL};
+    see_servers(c, to);
+    if (a == NULL) {
+        see_consumers(s, to);
+        see_holders(g, to);
+        if (lacks_word(to))
+            ask(g);
+    }
+    converge_next(&to->s, &step);
+    take_step(g, to, &step);
+    free(to);
+}
+
+void js_converge_back(struct net_task *task, struct net_loop *l)
+{
+    struct converging *g = (struct converging *)task;
+    struct js_clustered *c = g->clustered;
+    (void)l;
+    g->away = false;
+    if (g->gone) {
+        free(g);
+        return;
+    }
+    if (c->ended)
+        return;
+    const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->name);
+    const struct consumer_assignment *a =
+        s == NULL || g->consumer.len == 0 ? NULL : meta_engine_consumer(s, g->consumer);
+    if (s == NULL || (g->consumer.len > 0 && a == NULL))
+        return; /* its end has not come here yet */
+    int64_t wait = g->waits < 4 ? SOON << g->waits : LATER;
+    g->led = g->act == CONVERGE_WAIT ? g->view.term != 0 : g->led;
+    if (g->act != CONVERGE_WAIT)
+        again(g, wait);
+    else
+        decide(g, s, a);
+}
+
+/* ---- life ---- */
+
+static struct converging **find(struct js_clustered *c, slice account, slice stream, slice consumer)
+{
+    struct converging **at = &c->converging;
+    while (*at != NULL && !(slice_eq((*at)->name, stream) && slice_eq((*at)->consumer, consumer) &&
+                            slice_eq((*at)->account, account)))
+        at = &(*at)->next;
+    return at;
+}
+
+static void end(struct js_clustered *c, struct converging **at)
+{
+    struct converging *g = *at;
+    *at = g->next;
+    net_disarm(c->node->home, &g->timer);
+    g->gone = true;
+    if (!g->away)
+        free(g);
+}
+
+static void add(struct js_clustered *c, slice account, slice stream, slice consumer)
+{
+    struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);
+    if (g == NULL) {
+        log_err(c->node->options.log, "out of memory: '%.*s > %.*s' is not moved", LOG_SLICE(account),
+                LOG_SLICE(stream));
+        return;
+    }
+    uint8_t *to = g->bytes;
+    g->clustered = c;
+    g->account = bytes_keep(&to, account);
+    g->name = bytes_keep(&to, stream);
+    g->consumer = bytes_keep(&to, consumer);
+    js_clustered_token(c, g->token);
+    g->next = c->converging;
+    c->converging = g;
+    again(g, SOON);
+}
+
+void js_converge_follow(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    slice consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
+    const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &s->group;
+    bool here = m->effect == META_RUN || js_clustered_lingers(c, m);
+    int64_t replicas = m->consumer != NULL ? consumer_config_replicas(&m->consumer->config, &s->config)
+                                           : s->config.num_replicas;
+    struct converging **at = find(c, m->account, s->config.name, consumer);
+    bool needed = here && converge_needed(g, replicas < 1 ? 1 : (size_t)replicas);
+    if (needed && *at == NULL)
+        add(c, m->account, s->config.name, consumer);
+    else if (needed && !(*at)->away)
+        again(*at, SOON);
+    else if (!needed && *at != NULL)
+        end(c, at);
+    at =
+        m->consumer != NULL ? find(c, m->account, s->config.name, SLICE_EMPTY) : &(struct converging *){NULL};
+    if (*at != NULL && !(*at)->away) /* it waits for its consumers */
+        again(*at, SOON);
+}
+
+void js_converge_end(struct js_clustered *c)
+{
+    for (struct converging *g = c->converging; g != NULL; g = g->next)
+        net_disarm(c->node->home, &g->timer);
+    js_reopen_end(c);
+}
+
+void js_converge_free(struct js_clustered *c)
+{
+    while (c->converging != NULL) {
+        struct converging *g = c->converging;
+        c->converging = g->next;
+        free(g);
+    }
+}
+
+const char *js_converge_doing(const struct js_clustered *c, slice account, slice stream, const char **type)
+{
+    const struct converging *g = c->converging;
+    while (g != NULL && !(g->consumer.len == 0 && slice_eq(g->name, stream) && slice_eq(g->account, account)))
+        g = g->next;
+    if (g == NULL || g->type == NULL || !g->led)
+        return NULL;
+    *type = g->type;
+    return g->text;
+}

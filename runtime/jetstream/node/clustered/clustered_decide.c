@@ -1,0 +1,240 @@
+/* What changes streams and consumers: the leader of the cluster decides it. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "delivery/client_info.h"
+#include "jetstream/config/document.h"
+
+static void answer(const struct js_clustered *c, struct js_task *t, const struct js_answer *a)
+{
+    js_api_done(t, a, env_wall_ns(c->node->options.env));
+}
+
+static void refuse(const struct js_clustered *c, struct js_task *t, enum js_error error)
+{
+    struct js_failure why = {0};
+    js_fail(&why, error);
+    answer(c, t, &(struct js_answer){.failure = &why});
+}
+
+#define NO_STATE                                                                                        \
+    "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
+    "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
+
+static bool decide(struct js_clustered *c, const struct js_task *t, const struct meta_ask *ask,
+                   struct js_failure *f)
+{
+    struct meta_lead *l = c->lead;
+    struct meta_ask silent = *ask;
+    silent.reply = SLICE_EMPTY;
+    switch (t->kind) {
+    case JS_STREAM_CREATE:
+        return meta_lead_create_stream(l, ask, &t->stream_config, SLICE_EMPTY, f);
+    case JS_STREAM_UPDATE:
+        return meta_lead_update_stream(l, ask, &t->stream_config, f);
+    case JS_STREAM_DELETE:
+        return meta_lead_delete_stream(l, ask, t->stream, f);
+    case JS_CONSUMER_CREATE:
+    case JS_CONSUMER_UPDATE:
+        return meta_lead_put_consumer(l, ask, t->stream, t->consumer, &t->consumer_config, f);
+    case JS_CONSUMER_PAUSE: /* answered at once */
+        return meta_lead_put_consumer(l, &silent, t->stream, t->consumer, &t->consumer_config, f);
+    case JS_CONSUMER_DELETE:
+        return meta_lead_delete_consumer(l, ask, t->stream, t->consumer, f);
+    case JS_REPLACE_PEER:
+        return meta_lead_replace_peer(l, &silent, t->stream, t->consumer, t->replace.peer, t->replace.wait,
+                                      f);
+    case JS_MOVE:
+        return meta_lead_move_stream(
+            l, ask, t->stream,
+            &(struct meta_move){t->move.server, t->move.cluster, t->move.domain, t->move.tags}, f);
+    case JS_STREAM_RESTORE: /* what the backup says of itself counts, not what the request does */
+        return meta_lead_create_stream(l, ask, &t->stream_config, SLICE_LIT(NO_STATE), f);
+    default:
+        return meta_lead_cancel_move(l, ask, t->stream, f);
+    }
+}
+
+/* An operator asks for another account: it is as if that did, in its own way, for the stream answers it. */
+static void ask_for(const struct js_task *t, struct client_info *client, struct meta_ask *ask,
+                    struct codec_out *subject)
+{
+    client->account = t->account;
+    client->service = SLICE_EMPTY;
+    codec_out_put(subject, t->kind == JS_MOVE ? SLICE_LIT("$JS.API.STREAM.UPDATE.")
+                                              : SLICE_LIT("$JS.API.STREAM.CANCEL_MOVE."));
+    codec_out_put(subject, t->stream);
+    ask->subject = codec_out_ok(subject) ? codec_out_slice(subject) : SLICE_EMPTY;
+}
+
+/* Whoever would answer is away: all servers of the stream, or of its consumer. */
+static bool is_offline(struct js_clustered *c, const struct js_task *t)
+{
+    slice stream = t->kind == JS_STREAM_CREATE ? t->stream_config.name : t->stream;
+    const struct asset_stream *s = meta_engine_stream(meta_lead_table(c->lead), t->account, stream);
+    const struct asset_consumer *a =
+        s == NULL || t->kind != JS_CONSUMER_DELETE ? NULL : names_get(&s->consumers, t->consumer);
+    const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->now->group : &s->now->group;
+    return g != NULL && js_clustered_online(c, g) == 0;
+}
+
+static void ask_leader(struct js_clustered *c, struct js_task *t)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct codec_arena arena = codec_arena_on(room, sizeof(room));
+    struct codec_json_options how = {.arena = &arena};
+    struct codec_json_error wrong;
+    struct client_info client = {.cluster =
+                                     c->node->options.clustering.name}; /* an operator's says nothing */
+    struct js_failure why = {0};
+    struct meta_ask ask = {&client, t->subject, t->reply, env_wall_ns(c->node->options.env)};
+    struct codec_out subject = js_out();
+    bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
+    bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
+    if (c->lead == NULL ||
+        (t->client.len > 0 && !codec_json_read(&client_info_table, &client, t->client, &how, &wrong))) {
+        refuse(c, t, JS_ERR_CLUSTER_NOT_AVAIL);
+        return;
+    }
+    bool offline = (removes || creates) && is_offline(c, t);
+    if (offline && creates) {
+        refuse(c, t, JS_ERR_STREAM_OFFLINE);
+        return;
+    }
+    bool at_once = offline || t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER;
+    if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
+        ask_for(t, &client, &ask, &subject);
+    bool ok = decide(c, t, &ask, &why);
+    free(subject.ptr);
+    if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_wait_for_others(c, t))
+        return;
+    if (removes && (why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
+        js_clustered_refuse_delete(c, t, why.error);
+        return;
+    }
+    const struct js_answer said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};
+    answer(c, t, &said);
+}
+
+/* Nobody waits until they have gone. */
+static void purge_account(struct js_clustered *c, struct js_task *t)
+{
+    const struct client_info client = {.account = t->account};
+    const struct meta_ask ask = {&client, SLICE_EMPTY, SLICE_EMPTY, env_wall_ns(c->node->options.env)};
+    const struct names *streams =
+        c->lead == NULL ? NULL : meta_engine_streams(meta_lead_table(c->lead), t->account);
+    struct js_failure why = {0};
+    for (size_t i = streams == NULL ? 0 : streams->count; i-- > 0 && why.error == JS_OK;) {
+        const struct asset_stream *s = streams->items[i].value;
+        meta_lead_delete_stream(c->lead, &ask, s->name, &why);
+    }
+    answer(c, t, &(struct js_answer){.failure = why.error != JS_OK ? &why : NULL});
+}
+
+static void step_down(struct js_clustered *c, struct js_task *t)
+{
+    struct js_failure why = {0};
+    if (t->stream.len > 0) {
+        js_task_run(c->node, t);
+        return;
+    }
+    struct raft_group *meta = js_cluster_meta(c->node->cluster);
+    bool ok = js_clustered_step_down(c->node->cluster, meta, &t->step_down, &why);
+    answer(c, t, &(struct js_answer){.failure = ok ? NULL : &why});
+}
+
+/* Is it here? Else its server is asked, for lists; these also ask who leads it among several. */
+static bool is_here(struct js_clustered *c, const struct js_task *t)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
+    const struct asset_consumer *a = s == NULL ? NULL : names_get(&s->consumers, t->consumer);
+    const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->now->group : &s->now->group;
+    if (g != NULL && g->peers.count > 1 &&
+        (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||
+         slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.LIST."))))
+        return false;
+    return s == NULL || js_clustered_part(c, s, a) != API_ABSENT;
+}
+
+void js_clustered_task(void *node, struct js_task *t)
+{
+    struct js_node *n = node;
+    struct js_clustered *c = n->clustered;
+    switch (t->kind) {
+    case JS_CONSUMER_CREATE:
+    case JS_CONSUMER_UPDATE:
+        if (t->consumer_config.direct) { /* they live as long as their stream is led here */
+            js_task_run(n, t);
+            return;
+        }
+        ask_leader(c, t);
+        return;
+    case JS_STREAM_CREATE:
+    case JS_STREAM_UPDATE:
+    case JS_STREAM_DELETE:
+    case JS_CONSUMER_DELETE:
+    case JS_CONSUMER_PAUSE:
+    case JS_REPLACE_PEER:
+    case JS_CANCEL_MOVE:
+    case JS_MOVE:
+    case JS_STREAM_RESTORE:
+        ask_leader(c, t);
+        return;
+    case JS_ACCOUNT_PURGE:
+        purge_account(c, t);
+        return;
+    case JS_STEP_DOWN:
+        step_down(c, t);
+        return;
+    case JS_SERVER_REMOVE:
+        js_clustered_remove_server(c, t);
+        return;
+    case JS_STREAM_SNAPSHOT:
+        js_clustered_backup(c, t);
+        return;
+    default:
+        if (is_here(c, t))
+            js_task_run(n, t);
+        else
+            js_clustered_ask(c, t);
+    }
+}
+
+void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_answer *a)
+{
+    bool missing = a->failure != NULL && a->failure->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
+    const struct asset_stream *s =
+        missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
+    if (s == NULL || s->now == NULL)
+        answer(c, t, a);
+    else if (s->now->group.peers.count > 1)
+        answer(c, t, &(struct js_answer){.elsewhere = true}); /* another replica leads, or will */
+    else
+        refuse(c, t, JS_ERR_STREAM_OFFLINE);
+}
+
+/* ---- reports ---- */
+
+void js_clustered_report(struct js_clustered *c, slice subject, slice body)
+{
+    struct js_failure why = {0};
+    int64_t now = env_wall_ns(c->node->options.env);
+    slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
+    bool ok = true;
+    if (c->lead == NULL)
+        return;
+    if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
+        ok = meta_lead_reconcile(c->lead, false, body, now, &why);
+    else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.RECONCILE"))
+        ok = meta_lead_reconcile(c->lead, true, body, now, &why);
+    else if (slice_eq_str(what, "STREAM.ASSIGNMENT.ADOPT"))
+        js_clustered_asked_to_adopt(c, body);
+    else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.CREATE"))
+        ok = meta_lead_adopt_consumer(c->lead, body, &why);
+    else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.DELETE"))
+        ok = meta_lead_expire_consumer(c->lead, body, &why);
+    else if (slice_eq_str(what, "STREAM.ASSIGNMENT.RESULT") ||
+             slice_eq_str(what, "CONSUMER.ASSIGNMENT.RESULT"))
+        js_clustered_result(c, body);
+    if (!ok)
+        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+}

@@ -1,0 +1,361 @@
+/* The table of assignments and the log that it comes from. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SECOND        INT64_C(1000000000)
+#define SNAPSHOT_EACH (60 * SECOND)
+#define RETRY         (15 * SECOND)
+
+const struct meta_engine *js_clustered_table(const struct js_clustered *c)
+{
+    return c->lead != NULL ? meta_lead_table(c->lead) : c->table;
+}
+
+/* ---- snapshots ---- */
+
+static void save(void *ctx);
+
+static void save_now(struct js_clustered *c, bool force)
+{
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    struct net_loop *l = c->node->home;
+    uint8_t *block;
+    size_t len;
+    enum raft_rc rc = RAFT_NO_MEMORY;
+    if (g == NULL || !c->settled)
+        return;
+    if (meta_engine_save(c->table, &block, &len)) {
+        rc = js_group_snapshot(g, slice_make(block, len), force);
+        free(block);
+    }
+    bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* nothing is new */
+    c->entries = ok ? 0 : c->entries;
+    net_disarm(l, &c->snapshot);
+    net_arm(l, &c->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
+}
+
+/* Is the log so long that the operator wants it to be replaced? */
+static bool is_long(const struct js_clustered *c)
+{
+    int64_t entries = atomic_load(&c->node->meta_entries), bytes = atomic_load(&c->node->meta_bytes);
+    const struct raft_group *g = js_cluster_meta(c->node->cluster);
+    struct raft_status s;
+    if (g == NULL || (entries <= 0 && bytes <= 0))
+        return true;
+    js_group_status(g, &s);
+    return s.snapshot_index == 0 || (entries > 0 && s.pindex - s.snapshot_index > (uint64_t)entries) ||
+           (bytes > 0 && s.log_bytes > (uint64_t)bytes);
+}
+
+static void save(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    if (c->entries > 0 && is_long(c))
+        save_now(c, false);
+    else
+        net_arm(c->node->home, &c->snapshot, c->node->home->now + SNAPSHOT_EACH, save, c);
+}
+
+/* ---- the leader's view ---- */
+
+/* Servers do not tell how much room they have while they hold no replicas: the leader of a mixed cluster
+ * would place some on them. Among themselves each has enough; where another one tells it, streams go there.
+ */
+static bool anybody_tells(const struct js_peers *peers)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->list[i].selectable)
+            return true;
+    }
+    return false;
+}
+
+static void show_peer(struct js_peer *shown, const struct js_peer *p, bool told)
+{
+    *shown = *p;
+    if (told || !p->jetstream)
+        return;
+    shown->selectable = true;
+    shown->max_memory = shown->max_storage = INT64_MAX;
+}
+
+static void look(void *ctx, struct placement_scene *out)
+{
+    struct js_clustered *c = ctx;
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    const struct js_peers *peers = js_cluster_peers(c->node->cluster);
+    struct raft_status s;
+    bool told = anybody_tells(peers);
+    *out = (struct placement_scene){.members = c->members,
+                                    .unique_tag = c->node->options.clustering.unique_tag,
+                                    .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
+    js_group_status(g, &s);
+    if (s.peers.count > c->room) {
+        void *members = reallocarray(c->members, s.peers.count, sizeof(*c->members));
+        if (members != NULL)
+            c->members = members;
+        void *shown = reallocarray(c->shown, s.peers.count, sizeof(*c->shown));
+        if (shown != NULL)
+            c->shown = shown;
+        if (members != NULL && shown != NULL)
+            c->room = s.peers.count;
+    }
+    for (uint32_t i = 0; i < s.peers.count && out->count < c->room; i++) {
+        const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
+        struct placement_member *m = &c->members[out->count];
+        struct raft_peer_status at;
+        *m = (struct placement_member){.caught_up = s.peers.ids[i] == js_cluster_self(c->node->cluster)};
+        raft_id_text(s.peers.ids[i], m->text);
+        for (size_t j = 0; raft_peer_at(raft_node_raft(raft_group_node(g)), j, &at); j++)
+            m->caught_up |= at.id == s.peers.ids[i] && at.caught_up;
+        if (p != NULL) {
+            show_peer(&c->shown[out->count], p, told);
+            m->peer = &c->shown[out->count];
+        }
+        out->count++;
+    }
+    out->members = c->members;
+    env_random(c->node->options.env, &out->seed, sizeof(out->seed));
+}
+
+static bool propose(void *ctx, slice entry)
+{
+    const struct js_clustered *c = ctx;
+    return raft_group_propose(js_cluster_meta(c->node->cluster), entry);
+}
+
+/* The servers that streams may be placed on; those that were not met before, too. */
+static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct peer_set *joined)
+{
+    const struct js_peers *peers = js_cluster_peers(c->node->cluster);
+    raft_id now[PEER_SET_MAX] = {0};
+    size_t count = 0;
+    struct raft_status s;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    for (uint32_t i = 0; i < s.peers.count && count < PEER_SET_MAX; i++) {
+        const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
+        size_t at = 0;
+        if (p == NULL || !p->selectable || !p->online)
+            continue;
+        while (at < c->met_count && c->met[at] != p->id)
+            at++;
+        if (at == c->met_count) {
+            raft_id_text(p->id, texts[count]);
+            peer_set_add(joined, slice_make(texts[count], 8));
+        }
+        now[count++] = p->id;
+    }
+    memcpy(c->met, now, count * sizeof *now);
+    c->met_count = count;
+}
+
+void js_clustered_greet(struct js_clustered *c)
+{
+    char texts[PEER_SET_MAX][9];
+    struct peer_set joined = {0};
+    struct js_failure why = {0};
+    if (c->lead == NULL)
+        return;
+    meet(c, texts, &joined);
+    if (joined.count > 0 && !meta_lead_repair(c->lead, &joined, env_wall_ns(c->node->options.env), &why))
+        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+}
+
+static void lead(struct js_clustered *c)
+{
+    const struct meta_lead_options o = {.table = c->table,
+                                        .ctx = c,
+                                        .look = look,
+                                        .propose = propose,
+                                        .follow = {c, js_clustered_show, NULL}};
+    struct js_failure why = {0};
+    meta_lead_free(c->lead);
+    c->lead = meta_lead_new(&o);
+    c->led_since = c->node->home->now;
+    if (c->lead == NULL || !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
+        log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
+    char texts[PEER_SET_MAX][9];
+    meet(c, texts, &(struct peer_set){0});
+    if (is_long(c))
+        save_now(c, false);
+}
+
+/* What was proposed and not committed never was. */
+static void follow(struct js_clustered *c)
+{
+    if (c->lead == NULL)
+        return;
+    meta_lead_free(c->lead);
+    c->lead = NULL;
+    js_clustered_show_all(c, c->table);
+}
+
+/* ---- the group ---- */
+
+/* A later turn: from inside of the group's calls it may not be called. */
+struct news {
+    struct net_task post; /* first */
+    struct js_clustered *clustered;
+    enum raft_note note;
+    raft_id peer;
+};
+
+static void run_news(struct net_task *t, struct net_loop *l)
+{
+    struct news *n = (struct news *)t;
+    struct js_clustered *c = n->clustered;
+    struct raft_status s;
+    (void)l;
+    if (js_cluster_meta(c->node->cluster) != NULL && !c->ended) {
+        js_group_status(js_cluster_meta(c->node->cluster), &s);
+        if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
+            lead(c);
+        if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS)
+            save_now(c, true);
+        if (n->note == RAFT_NOTE_REMOVED)
+            js_clustered_server_removed(c, n->peer);
+        if (n->note == RAFT_NOTE_NOT_LEADER)
+            js_clustered_server_removed(c, 0);
+    }
+    free(n);
+}
+
+static void later(struct js_clustered *c, enum raft_note note, raft_id peer)
+{
+    struct news *n = malloc(sizeof(*n));
+    if (n == NULL)
+        return;
+    *n = (struct news){.post = {.fn = run_news}, .clustered = c, .note = note, .peer = peer};
+    net_post(c->node->home, &n->post);
+}
+
+/* This server would have another table than the others: it says so, and leads no more. */
+static void fail(struct js_clustered *c, const struct js_failure *why)
+{
+    log_err(c->node->options.log, "JetStream cluster could not apply meta entries: %s", why->text);
+    c->failed = true;
+    follow(c);
+}
+
+static void publish_index(struct js_clustered *c)
+{
+    if (c->settled && !c->staging && !c->failed)
+        atomic_store(&c->ordered_index, c->applied);
+}
+
+static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    struct js_clustered *c = ctx;
+    struct js_failure why = {0};
+    if (c->ended)
+        return;
+    const struct raft *raft = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
+    meta_engine_old_entries(c->table, !raft_entry_is_new(raft, term, index));
+    c->applied = index;
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
+            later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)entries[i].data.ptr));
+        if (entries[i].type == RAFT_NORMAL && !meta_engine_apply(c->table, entries[i].data, &why)) {
+            fail(c, &why);
+            break;
+        }
+        c->entries++;
+    }
+    publish_index(c);
+    js_group_applied(js_cluster_meta(c->node->cluster), index, index);
+}
+
+static void on_snapshot(void *ctx, uint64_t index, slice data)
+{
+    struct js_clustered *c = ctx;
+    struct js_failure why = {0};
+    if (c->ended)
+        return;
+    c->applied = index;
+    if (!meta_engine_restore(c->table, data, &why))
+        fail(c, &why);
+    publish_index(c);
+    js_group_applied(js_cluster_meta(c->node->cluster), index, index);
+}
+
+static void on_note(void *ctx, const struct raft_effect *note)
+{
+    struct js_clustered *c = ctx;
+    if (c->ended)
+        return;
+    switch (note->note) {
+    case RAFT_NOTE_LEADER:
+        c->leaderless = 0;
+        later(c, RAFT_NOTE_LEADER, 0);
+        break;
+    case RAFT_NOTE_NOT_LEADER:
+        if (note->peer != 0)
+            c->leaderless = 0;
+        follow(c);
+        later(c, RAFT_NOTE_NOT_LEADER, 0);
+        break;
+    case RAFT_NOTE_LEADER_LOST:
+        if (c->leaderless == 0)
+            c->leaderless = c->node->home->now;
+        break;
+    case RAFT_NOTE_LOST_QUORUM: /* nor did anybody a while ago */
+        if (c->leaderless == 0)
+            c->leaderless = c->node->home->now - CLUSTERED_PATIENCE - 1;
+        break;
+    case RAFT_NOTE_CATCHUP:
+        meta_engine_stage(c->table, !c->settled);
+        c->staging = true;
+        break;
+    case RAFT_NOTE_CAUGHT_UP:
+        meta_engine_settle(c->table);
+        c->settled = true;
+        c->staging = false;
+        publish_index(c);
+        later(c, RAFT_NOTE_CAUGHT_UP, 0);
+        later(c, RAFT_NOTE_LEADER, 0); /* it may have been elected meanwhile */
+        break;
+    case RAFT_NOTE_MEMBERS:
+        later(c, RAFT_NOTE_MEMBERS, 0);
+        break;
+    default:
+        break;
+    }
+    atomic_store(&c->is_led, c->leaderless == 0 && c->settled && !c->staging && !c->failed);
+}
+
+static void on_refused(void *ctx, slice data, enum raft_rc why)
+{
+    struct js_clustered *c = ctx;
+    (void)data;
+    (void)why;
+    if (c->ended)
+        return;
+    follow(c);
+    later(c, RAFT_NOTE_LEADER, 0); /* if we lead still, or again */
+}
+
+const struct js_meta_upper js_clustered_upper = {
+    .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused}};
+
+/* ---- life ---- */
+
+bool js_clustered_open_table(struct js_clustered *c)
+{
+    const struct meta_sink sink = {c, js_clustered_run, NULL};
+    c->table = meta_engine_new(slice_str(c->self), &sink);
+    if (c->table == NULL)
+        return false;
+    meta_engine_stage(c->table, true);
+    c->leaderless = c->node->home->now;
+    net_arm(c->node->home, &c->snapshot, c->node->home->now + SNAPSHOT_EACH, save, c);
+    return true;
+}
+
+void js_clustered_close_table(struct js_clustered *c)
+{
+    net_disarm(c->node->home, &c->snapshot);
+    meta_lead_free(c->lead);
+    c->lead = NULL;
+}

@@ -1,0 +1,218 @@
+/* A backup has brought a stream to this server. The others of its group get its messages from here. Its
+ * consumers are not in the table yet: the leader is asked for them, each with the state that all of its
+ * servers begin with, until the table has them. */
+#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica.h"
+
+#include "base/s2.h"
+#include "jetstream/config/document.h"
+#include "jetstream/config/fields.h"
+#include "codec/bytes.h"
+
+#include <stdlib.h>
+
+#define AGAIN INT64_C(5000000000)
+#define SOON  INT64_C(20000000)
+
+struct clustered_brought {
+    struct clustered_brought *next;
+    struct codec_out request;
+    int64_t created; /* the stream was */
+    slice account, stream, consumer;
+    uint8_t bytes[];
+};
+
+struct request {
+    void *memory;
+    slice account, stream, consumer;
+    struct js_time created;
+    slice config, state; /* JSON */
+};
+
+#define R struct request
+static const struct codec_json_field rows[] = {
+    FIELD(R, account, CODEC_JSON_T_STRING, KEEP),  FIELD(R, stream, CODEC_JSON_T_STRING, KEEP),
+    FIELD(R, consumer, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(R, created, "created"),
+    FIELD(R, config, CODEC_JSON_T_RAW, KEEP),      FIELD(R, state, CODEC_JSON_T_RAW, OMIT),
+};
+#undef R
+static const struct codec_json_table table =
+    CODEC_JSON_TABLE("server.consumerAssignmentCreate", struct request, rows);
+
+/* ---- requests ---- */
+
+/* One with a state goes packed, behind a byte 1. */
+static void pack(struct codec_out *out, slice json)
+{
+    struct s2_table *t = malloc(sizeof(*t));
+    uint8_t *packed = malloc(s2_stream_bound(S2_FAST, json.len));
+    codec_out_byte(out, 1);
+    if (t != NULL && packed != NULL)
+        codec_out_put(out, slice_make(packed, s2_stream_encode(t, S2_FAST, json, packed)));
+    else
+        out->len = out->cap + 1;
+    free(t);
+    free(packed);
+}
+
+void js_clustered_put_consumer(struct codec_out *out, const struct asset_stream *s,
+                               const struct found_named *k, bool with_state)
+{
+    struct codec_out config = js_out(), json = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&config);
+    consumer_config_write(&w, k->config);
+    const struct request r = {.account = s->account,
+                              .stream = s->name,
+                              .consumer = k->name,
+                              .created = js_time_at(k->created),
+                              .config = codec_out_slice(&config),
+                              .state = with_state ? codec_out_slice(k->state) : SLICE_EMPTY};
+    w = codec_json_writer_on(&json);
+    codec_json_write(&w, &table, &r);
+    if (!codec_out_ok(&config) || !codec_out_ok(&json) || (with_state && !codec_out_ok(k->state)))
+        out->len = out->cap + 1;
+    else if (with_state)
+        pack(out, codec_out_slice(&json));
+    else
+        codec_out_put(out, codec_out_slice(&json));
+    free(config.ptr);
+    free(json.ptr);
+}
+
+/* ---- until they are known ---- */
+
+static void drop(struct clustered_brought **at)
+{
+    struct clustered_brought *b = *at;
+    *at = b->next;
+    free(b->request.ptr);
+    free(b);
+}
+
+static bool is_missing(const struct js_clustered *c, const struct clustered_brought *b)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, b->account, b->stream);
+    return s != NULL && s->now != NULL && js_time_ns(s->now->created) == b->created &&
+           meta_engine_consumer(s, b->consumer) == NULL;
+}
+
+static void ask(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    for (struct clustered_brought **at = &c->brought; *at != NULL;) {
+        if (!is_missing(c, *at)) {
+            drop(at);
+            continue;
+        }
+        js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
+                             codec_out_slice(&(*at)->request));
+        at = &(*at)->next;
+    }
+    net_disarm(c->node->home, &c->missing);
+    if (c->brought != NULL)
+        net_arm(c->node->home, &c->missing, c->node->home->now + AGAIN, ask, c);
+}
+
+static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_named *k)
+{
+    struct clustered_brought *b = calloc(1, sizeof(*b) + s->account.len + s->name.len + k->name.len);
+    if (b == NULL)
+        return false;
+    uint8_t *to = b->bytes;
+    b->created = js_time_ns(s->now->created);
+    b->account = bytes_keep(&to, s->account);
+    b->stream = bytes_keep(&to, s->name);
+    b->consumer = bytes_keep(&to, k->name);
+    b->request = js_out();
+    b->next = c->brought;
+    c->brought = b;
+    js_clustered_put_consumer(&b->request, s, k, group_has_log(&s->now->group));
+    if (codec_out_ok(&b->request))
+        return true;
+    drop(&c->brought);
+    return false;
+}
+
+void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice name,
+                           const struct found_consumer *consumers)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
+    if (s == NULL || s->now == NULL)
+        return; /* its removal is on its way */
+    const struct meta_change change = {
+        .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
+    if (group_has_log(&s->now->group))
+        js_replicas_stream(c, &change);
+    for (const struct found_consumer *f = consumers; f != NULL; f = js_load_next(f)) {
+        struct found_named k = js_load_named(f);
+        if (!remember(c, s, &k))
+            log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
+                    LOG_SLICE(k.name));
+    }
+    ask(c);
+}
+
+/* ---- until there is room ---- */
+
+struct clustered_awaited {
+    struct clustered_awaited *next;
+    struct js_clustered *clustered;
+    struct net_timer timer;
+    struct stream_assignment *now; /* shared */
+};
+
+static void drop_awaited(struct clustered_awaited **at)
+{
+    struct clustered_awaited *w = *at;
+    *at = w->next;
+    net_disarm(w->clustered->node->home, &w->timer);
+    stream_assignment_free(w->now);
+    free(w);
+}
+
+static void look(void *ctx)
+{
+    struct clustered_awaited *w = ctx;
+    struct js_clustered *c = w->clustered;
+    slice account = client_info_owner(&w->now->client), name = w->now->config.name;
+    const struct js_account *a = js_account_find(c->node, account);
+    const struct asset_stream *s = meta_engine_stream(c->table, account, name);
+    bool wanted = a != NULL && s != NULL && s->now == w->now;
+    if (wanted && names_get(&a->streams, name) != NULL) {
+        net_arm(c->node->home, &w->timer, c->node->home->now + SOON, look, w);
+        return;
+    }
+    const struct meta_change change = {
+        .effect = META_RUN, .account = account, .stream = w->now, .member = true};
+    if (wanted)
+        js_clustered_run(c, &change);
+    struct clustered_awaited **at = &c->awaited;
+    while (*at != w)
+        at = &(*at)->next;
+    drop_awaited(at);
+}
+
+void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
+{
+    struct clustered_awaited *w = calloc(1, sizeof(*w));
+    if (w == NULL) {
+        log_err(c->node->options.log, "out of memory: the backup of stream '%.*s' is not taken",
+                LOG_SLICE(m->stream->config.name));
+        return;
+    }
+    w->clustered = c;
+    w->now = stream_assignment_share((struct stream_assignment *)(uintptr_t)m->stream);
+    w->next = c->awaited;
+    c->awaited = w;
+    net_arm(c->node->home, &w->timer, c->node->home->now + SOON, look, w);
+}
+
+void js_clustered_forget_restored(struct js_clustered *c)
+{
+    while (c->awaited != NULL)
+        drop_awaited(&c->awaited);
+    net_disarm(c->node->home, &c->missing);
+    while (c->brought != NULL)
+        drop(&c->brought);
+}

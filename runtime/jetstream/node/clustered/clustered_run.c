@@ -1,0 +1,424 @@
+/* What the table says, made true here: what requests see of streams and consumers, and what runs. */
+#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/backup/transfer.h"
+
+#include "jetstream/config/document.h"
+#include "store/files.h"
+#include "codec/bytes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- what requests see ---- */
+
+static void show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
+{
+    struct meta_stream *m = meta_stream(a, s->config.name);
+    int64_t created = js_time_ns(s->created);
+    struct stream_config config;
+    if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
+        meta_stream_drop(m);
+        m = NULL;
+    }
+    if (!stream_config_copy(&config, &s->config))
+        return;
+    if (m != NULL ? !meta_stream_follow(m, &config) : meta_stream_load(a, &config, created, stopped) == NULL)
+        stream_config_free(&config);
+}
+
+static void show_consumer(const struct meta_account *a, const struct consumer_assignment *c,
+                          const char *stopped)
+{
+    struct meta_stream *s = meta_stream(a, c->stream_name);
+    struct meta_consumer *m = s == NULL ? NULL : meta_consumer(s, c->name);
+    int64_t created = js_time_ns(c->created);
+    struct consumer_config config;
+    if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
+        meta_consumer_drop(m);
+        m = NULL;
+    }
+    if (s == NULL || !consumer_config_copy(&config, &c->config))
+        return;
+    if (m != NULL)
+        meta_consumer_follow(m, &config);
+    else if (meta_consumer_load(s, c->name, &config, created, stopped) == NULL)
+        consumer_config_free(&config);
+}
+
+static void hide(const struct meta_account *a, const struct meta_change *c)
+{
+    struct meta_stream *s = meta_stream(a, c->stream->config.name);
+    struct meta_consumer *consumer =
+        s == NULL || c->consumer == NULL ? NULL : meta_consumer(s, c->consumer->name);
+    if (consumer != NULL && consumer->created <= js_time_ns(c->consumer->created))
+        meta_consumer_drop(consumer);
+    if (s != NULL && c->consumer == NULL && s->created <= js_time_ns(c->stream->created))
+        meta_stream_drop(s);
+}
+
+void js_clustered_show(void *ctx, const struct meta_change *c)
+{
+    const struct js_clustered *clustered = ctx;
+    struct meta_account *a = meta_account(clustered->node->meta, c->account);
+    const char *stopped = c->member ? c->stopped : NULL;
+    if (a == NULL)
+        return;
+    if (c->effect == META_REMOVED)
+        hide(a, c);
+    else if (c->consumer != NULL)
+        show_consumer(a, c->consumer, stopped);
+    else
+        show_stream(a, c->stream, stopped);
+}
+
+/* Those that streams are filled by are known to their server alone. */
+static void hide_unknown(struct meta_account *a, const struct meta_engine *table)
+{
+    for (size_t i = a->streams.count; i-- > 0;) {
+        struct meta_stream *m = a->streams.items[i].value;
+        const struct asset_stream *s = meta_engine_stream(table, a->name, m->name);
+        for (size_t j = m->consumers.count; s != NULL && j-- > 0;) {
+            struct meta_consumer *c = m->consumers.items[j].value;
+            if (!c->config.direct && meta_engine_consumer(s, c->name) == NULL)
+                meta_consumer_drop(c);
+        }
+        if (s == NULL)
+            meta_stream_drop(m);
+    }
+}
+
+static void show_account(struct meta_account *a, const struct meta_engine *table)
+{
+    const struct names *streams = meta_engine_streams(table, a->name);
+    hide_unknown(a, table);
+    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
+        const struct asset_stream *s = streams->items[i].value;
+        if (s->now == NULL)
+            continue;
+        show_stream(a, s->now, s->stopped);
+        for (size_t j = 0; j < s->consumers.count; j++) {
+            const struct asset_consumer *c = s->consumers.items[j].value;
+            if (c->now != NULL)
+                show_consumer(a, c->now, c->stopped);
+        }
+    }
+}
+
+void js_clustered_show_all(struct js_clustered *c, const struct meta_engine *table)
+{
+    for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
+        struct meta_account *m = meta_account(c->node->meta, a->account->name);
+        if (m != NULL)
+            show_account(m, table);
+    }
+}
+
+/* ---- tasks of our own ---- */
+
+/* What js_task_run needs until it is done, and whom to answer then. */
+struct order {
+    struct js_task task; /* first; without a call */
+    bool answer;
+    uint8_t bytes[];
+};
+
+struct whose {
+    const struct client_info *client;
+    slice account, stream, consumer, subject, reply, group;
+    int64_t created;
+    bool answer;
+};
+
+static struct order *order_new(enum js_task_kind kind, const struct whose *w)
+{
+    struct codec_out client = js_out();
+    struct codec_json_writer json = codec_json_writer_on(&client);
+    codec_json_write(&json, &client_info_table, w->client);
+    size_t room = w->account.len + w->stream.len + w->consumer.len + w->subject.len + w->reply.len +
+                  w->group.len + client.len;
+    struct order *o = codec_out_ok(&client) ? calloc(1, sizeof(*o) + room) : NULL;
+    if (o != NULL) {
+        uint8_t *to = o->bytes;
+        o->answer = w->answer && w->reply.len > 0;
+        o->task = (struct js_task){.kind = kind,
+                                   .account = bytes_keep(&to, w->account),
+                                   .stream = bytes_keep(&to, w->stream),
+                                   .consumer = bytes_keep(&to, w->consumer),
+                                   .client = bytes_keep(&to, codec_out_slice(&client)),
+                                   .subject = bytes_keep(&to, w->subject),
+                                   .reply = bytes_keep(&to, w->reply),
+                                   .group = bytes_keep(&to, w->group),
+                                   .created = w->created,
+                                   .unanswered = !o->answer};
+    }
+    free(client.ptr);
+    return o;
+}
+
+/* ---- what came of them ---- */
+
+void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const struct js_failure *why)
+{
+    bool consumer = t->consumer.len > 0;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "account", t->account);
+    codec_json_put_string(&w, "stream", t->stream);
+    if (consumer)
+        codec_json_put_string(&w, "consumer", t->consumer);
+    bool restore = t->kind == JS_STREAM_RESTORE;
+    codec_json_key(&w, consumer  ? SLICE_LIT("response")
+                       : restore ? SLICE_LIT("restore_response")
+                                 : SLICE_LIT("create_response"));
+    codec_json_object(&w);
+    codec_json_put_string(&w, "type",
+                          consumer  ? SLICE_LIT("io.nats.jetstream.api.v1.consumer_create_response")
+                          : restore ? SLICE_LIT("io.nats.jetstream.api.v1.stream_restore_response")
+                                    : SLICE_LIT("io.nats.jetstream.api.v1.stream_create_response"));
+    codec_json_key(&w, SLICE_LIT("error"));
+    js_failure_write(&w, why);
+    codec_json_object_end(&w);
+    if (t->kind == JS_STREAM_UPDATE)
+        codec_json_put_bool(&w, "is_update", true);
+    codec_json_object_end(&w);
+    if (codec_out_ok(&out))
+        js_clustered_publish(c,
+                             consumer ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT")
+                                      : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RESULT"),
+                             SLICE_EMPTY, codec_out_slice(&out));
+    free(out.ptr);
+}
+
+void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_answer *answer)
+{
+    struct order *o = (struct order *)t;
+    bool removal = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
+    struct js_answer told = *answer;
+    const struct js_api_request r = {.account = t->account,
+                                     .subject = t->subject,
+                                     .reply = t->reply,
+                                     .reply_in = n->options.system_account,
+                                     .client = t->client};
+    told.known = t->kind == JS_STREAM_UPDATE;
+    told.cluster = slice_make(n->clustered->alone, n->clustered->alone_len);
+    if (answer->failure != NULL && answer->elsewhere) {
+        /* the server ends, and nothing is wrong */
+    } else if (answer->failure != NULL && !removal) {
+        log_wrn(n->options.log, "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(t->account),
+                LOG_SLICE(t->stream), t->consumer.len > 0 ? " > " : "", (int)t->consumer.len,
+                (const char *)slice_ptr(t->consumer), answer->failure->text);
+        js_clustered_failed(n->clustered, t, answer->failure);
+    } else if (o->answer) {
+        js_api_tell(n->api, &r, t->consumer, &told, env_wall_ns(n->options.env));
+    }
+    stream_config_free(&t->stream_config);
+    consumer_config_free(&t->consumer_config);
+    free(o);
+}
+
+/* ---- what lies on the disk ---- */
+
+/* Another one had that name, or this one has gone while the server was down: `until` is when the youngest of
+ * those was made that go. */
+static void clear(struct js_clustered *c, const struct whose *w, int64_t keep, int64_t until)
+{
+    struct js_account *a = js_account_find(c->node, w->account);
+    char name[JS_NAME_MAX + 1], dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    int64_t created = a == NULL ? STORE_TIME_NONE : js_load_created(a, w->stream, w->consumer);
+    if (created == STORE_TIME_NONE || created == keep || created > until)
+        return;
+    snprintf(name, sizeof(name), "%.*s", LOG_SLICE(w->stream));
+    bool found = js_load_dir(a, name, dir);
+    if (w->consumer.len > 0) {
+        snprintf(name, sizeof(name), "%.*s", LOG_SLICE(w->consumer));
+        found = found && files_path(obs, dir, "obs") && files_path(path, obs, name);
+    }
+    if (found)
+        files_remove_tree(c->node->options.env->disk, w->consumer.len > 0 ? path : dir);
+}
+
+/* ---- what runs ---- */
+
+static void run_order(struct js_clustered *c, struct order *o, bool complete)
+{
+    const struct js_failure why = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
+    if (o == NULL)
+        log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
+    else if (complete)
+        js_task_run(c->node, &o->task);
+    else
+        js_clustered_done(c->node, &o->task, &(struct js_answer){.failure = &why});
+}
+
+/* Its backup comes to this server: to the one that is to lead first. */
+static bool gets_backup(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return s->restore_state.len > 0 && !s->recovered &&
+           (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
+}
+
+/* Nobody sees it before it is whole. */
+static void take_backup(struct js_clustered *c, const struct whose *w, const struct stream_assignment *s)
+{
+    struct meta_account *a = meta_account(c->node->meta, w->account);
+    struct meta_stream *m = a == NULL ? NULL : meta_stream(a, w->stream);
+    struct order *o = order_new(JS_STREAM_RESTORE, w);
+    if (m != NULL)
+        m->hidden = true;
+    run_order(c, o, o != NULL && m != NULL && stream_config_copy(&o->task.stream_config, &s->config));
+}
+
+static void run_stream(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    struct js_account *a = js_account_find(c->node, m->account);
+    bool here = a != NULL && names_get(&a->streams, s->config.name) != NULL, runs = m->effect == META_RUN;
+    const struct whose w = {.client = &s->client,
+                            .account = m->account,
+                            .stream = s->config.name,
+                            .subject = s->subject,
+                            .reply = s->reply,
+                            .group = s->group.name,
+                            .created = js_time_ns(s->created),
+                            .answer = m->member && !s->recovered};
+    if (!here)
+        clear(c, &w, runs ? w.created : STORE_TIME_NONE, runs ? INT64_MAX : w.created);
+    if (!here && runs && js_restore_runs(c->node, m->account, s->config.name))
+        return; /* it is looked at when it is whole */
+    if (runs && m->old_stream == NULL && gets_backup(c, s)) {
+        if (here) /* the one that had its name is still on its way out */
+            js_clustered_await_end(c, m);
+        else
+            take_backup(c, &w, s);
+        return;
+    }
+    if (group_has_log(&s->group)) {
+        js_replicas_stream(c, m);
+        return;
+    }
+    if (runs && here && m->old_stream != NULL && group_has_log(&m->old_stream->group))
+        js_replicas_alone(a, s->config.name);
+    if (!runs && !here && !(m->effect == META_REMOVED && w.answer))
+        return;
+    struct order *o = order_new(!runs ? JS_STREAM_DELETE : here ? JS_STREAM_UPDATE : JS_STREAM_CREATE, &w);
+    run_order(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->task.stream_config)));
+}
+
+static void run_consumer(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct consumer_assignment *a = m->consumer;
+    const struct js_account *account = js_account_find(c->node, m->account);
+    bool here = account != NULL && names_get(&account->streams, m->stream->config.name) != NULL,
+         runs = m->effect == META_RUN;
+    const struct whose w = {.client = &a->client,
+                            .account = m->account,
+                            .stream = m->stream->config.name,
+                            .consumer = a->name,
+                            .subject = a->subject,
+                            .reply = a->reply,
+                            .group = a->group.name,
+                            .created = js_time_ns(a->created),
+                            .answer = m->member && !a->recovered};
+    if (!here && !(runs || (m->effect == META_REMOVED && w.answer)))
+        return;
+    if (runs && m->old_consumer == NULL)
+        clear(c, &w, w.created, INT64_MAX);
+    if (group_has_log(&a->group) || (runs && a->state.len > 0) ||
+        (m->old_consumer != NULL && group_has_log(&m->old_consumer->group))) {
+        js_replicas_consumer(c, m);
+        return;
+    }
+    bool known = m->old_consumer != NULL && asset_group_has(&m->old_consumer->group, slice_str(c->self));
+    struct order *o = order_new(!runs   ? JS_CONSUMER_DELETE
+                                : known ? JS_CONSUMER_UPDATE
+                                        : JS_CONSUMER_CREATE,
+                                &w);
+    run_order(c, o, o != NULL && (!runs || consumer_config_copy(&o->task.consumer_config, &a->config)));
+}
+
+/* What had no log has nothing that the others could get from it. */
+bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change *m)
+{
+    slice self = slice_str(c->self);
+    const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &m->stream->group;
+    const struct asset_group *old = m->consumer == NULL ? m->old_stream == NULL ? NULL : &m->old_stream->group
+                                    : m->old_consumer != NULL ? &m->old_consumer->group
+                                                              : NULL;
+    return m->effect == META_ELSEWHERE && group_lingers(g, self) &&
+           (old == NULL || !asset_group_has(old, self) || group_has_log(old));
+}
+
+/* What lingers has to come up again after a start: it may be what the others need. */
+static bool comes_back(const struct js_clustered *c, const struct meta_change *m)
+{
+    struct js_account *a = js_account_find(c->node, m->account);
+    slice stream = m->stream->config.name, consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
+    bool known = m->consumer != NULL ? m->old_consumer != NULL : m->old_stream != NULL;
+    int64_t created = js_time_ns(m->consumer != NULL ? m->consumer->created : m->stream->created);
+    return a != NULL && !known && js_load_created(a, stream, consumer) == created;
+}
+
+void js_clustered_run(void *ctx, const struct meta_change *m)
+{
+    struct js_clustered *c = ctx;
+    if (js_clustered_lacks_account(c, m->account))
+        return; /* js_clustered_account runs it later */
+    if (c->lead == NULL)
+        js_clustered_show(c, m);
+    if (m->effect == META_STOP) {
+        log_wrn(c->node->options.log, "Detected unsupported %s '%.*s > %.*s': %s",
+                m->consumer != NULL ? "consumer" : "stream", LOG_SLICE(m->account),
+                LOG_SLICE(m->stream->config.name), m->stopped);
+        return;
+    }
+    struct meta_change run = *m;
+    bool lingers = js_clustered_lingers(c, m);
+    if (lingers && comes_back(c, m))
+        run.effect = META_RUN;
+    if (!lingers || run.effect == META_RUN)
+        (m->consumer != NULL ? run_consumer : run_stream)(c, &run);
+    js_converge_follow(c, m);
+}
+
+/* An account that had no JetStream until now. */
+void js_clustered_account(struct js_node *n, struct js_account *a)
+{
+    struct js_clustered *c = n->clustered;
+    const struct names *streams =
+        c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
+    struct meta_account *shown = meta_account(n->meta, a->account->name);
+    if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
+        show_account(shown, js_clustered_table(c));
+    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
+        const struct asset_stream *s = streams->items[i].value;
+        struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};
+        m.member = asset_group_has(&s->now->group, slice_str(c->self));
+        m.effect = s->stopped != NULL ? META_STOP : m.member ? META_RUN : META_ELSEWHERE;
+        js_clustered_run(c, &m);
+        for (size_t j = 0; j < s->consumers.count; j++) {
+            const struct asset_consumer *consumer = s->consumers.items[j].value;
+            struct meta_change one = m;
+            one.consumer = consumer->now;
+            js_clustered_run(c, &one);
+        }
+    }
+}
+
+void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)
+{
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "account", consumer->stream->account->name);
+    codec_json_put_string(&w, "stream", consumer->stream->name);
+    codec_json_put_string(&w, "consumer", consumer->name);
+    js_time_put(&w, "created", consumer->created);
+    codec_json_object_end(&w);
+    if (codec_out_ok(&out))
+        js_clustered_publish(n->clustered, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), SLICE_EMPTY,
+                             codec_out_slice(&out));
+    free(out.ptr);
+}

@@ -1,0 +1,288 @@
+/* What operators ask of the meta group. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "delivery/event.h"
+#include "jetstream/config/document.h"
+#include "jetstream/config/fields.h"
+
+#include <strings.h>
+
+/* ---- who is to lead next ---- */
+
+static bool has_tag(const struct js_peer *p, slice tag)
+{
+    for (size_t i = 0; i < p->tag_count; i++) {
+        if (p->tags[i].len == tag.len &&
+            strncasecmp((const char *)p->tags[i].ptr, (const char *)tag.ptr, tag.len) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool will_do(const struct js_peer *p, const struct stream_placement *to)
+{
+    if (!p->online || (to->cluster.len > 0 && !slice_eq(p->cluster, to->cluster)))
+        return false;
+    for (size_t i = 0; i < to->tags.count; i++) {
+        if (!has_tag(p, to->tags.items[i]))
+            return false;
+    }
+    return true;
+}
+
+/* 0: anybody. false: see why. */
+static bool choose(const struct js_cluster *c, const struct raft_status *s,
+                   const struct js_step_down_request *r, raft_id *next, struct js_failure *why)
+{
+    const struct js_peers *peers = js_cluster_peers(c);
+    raft_id self = js_cluster_self(c);
+    slice name = r->to.preferred;
+    *next = 0;
+    for (uint32_t i = 0; r->wished && *next == 0 && i < s->peers.count; i++) {
+        const struct js_peer *p = js_peers_find(peers, s->peers.ids[i]);
+        bool named = p != NULL && name.len > 0 && slice_eq(p->name, name);
+        if (named || (p != NULL && name.len == 0 && p->id != self && will_do(p, &r->to)))
+            *next = p->id;
+    }
+    if (!r->wished || (*next != 0 && *next != self))
+        return true;
+    if (name.len == 0)
+        return js_fail_text(why, JS_ERR_CLUSTER_NO_PEERS, "%s", "no replacement peer connected");
+    return js_fail_text(why, JS_ERR_CLUSTER_NO_PEERS, "preferred server \"%.*s\" %s", LOG_SLICE(name),
+                        *next == self ? "is already leader" : "not known");
+}
+
+bool js_clustered_step_down(struct js_cluster *c, struct raft_group *g, const struct js_step_down_request *r,
+                            struct js_failure *why)
+{
+    struct raft_status s;
+    raft_id next;
+    js_group_status(g, &s);
+    if (!choose(c, &s, r, &next, why))
+        return false;
+    enum raft_rc rc = js_group_step_down(c, g, next);
+    return rc == RAFT_OK || js_fail_text(why, JS_ERR_RAFT_GENERAL, "%s", raft_rc_text(rc));
+}
+
+/* ---- a server that goes for good ---- */
+
+static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
+{
+    struct raft_status s;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        bool by_id = r->id.len == 8 && raft_id_of((const char *)r->id.ptr) == s.peers.ids[i];
+        /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
+        if (r->id.len > 0 ? by_id : js_peer_id(r->peer) == s.peers.ids[i])
+            return s.peers.ids[i];
+    }
+    return 0;
+}
+
+static void answer(struct js_clustered *c, struct js_task *t, const struct js_failure *why)
+{
+    js_api_done(t, &(struct js_answer){.failure = why->error == JS_OK ? NULL : why},
+                env_wall_ns(c->node->options.env));
+}
+
+/* Its streams go elsewhere as far as there are places, and it stays. */
+static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
+{
+    struct js_failure why = {0};
+    char text[9];
+    raft_id_text(id, text);
+    if (c->lead == NULL)
+        js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
+    else if (id == 0)
+        js_fail(&why, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
+    else
+        meta_lead_leave_server(c->lead, slice_str(text), true, env_wall_ns(c->node->options.env), &why);
+    answer(c, t, &why);
+}
+
+/* Answered when it is committed. */
+void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
+{
+    struct js_failure why = {0};
+    raft_id id = find(c, &t->replace);
+    if (t->replace.wait) {
+        evacuate(c, t, id);
+        return;
+    }
+    if (c->removal != NULL)
+        js_fail(&why, JS_ERR_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT);
+    else if (id == 0)
+        js_fail(&why, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
+    if (why.error == JS_OK) {
+        c->removal = t;
+        c->removed = id;
+        enum raft_rc rc = js_group_event(js_cluster_meta(c->node->cluster),
+                                         (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = id});
+        if (rc == RAFT_OK)
+            return;
+        c->removal = NULL;
+        if (rc == RAFT_CHANGE_IN_PROGRESS)
+            js_fail(&why, JS_ERR_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT);
+        else
+            js_fail_text(&why, JS_ERR_RAFT_GENERAL, "%s", raft_rc_text(rc));
+    }
+    answer(c, t, &why);
+}
+
+static void advise_removal(const struct js_clustered *c)
+{
+    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED");
+    const struct js_node_options *o = &c->node->options;
+    const struct js_peer *self =
+        js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));
+    struct delivery *d = c->node->home_shard->delivery;
+    if (!event_is_wanted(d, c->system, subject))
+        return;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    event_put_head(d, &w, "io.nats.jetstream.advisory.v1.server_removed");
+    codec_json_put_string(&w, "server", o->server);
+    codec_json_put_string(&w, "server_id", self == NULL ? SLICE_EMPTY : self->server_id);
+    codec_json_put_string(&w, "cluster", o->clustering.name);
+    if (o->domain.len > 0)
+        codec_json_put_string(&w, "domain", o->domain);
+    codec_json_object_end(&w);
+    event_send(d, c->system, subject, &out);
+    free(out.ptr);
+}
+
+/* What it had is on other servers now, and these answer. */
+static void leave(struct js_clustered *c)
+{
+    struct raft_status s;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        if (s.peers.ids[i] == js_cluster_self(c->node->cluster))
+            return; /* it has come back since */
+    }
+    if (c->gone)
+        return;
+    log_err(c->node->options.log, "JetStream being DISABLED, our server was removed from the cluster");
+    advise_removal(c);
+    c->gone = c->node->off = true;
+    js_accounts_follow(c->node);
+}
+
+void js_clustered_server_removed(struct js_clustered *c, raft_id id)
+{
+    struct js_failure why = {0};
+    struct js_task *t = c->removal;
+    if (id == js_cluster_self(c->node->cluster))
+        leave(c);
+    if (id != 0 && c->lead != NULL) {
+        char text[9];
+        raft_id_text(id, text);
+        if (!meta_lead_leave_server(c->lead, slice_str(text), false, env_wall_ns(c->node->options.env), &why))
+            log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+        why.error = JS_OK;
+    }
+    if (t == NULL || (id != 0 && id != c->removed))
+        return;
+    c->removal = NULL;
+    if (id == 0) /* we do not lead any more, and can not say what becomes of it */
+        js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
+    answer(c, t, &why);
+}
+
+/* ---- a cluster that has lost most of its servers ---- */
+
+struct rescue_body {
+    void *memory;
+    int64_t quorum_needed;
+};
+static const struct codec_json_field rescue_rows[] = {
+    FIELD_AS(struct rescue_body, quorum_needed, CODEC_JSON_T_INT, KEEP, "int")};
+static const struct codec_json_table rescue_table =
+    CODEC_JSON_TABLE("server.JSApiMetaRescueRequest", struct rescue_body, rescue_rows);
+
+static void put_quorum(const struct js_clustered *c, struct codec_json_writer *w, slice id, int64_t before,
+                       int64_t now)
+{
+    codec_json_put_string(w, "server", c->node->options.server);
+    codec_json_put_string(w, "server_id", id);
+    if (before > 0)
+        codec_json_put_int(w, "prev_quorum", before);
+    if (now > 0)
+        codec_json_put_int(w, "new_quorum", now);
+}
+
+static void advise_rescue(const struct js_clustered *c, slice id, int64_t before, int64_t now)
+{
+    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.META_RESCUE");
+    struct delivery *d = c->node->home_shard->delivery;
+    if (!event_is_wanted(d, c->system, subject))
+        return;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    event_put_head(d, &w, "io.nats.jetstream.advisory.v1.meta_rescue");
+    put_quorum(c, &w, id, before, now);
+    codec_json_put_string(&w, "cluster", c->node->options.clustering.name);
+    if (c->node->options.domain.len > 0)
+        codec_json_put_string(&w, "domain", c->node->options.domain);
+    codec_json_object_end(&w);
+    event_send(d, c->system, subject, &out);
+    free(out.ptr);
+}
+
+/* false: see the failure. */
+static bool rescue(struct js_clustered *c, const struct letter *l, int64_t *before, int64_t *now,
+                   struct js_failure *why)
+{
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    struct rescue_body b = {.quorum_needed = 0};
+    struct raft_status s;
+    if (js_api_needs_more(l->hdr))
+        return js_fail(why, JS_ERR_REQUIRED_API_LEVEL);
+    if (js_body_is_empty(l->data))
+        return js_fail(why, JS_ERR_BAD_REQUEST);
+    if (!js_document_read(&rescue_table, &b, l->data, true, why))
+        return false;
+    js_group_status(g, &s);
+    uint64_t quorum = b.quorum_needed > 0 ? (uint64_t)b.quorum_needed : 0;
+    js_document_free(&rescue_table, &b);
+    enum raft_rc rc = js_group_event(g, (struct raft_event){.type = RAFT_EV_RESCUE, .index = quorum});
+    if (rc != RAFT_OK) {
+        js_fail_text(why, JS_ERR_CLUSTER_RESCUE, "%s", raft_rc_text(rc));
+        return false;
+    }
+    *before = s.quorum;
+    js_group_status(g, &s);
+    *now = s.quorum;
+    log_wrn(c->node->options.log, "Unsafe quorum rescue applied, quorum lowered %lld -> %lld for 5m0s",
+            (long long)*before, (long long)*now);
+    return true;
+}
+
+void js_clustered_rescue(struct js_clustered *c, const struct letter *l)
+{
+    struct js_failure why = {0};
+    const struct js_peer *self =
+        js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));
+    slice id = self == NULL ? SLICE_EMPTY : self->server_id;
+    int64_t before = 0, now = 0;
+    if (js_cluster_meta(c->node->cluster) == NULL)
+        return;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    bool ok = rescue(c, l, &before, &now, &why);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "type", SLICE_LIT("io.nats.jetstream.api.v1.meta_rescue_response"));
+    if (!ok) {
+        codec_json_key(&w, SLICE_LIT("error"));
+        js_failure_write(&w, &why);
+    }
+    put_quorum(c, &w, id, before, now);
+    codec_json_object_end(&w);
+    if (ok)
+        advise_rescue(c, id, before, now);
+    if (l->reply.len > 0 && codec_out_ok(&out))
+        js_clustered_publish(c, l->reply, SLICE_EMPTY, codec_out_slice(&out));
+    free(out.ptr);
+}

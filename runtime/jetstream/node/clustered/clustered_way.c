@@ -1,0 +1,134 @@
+/* What others are told of streams on their way to other servers. */
+#include "jetstream/node/clustered/clustered.h"
+
+#include "jetstream/config/document.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- what clients see ---- */
+
+static void put_server(const struct js_clustered *c, struct codec_json_writer *w, slice id)
+{
+    const struct js_peer *p =
+        id.len == 8 ? js_peers_find(js_cluster_peers(c->node->cluster), raft_id_of((const char *)id.ptr))
+                    : NULL;
+    char unknown[64];
+    int n =
+        snprintf(unknown, sizeof unknown, "Server name unknown at this time (peerID: %.*s)", LOG_SLICE(id));
+    codec_json_object(w);
+    codec_json_put_string(w, "name", p != NULL ? p->name : slice_make(unknown, (size_t)n));
+    if (p == NULL || !p->online)
+        codec_json_put_bool(w, "offline", true);
+    codec_json_put_string(w, "peer", id);
+    codec_json_object_end(w);
+}
+
+static void put_origin(struct codec_json_writer *w, const struct group_origin *o)
+{
+    static const char *const retention[] = {"limits", "interest", "workqueue"};
+    codec_json_key(w, SLICE_LIT("origin"));
+    codec_json_object(w);
+    codec_json_put_int(w, "replicas", o->replicas);
+    if (o->has_placement) {
+        codec_json_key(w, SLICE_LIT("placement"));
+        codec_json_write(w, &stream_placement_table, &o->placement);
+    }
+    if (o->has_retention)
+        codec_json_put_string(w, "retention", slice_str(retention[o->retention]));
+    codec_json_object_end(w);
+}
+
+static void put_way(const struct js_clustered *c, struct codec_json_writer *w, const struct group_desired *d,
+                    const char *doing, const char *type)
+{
+    codec_json_object(w);
+    js_time_put(w, "created", js_time_ns(d->created));
+    if (d->cluster.len > 0)
+        codec_json_put_string(w, "name", d->cluster);
+    if (!d->scale_down) {
+        codec_json_key(w, SLICE_LIT("replicas"));
+        codec_json_array(w);
+        for (size_t i = 0; i < d->peers.count; i++)
+            put_server(c, w, d->peers.items[i]);
+        codec_json_array_end(w);
+    }
+    if (d->has_origin)
+        put_origin(w, &d->origin);
+    if (doing != NULL) {
+        codec_json_key(w, SLICE_LIT("status"));
+        codec_json_object(w);
+        codec_json_put_string(w, "description", slice_str(doing));
+        codec_json_put_string(w, "type", slice_str(type));
+        codec_json_object_end(w);
+    }
+    codec_json_object_end(w);
+}
+
+void js_converge_show(const struct js_clustered *c, slice account, slice stream, struct codec_out *cluster)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    const char *type = NULL, *doing = js_converge_doing(c, account, stream, &type);
+    struct codec_out way = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&way);
+    if (s == NULL || s->now == NULL || !s->now->group.has_desired || cluster->len < 2)
+        return;
+    put_way(c, &w, &s->now->group.desired, doing, type);
+    if (codec_out_ok(&way)) {
+        cluster->len--; /* its brace */
+        codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
+        codec_out_put(cluster, codec_out_slice(&way));
+        codec_out_byte(cluster, '}');
+    }
+    free(way.ptr);
+}
+
+/* ---- what others ask ---- */
+
+struct question {
+    struct net_task post; /* first */
+    struct hosted_stream *stream;
+    size_t len;
+    char reply[];
+};
+
+static void run_question(struct net_task *task, struct net_loop *l)
+{
+    struct question *q = (struct question *)task;
+    struct hosted_stream *h = q->stream;
+    struct js_node *n = h->shard->node;
+    struct account *system = accounts_system(accounts_now(n->options.accounts));
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    const struct stream_info_options plain = {0};
+    char self[9];
+    (void)l;
+    if (!h->shard->stopped && h->open && stream_ready(h->engine) && system != NULL) {
+        raft_id_text(js_cluster_self(n->cluster), self);
+        codec_json_object(&w);
+        codec_json_put_string(&w, "peer", slice_str(self));
+        codec_json_key(&w, SLICE_LIT("state"));
+        stream_state_write(h->engine, &w, &plain);
+        codec_json_object_end(&w);
+        const struct js_outgoing to = {.to = slice_make(q->reply, q->len), .data = codec_out_slice(&out)};
+        if (codec_out_ok(&out))
+            js_shard_send(h->shard, system, &to);
+    }
+    free(out.ptr);
+    free(q);
+}
+
+bool js_converge_asked(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
+{
+    struct js_account *a = js_account_find(c->node, s->account);
+    struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->name);
+    struct question *q;
+    if (!slice_eq_str(body, "{\"state\":true}"))
+        return false;
+    if (h == NULL || (q = calloc(1, sizeof *q + reply.len)) == NULL)
+        return true; /* he asks again */
+    *q = (struct question){.post = {.fn = run_question}, .stream = h, .len = reply.len};
+    memcpy(q->reply, reply.ptr, reply.len);
+    net_post(h->shard->loop, &q->post);
+    return true;
+}

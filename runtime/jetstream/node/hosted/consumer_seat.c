@@ -1,0 +1,162 @@
+#include "jetstream/node/hosted/consumer_seat.h"
+
+#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/backup/transfer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static bool in_memory(const struct hosted_stream *s, const struct consumer_config *config)
+{
+    return config->mem_storage || stream_config(s->engine)->storage == STORE_MEMORY;
+}
+
+/* These policies would choose a later start, and so skip messages, if they had to choose again. */
+static bool starts_at_the_end(const struct consumer_config *config)
+{
+    return config->deliver_policy == DELIVER_NEW || config->deliver_policy == DELIVER_LAST ||
+           config->deliver_policy == DELIVER_LAST_PER_SUBJECT;
+}
+
+bool consumer_seat_is_synced(const struct hosted_stream *s, const struct consumer_config *config)
+{
+    return !in_memory(s, config) &&
+           (config->durable_name.len > 0 || s->shard->node->options.keys.key.len > 0);
+}
+
+bool consumer_seat_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
+                           bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
+{
+    *o = (struct consumer_store_options){
+        .stream = slice_str(s->name),
+        .name = name,
+        .keys = s->shard->node->options.keys,
+        .logged = logged,
+        .salvage = true,
+        .sync_start = !logged && config->durable_name.len > 0 && starts_at_the_end(config),
+        .brief = config->durable_name.len == 0,
+        .policy = {config->ack_policy, config->max_deliver > 0 ? (uint64_t)config->max_deliver : 0}};
+    o->keys.info = s->account->name;
+    if (in_memory(s, config))
+        return true;
+    o->host = &s->shard->host;
+    o->dir = dir;
+    return (size_t)snprintf(dir, DISK_PATH_MAX, "%s/obs/%.*s", s->dir, LOG_SLICE(name)) < DISK_PATH_MAX;
+}
+
+static enum store_rc open_store(struct consumer_store_options *o, const struct consumer_config *config,
+                                int64_t created, struct consumer_store **store, char reason[64])
+{
+    struct codec_out meta = js_out();
+    consumer_meta_write(&meta, created, o->name, config);
+    o->meta = codec_out_slice(&meta);
+    enum store_rc rc = codec_out_ok(&meta) ? consumer_store_open(o, store, reason) : STORE_NO_MEMORY;
+    free(meta.ptr);
+    return rc;
+}
+
+bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice name,
+                        const struct consumer_config *config, int64_t created, struct js_failure *why)
+{
+    char dir[DISK_PATH_MAX], reason[64] = "";
+    struct consumer_store_options o;
+    enum store_rc rc;
+    if (!consumer_seat_options(s, name, config, c->logged, &o, dir))
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
+    if (!js_preload_take_store(s, name, &rc, &c->state, reason))
+        rc = open_store(&o, config, created, &c->state, reason);
+    if (rc == STORE_OK && reason[0] != '\0')
+        log_wrn(s->shard->node->options.log,
+                "JetStream consumer '%.*s > %s > %.*s' has a %s and delivers the stream's messages again",
+                LOG_SLICE(s->account->name), s->name, LOG_SLICE(name), reason);
+    if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
+        rc = js_refill_consumer(s, name, c->state);
+    if (rc != STORE_OK)
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
+                            reason[0] != '\0' ? reason : store_rc_text(rc));
+    return true;
+}
+
+bool consumer_seat_begin(struct consumer_seat *c, slice state, int64_t now, struct js_failure *why)
+{
+    struct consumer_state s = {0};
+    char reason[64] = "";
+    if (state.len == 0 || consumer_store_has_state(c->state))
+        return true;
+    if (!consumer_state_read_json(&s, state))
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "the initial state cannot be read");
+    enum store_rc rc = consumer_store_update(c->state, &s, true, now, reason);
+    consumer_state_free(&s);
+    return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
+                                          reason[0] != '\0' ? reason : store_rc_text(rc));
+}
+
+/* The stream knows a consumer by a configuration that does not change under it. */
+static struct consumer_config *lend(const struct consumer_config *config)
+{
+    struct consumer_config *copy = calloc(1, sizeof *copy);
+    if (copy != NULL && consumer_config_copy(copy, config))
+        return copy;
+    free(copy);
+    return NULL;
+}
+
+static void take_back(struct consumer_config *lent)
+{
+    if (lent != NULL)
+        consumer_config_free(lent);
+    free(lent);
+}
+
+bool consumer_seat_join(struct consumer_seat *c, struct hosted_stream *s,
+                        const struct consumer_config *config, const struct stream_consumer_ops *ops,
+                        void *who, struct js_failure *why)
+{
+    c->lent = lend(config);
+    if (c->lent != NULL)
+        c->member = stream_consumer_join(s->engine, c->lent, ops, who);
+    return c->member != NULL || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
+bool consumer_seat_write(struct consumer_seat *c, slice name, const struct consumer_config *config,
+                         int64_t created, struct js_failure *why)
+{
+    struct codec_out meta = js_out();
+    consumer_meta_write(&meta, created, name, config);
+    enum store_rc rc =
+        codec_out_ok(&meta) ? consumer_store_write_meta(c->state, codec_out_slice(&meta)) : STORE_NO_MEMORY;
+    free(meta.ptr);
+    return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
+}
+
+bool consumer_seat_update(struct consumer_seat *c, struct hosted_stream *s,
+                          const struct consumer_config *config, struct js_failure *why)
+{
+    struct consumer_config *lent = lend(config);
+    bool known = lent != NULL && stream_consumer_update(s->engine, c->member, lent);
+    take_back(known ? c->lent : lent);
+    if (known)
+        c->lent = lent;
+    return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
+void consumer_seat_leave(struct consumer_seat *c, struct hosted_stream *s, bool deleted)
+{
+    if (c->member != NULL)
+        stream_consumer_leave(s->engine, c->member, deleted);
+    take_back(c->lent);
+    c->member = NULL;
+    c->lent = NULL;
+}
+
+enum store_rc consumer_seat_close(struct consumer_seat *c, bool deleted, int64_t now)
+{
+    struct consumer_store *state = c->state;
+    c->state = NULL;
+    if (state == NULL)
+        return STORE_OK;
+    return deleted ? consumer_store_destroy(state) : consumer_store_close(state, now);
+}

@@ -1,0 +1,607 @@
+#include "jetstream/node/hosted/hosted.h"
+
+#include "jetstream/api/reset.h"
+#include "jetstream/cluster/replication/consumer_group.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/node_i.h"
+#include "store/format/bytes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define A_TURN        256              /* messages of one consumer before others get their turn */
+#define RETRY_NS      INT64_C(2000000) /* when a reader that was behind is asked again */
+#define WAITING_MSGS  ((size_t)1 << 20)
+#define WAITING_BYTES ((size_t)256 << 20)
+
+/* Both forms of ack and flow control subjects are heard, whichever is sent. */
+enum tag { TAG_PULL, TAG_RESET, TAG_ACK, TAG_ACK_V2, TAG_FLOW, TAG_FLOW_V2, TAG_DEAD_LETTER };
+
+static int64_t now_of(const struct hosted_consumer *c)
+{
+    return js_shard_now(c->stream->shard);
+}
+
+/* ---- effects ---- */
+
+static void on_retry(void *ctx)
+{
+    struct hosted_consumer *c = ctx;
+    if (c->replica != NULL)
+        consumer_replica_wake(c->replica);
+    consumer_resume(c->engine);
+}
+
+static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m)
+{
+    struct hosted_consumer *c = ctx;
+    struct js_shard *s = c->stream->shard;
+    const struct js_outgoing out = {
+        .to = m->to, .shown = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .patient = true};
+    switch (js_shard_send(s, c->stream->account, &out)) {
+    case DELIVERY_YES:
+        return CONSUMER_TAKEN;
+    case DELIVERY_NO:
+        return CONSUMER_NOBODY;
+    case DELIVERY_NOT_NOW:
+        break;
+    }
+    net_arm(s->loop, &c->retry, s->loop->now + RETRY_NS, on_retry, c);
+    return CONSUMER_NOT_NOW;
+}
+
+static void answer(void *ctx, slice to, slice reply, slice hdr)
+{
+    struct hosted_consumer *c = ctx;
+    const struct js_outgoing out = {.to = to, .reply = reply, .hdr = hdr};
+    if (hdr.len == 0 && c->replica == NULL && stream_config(c->stream->engine)->retention != RETENTION_LIMITS)
+        js_confirm(c->stream, to); /* only acks are answered without a header */
+    else
+        js_shard_send(c->stream->shard, c->stream->account, &out);
+}
+
+static bool interest(void *ctx, slice subject)
+{
+    return js_reply_has_interest(ctx, subject);
+}
+
+static void advise(void *ctx, slice subject, slice json)
+{
+    struct hosted_consumer *c = ctx;
+    const struct js_outgoing out = {.to = subject, .data = json};
+    js_shard_send(c->stream->shard, c->stream->account, &out);
+}
+
+/* The replies to dead letters come to _INBOX.<random>.<sequence>. Only consumers that send one subscribe. */
+static bool open_inbox(struct hosted_consumer *c)
+{
+    char subject[48];
+    uint64_t id[2];
+    if (c->subs[TAG_DEAD_LETTER] != NULL)
+        return true;
+    env_random(c->stream->shard->loop->env, id, sizeof id);
+    snprintf(subject, sizeof subject, "_INBOX.%016" PRIx64 "%016" PRIx64 ".*", id[0], id[1]);
+    c->subs[TAG_DEAD_LETTER] =
+        letterbox_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, TAG_DEAD_LETTER);
+    return c->subs[TAG_DEAD_LETTER] != NULL;
+}
+
+static uint64_t sequence_in(slice inbox)
+{
+    uint64_t seq = 0;
+    for (size_t i = 0; i < inbox.len; i++)
+        seq = inbox.ptr[i] >= '0' && inbox.ptr[i] <= '9' ? seq * 10 + (uint64_t)(inbox.ptr[i] - '0') : 0;
+    return seq;
+}
+
+/* The account's mappings apply, as they would if the consumer's creator published the copy. */
+static enum consumer_verdict dead_letter(void *ctx, const struct consumer_message *m)
+{
+    struct hosted_consumer *c = ctx;
+    struct hosted_stream *h = c->stream;
+    char reply[80];
+    if (!open_inbox(c))
+        return CONSUMER_NOT_NOW;
+    slice inbox = sub_subject(c->subs[TAG_DEAD_LETTER]);
+    snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
+    const struct js_outgoing out = {
+        .to = delivery_map_subject(h->shard->delivery, account_share(h->account), m->to),
+        .reply = slice_str(reply),
+        .hdr = m->hdr,
+        .data = m->data,
+        .after = h->account};
+    return out.to.len > 0 && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES ? CONSUMER_TAKEN
+                                                                                       : CONSUMER_NOBODY;
+}
+
+static void settled(void *ctx, uint64_t seq)
+{
+    struct hosted_consumer *c = ctx;
+    stream_settled(c->stream->engine, seq);
+    hosted_stream_wake(c->stream);
+}
+
+/* NULL: the consumer goes, and nobody waits for anything more. */
+static void tell_waiters(struct hosted_consumer *c, struct hosted_consumer *counted)
+{
+    struct consumer_waiter **at = &c->waiters;
+    while (*at != NULL) {
+        struct consumer_waiter *w = *at;
+        if (counted != NULL && w->number != 0) {
+            at = &w->next;
+            continue;
+        }
+        *at = w->next;
+        w->fn(w, counted);
+    }
+}
+
+/* What was acknowledged before the waiter of that number came is here now. */
+static void count_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
+    (void)now;
+    for (struct consumer_waiter *w = c == NULL ? NULL : c->waiters; w != NULL; w = w->next) {
+        if (w->number == get_u64(m->data.ptr))
+            w->number = 0;
+    }
+    if (c != NULL && c->engine != NULL && !consumer_counting(c->engine))
+        tell_waiters(c, c);
+}
+
+void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_waiter *w)
+{
+    uint8_t number[8];
+    put_u64(number, ++c->asked);
+    const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(number, 8)};
+    w->number = replica_ask(c->stream, &m, count_late) ? c->asked : 0;
+    w->next = c->waiters;
+    c->waiters = w;
+    if (!consumer_counting(c->engine))
+        tell_waiters(c, c);
+}
+
+static void run_engine(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_consumer *c =
+        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, run));
+    (void)l;
+    c->run_queued = false;
+    if (c->engine == NULL || c->awaits_stream)
+        return;
+    consumer_run(c->engine, now_of(c), A_TURN);
+    if (!consumer_counting(c->engine))
+        tell_waiters(c, c);
+}
+
+static void queue_run(void *ctx)
+{
+    struct hosted_consumer *c = ctx;
+    if (c->run_queued)
+        return;
+    c->run_queued = true;
+    net_soon(c->stream->shard->loop, &c->run);
+}
+
+static void stream_is_current(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
+    (void)now;
+    if (c == NULL || (uint64_t)consumer_created(c->engine) != get_u64(m->data.ptr))
+        return;
+    c->awaits_stream = false;
+    queue_run(c);
+}
+
+/* A client takes a delivery with nothing pending for the current state, as a key-value watcher does. A
+ * follower must therefore have all that was acknowledged before the consumer was created. */
+static void await_stream(struct hosted_consumer *c)
+{
+    uint8_t created[8];
+    put_u64(created, (uint64_t)consumer_created(c->engine));
+    const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(created, 8)};
+    c->awaits_stream = replica_ask(c->stream, &m, stream_is_current);
+}
+
+static void wake(void *ctx, int64_t at)
+{
+    struct hosted_consumer *c = ctx;
+    net_disarm(c->stream->shard->loop, &c->timer);
+    if (at == CONSUMER_NOW)
+        queue_run(c);
+    else if (at != CONSUMER_IDLE)
+        js_shard_arm(c->stream->shard, &c->timer, at, queue_run, c);
+}
+
+static void inactive(void *ctx)
+{
+    js_node_consumer_inactive(ctx);
+}
+
+static void random_bytes(void *ctx, void *buf, size_t len)
+{
+    struct hosted_consumer *c = ctx;
+    env_random(c->stream->shard->loop->env, buf, len);
+}
+
+static void pull_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
+    const struct consumer_request r = {.reply = m->reply, .hdr = m->hdr, .data = m->data, .late = true};
+    if (c != NULL && c->engine != NULL)
+        consumer_pull(c->engine, &r, now);
+}
+
+static bool postpone(void *ctx, const struct consumer_request *r)
+{
+    struct hosted_consumer *c = ctx;
+    const struct stream_message m = {
+        .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
+    return replica_ask(c->stream, &m, pull_late);
+}
+
+static void log_line(void *ctx, int level, const char *line)
+{
+    js_shard_log(((struct hosted_consumer *)ctx)->stream->shard, level, line);
+}
+
+static const struct consumer_sink sink = {.deliver = deliver,
+                                          .answer = answer,
+                                          .interest = interest,
+                                          .advise = advise,
+                                          .settled = settled,
+                                          .wake = wake,
+                                          .inactive = inactive,
+                                          .random = random_bytes,
+                                          .postpone = postpone,
+                                          .log = log_line,
+                                          .dead_letter = dead_letter};
+
+/* ---- what comes in ---- */
+
+/* The consumer as its info document tells it. false without memory. */
+static bool describe(struct hosted_consumer *c, struct codec_out *info, int64_t now)
+{
+    struct codec_json_writer w = codec_json_writer_on(info);
+    codec_json_object(&w);
+    consumer_info_write(&w, c->engine, SLICE_EMPTY, now);
+    codec_json_object_end(&w);
+    return codec_out_ok(info);
+}
+
+/* An answer that waits until others know, too, what it tells. */
+struct reply {
+    struct hosted_consumer *consumer;
+    struct codec_out text;
+    size_t to_len;
+    uint8_t to[];
+};
+
+static void send_reply(void *ctx, bool lost)
+{
+    struct reply *r = ctx;
+    const struct js_outgoing out = {.to = slice_make(r->to, r->to_len), .data = codec_out_slice(&r->text)};
+    if (!lost)
+        js_shard_send(r->consumer->stream->shard, r->consumer->stream->account, &out);
+    free(r->text.ptr);
+    free(r);
+}
+
+/* Takes the text over. Without memory nobody is answered. */
+static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_out text)
+{
+    struct reply *r = codec_out_ok(&text) ? malloc(sizeof *r + to.len) : NULL;
+    if (r == NULL) {
+        free(text.ptr);
+        return;
+    }
+    *r = (struct reply){.consumer = c, .text = text, .to_len = to.len};
+    memcpy(r->to, slice_ptr(to), to.len);
+    if (c->replica == NULL)
+        send_reply(r, false);
+    else if (!consumer_group_after(consumer_replica_engine(c->replica), send_reply, r))
+        send_reply(r, true);
+}
+
+/* $JS.API.CONSUMER.RESET is answered here, not by the API: it stands in the order of acks and deliveries. */
+static void reset(struct hosted_consumer *c, const struct consumer_request *r, int64_t now)
+{
+    struct js_failure why = {0};
+    struct codec_out info = js_out(), text = js_out();
+    uint64_t seq = 0, at = 0;
+    if (r->reply.len == 0)
+        return;
+    stream_tell_removals(c->stream->engine, now);
+    bool done = js_reset_read(r->data, &seq, &why) && consumer_reset(c->engine, seq, now, &at, &why);
+    if (done && !describe(c, &info, now))
+        done = js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
+    js_reset_write(&text, done ? NULL : &why, consumer_config(c->engine),
+                   c->stream->shard->node->options.version, done ? codec_out_slice(&info) : SLICE_EMPTY, at);
+    free(info.ptr);
+    reply_when_safe(c, r->reply, text);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct hosted_consumer *c = (struct hosted_consumer *)box;
+    const struct consumer_request r = {
+        .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    if (c->engine == NULL)
+        return true;
+    if (!stream_ready(c->stream->engine))
+        return false;
+    if (l->tag == TAG_PULL && early_pulls_hold(c, l))
+        return true;
+    int64_t now = now_of(c);
+    if (l->tag == TAG_PULL)
+        consumer_pull(c->engine, &r, now);
+    else if (l->tag == TAG_RESET)
+        reset(c, &r, now);
+    else if (l->tag == TAG_ACK || l->tag == TAG_ACK_V2)
+        consumer_ack(c->engine, &r, now);
+    else if (l->tag == TAG_DEAD_LETTER)
+        consumer_dead_letter_reply(c->engine, sequence_in(l->subject), &r, now);
+    else
+        consumer_flow(c->engine, &r, now);
+    return true;
+}
+
+static bool subscribe(struct hosted_consumer *c, enum tag tag, const char *before, const char *behind)
+{
+    char subject[2 * JS_NAME_MAX + 384];
+    slice name = consumer_name(c->engine);
+    int n =
+        snprintf(subject, sizeof subject, "%s%s.%.*s%s", before, c->stream->name, LOG_SLICE(name), behind);
+    c->subs[tag] =
+        letterbox_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, tag);
+    return c->subs[tag] != NULL;
+}
+
+static bool subscribe_all(struct hosted_consumer *c)
+{
+    const struct consumer_stream *s = stream_for_consumers(c->stream->engine);
+    slice domain = s->domain.len > 0 ? s->domain : SLICE_LIT("_");
+    char ack[256], flow[256];
+    snprintf(ack, sizeof ack, "$JS.ACK.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
+    snprintf(flow, sizeof flow, "$JS.FC.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
+    return subscribe(c, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
+           subscribe(c, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
+           (!consumer_takes_acks(c->engine) || (subscribe(c, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
+                                                subscribe(c, TAG_ACK_V2, ack, ".*.*.*.*.>"))) &&
+           (!consumer_config(c->engine)->flow_control ||
+            (subscribe(c, TAG_FLOW, "$JS.FC.", ".*") && subscribe(c, TAG_FLOW_V2, flow, ".*")));
+}
+
+/* ---- push: who subscribes to its deliver subject ---- */
+
+static void heard(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_consumer *c =
+        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, heard));
+    (void)l;
+    atomic_store(&c->heard_posted, false);
+    if (c->engine != NULL)
+        consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
+}
+
+/* [any loop, under the lock of the account's sublist] */
+static void on_interest(void *ctx, bool there)
+{
+    struct hosted_consumer *c = ctx;
+    atomic_store(&c->bound, there);
+    if (!atomic_exchange(&c->heard_posted, true))
+        net_post(c->stream->shard->loop, &c->heard);
+}
+
+static bool watch(struct hosted_consumer *c)
+{
+    const struct consumer_config *config = consumer_config(c->engine);
+    bool there = false;
+    if (config->deliver_subject.len == 0)
+        return true;
+    c->watch = sublist_watch_new(c->stream->account->sublist, config->deliver_subject, config->deliver_group,
+                                 on_interest, c, &there);
+    if (c->watch == NULL)
+        return false;
+    if (there) {
+        atomic_store(&c->bound, true);
+        consumer_bound(c->engine, true, now_of(c));
+    }
+    return true;
+}
+
+static void unwatch(struct hosted_consumer *c)
+{
+    if (c->watch != NULL)
+        sublist_watch_free(c->stream->account->sublist, c->watch);
+    c->watch = NULL;
+}
+
+/* ---- life ---- */
+
+/* A consumer with replicas is a member by what they have committed. */
+static bool join(struct hosted_consumer *c, const struct consumer_config *config, struct js_failure *why)
+{
+    if (c->replica == NULL)
+        return consumer_seat_join(&c->seat, c->stream, config, &stream_consumer_engine, c->engine, why);
+    consumer_group_join(consumer_replica_engine(c->replica), c->engine);
+    return true;
+}
+
+static bool start_engine(struct hosted_consumer *c, slice name, const struct consumer_config *config,
+                         int64_t created, struct consumer_store *state, struct js_failure *why)
+{
+    struct hosted_stream *s = c->stream;
+    struct consumer_group *group = c->replica == NULL ? NULL : consumer_replica_engine(c->replica);
+    enum store_rc rc = STORE_NO_MEMORY;
+    struct consumer_options o = {.stream = stream_for_consumers(s->engine),
+                                 .sink = group == NULL ? &sink : consumer_group_effects(group, &sink, c),
+                                 .ctx = group == NULL ? (void *)c : group,
+                                 .state = state,
+                                 .name = name,
+                                 .created = created,
+                                 .why = &rc};
+    int64_t now = now_of(c);
+    if (!consumer_config_copy(&o.config, config))
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    stream_tell_removals(s->engine, now);
+    bool is_new = consumer_store_state(state)->delivered.consumer == 0;
+    c->engine = consumer_new(&o, now);
+    if (c->engine == NULL) {
+        consumer_config_free(&o.config);
+        return rc == STORE_NO_MEMORY
+                   ? js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)
+                   : js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
+    }
+    if (is_new)
+        await_stream(c);
+    return join(c, config, why) &&
+           ((subscribe_all(c) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+}
+
+/* What belongs to a consumer alone: not yet there, lent by its replica, or that of the one before it. */
+struct past {
+    struct consumer_replica *replica;
+    struct consumer_store *state;
+    struct consumer_seat *seat;
+};
+
+static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
+                                     const struct consumer_config *config, int64_t created,
+                                     const struct past *past, struct js_failure *why)
+{
+    struct hosted_consumer *c = calloc(1, sizeof *c);
+    if (c == NULL) {
+        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+        return NULL;
+    }
+    c->stream = s;
+    c->replica = past->replica;
+    if (past->seat != NULL)
+        c->seat = *past->seat;
+    c->run.fn = run_engine;
+    c->heard.fn = heard;
+    letterbox_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, read_letter);
+    if ((past->replica != NULL || past->seat != NULL ||
+         consumer_seat_open(&c->seat, s, name, config, created, why)) &&
+        start_engine(c, name, config, created, past->replica != NULL ? past->state : c->seat.state, why) &&
+        (names_put(&s->consumers, consumer_name(c->engine), c) ||
+         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
+        return c;
+    hosted_consumer_close(c, CONSUMER_DELETED);
+    return NULL;
+}
+
+struct hosted_consumer *hosted_consumer_open(struct hosted_stream *s, slice name,
+                                             const struct consumer_config *config, int64_t created,
+                                             struct js_failure *why)
+{
+    return begin(s, name, config, created, &(struct past){.replica = NULL}, why);
+}
+
+struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *s, slice name,
+                                             const struct consumer_config *config, int64_t created,
+                                             struct consumer_replica *replica, struct consumer_store *state,
+                                             struct js_failure *why)
+{
+    return begin(s, name, config, created, &(struct past){.replica = replica, .state = state}, why);
+}
+
+struct hosted_consumer *hosted_consumer_resume(struct hosted_stream *s, slice name,
+                                               const struct consumer_config *config, int64_t created,
+                                               struct consumer_seat *seat, struct js_failure *why)
+{
+    return begin(s, name, config, created, &(struct past){.seat = seat}, why);
+}
+
+void hosted_consumer_yield(struct hosted_consumer *c, struct consumer_seat *to)
+{
+    consumer_seat_leave(&c->seat, c->stream, false);
+    consumer_end(c->engine, CONSUMER_LEADER_LOST);
+    *to = c->seat;
+    c->seat = (struct consumer_seat){.state = NULL};
+    hosted_consumer_close(c, CONSUMER_LEADER_LOST);
+}
+
+struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *s, slice name)
+{
+    return names_get(&s->consumers, name);
+}
+
+bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_config *config,
+                            struct js_failure *why)
+{
+    struct consumer_config next;
+    int64_t now = now_of(c);
+    bool alone = c->replica == NULL;
+    if (consumer_config_equal(consumer_config(c->engine), config))
+        return true;
+    if (!consumer_config_copy(&next, config))
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (alone &&
+        !consumer_seat_write(&c->seat, consumer_name(c->engine), config, consumer_created(c->engine), why)) {
+        consumer_config_free(&next);
+        return false;
+    }
+    unwatch(c);
+    stream_tell_removals(c->stream->engine, now);
+    consumer_update(c->engine, &next, now);
+    consumer_config_free(&next);
+    bool known = !alone || consumer_seat_update(&c->seat, c->stream, config, why);
+    return (watch(c) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)) && known;
+}
+
+static void free_hosted(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct hosted_consumer, dead));
+}
+
+/* Behind the last word of the watch, which may have been on its way. */
+static void run_last(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_consumer *c =
+        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, last));
+    if (c->run_queued)
+        net_post(l, task);
+    else
+        epoch_retire(&l->reader, &c->dead, free_hosted);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct hosted_consumer *c = (struct hosted_consumer *)box;
+    c->last.fn = run_last;
+    net_post(box->mail.owner, &c->last);
+}
+
+enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
+{
+    struct hosted_stream *s = c->stream;
+    struct net_loop *l = s->shard->loop;
+    for (struct consumer_waiter *w = c->waiters; w != NULL; w = w->next)
+        w->moved = why != CONSUMER_DELETED;
+    tell_waiters(c, NULL);
+    unwatch(c);
+    for (size_t i = 0; i < sizeof c->subs / sizeof c->subs[0]; i++) {
+        if (c->subs[i] != NULL)
+            letterbox_unsubscribe(&c->box, s->account, c->subs[i]);
+    }
+    consumer_seat_leave(&c->seat, s, why == CONSUMER_DELETED);
+    if (c->engine != NULL) {
+        names_take(&s->consumers, consumer_name(c->engine));
+        if (why != CONSUMER_LEADER_LOST) /* then the next leader tells them */
+            consumer_end(c->engine, why);
+        consumer_free(c->engine);
+        c->engine = NULL;
+    }
+    enum store_rc rc = consumer_seat_close(&c->seat, why == CONSUMER_DELETED, now_of(c));
+    net_disarm(l, &c->timer);
+    net_disarm(l, &c->retry);
+    early_pulls_close(c);
+    letterbox_close(&c->box, box_gone);
+    return rc;
+}

@@ -1,0 +1,68 @@
+/* When the schedules of a stream on files fire next, for the next start: its messages alone do not always
+ * tell. */
+#include "jetstream/node/hosted/hosted.h"
+
+#include "jetstream/node/node_i.h"
+#include "store/files.h"
+
+#define SCHEDULES     "msgs/sched.db"
+#define SCHEDULES_MAX (UINT64_C(1) << 32)
+#define SAVED_EVERY   INT64_C(120000000000) /* ns, and a second more for each so many bytes */
+#define BYTES_A_SEC   (1u << 20)
+
+static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
+{
+    return h->dir != NULL && stream_config(h->engine)->allow_msg_schedules &&
+           files_path(path, h->dir, SCHEDULES);
+}
+
+void hosted_schedules_load(struct hosted_stream *h)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf bytes = {0};
+    if (path_of(h, path) &&
+        files_read(h->shard->node->options.env->disk, path, SCHEDULES_MAX, &bytes) == STORE_OK)
+        stream_schedules_read(h->engine, buf_view(&bytes));
+    buf_free(&bytes);
+}
+
+void hosted_schedules_take(struct hosted_stream *h, struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    *out = (struct byte_buf){0};
+    if (path_of(h, path))
+        (void)stream_schedules_write(h->engine, out);
+}
+
+void hosted_schedules_leave(struct hosted_stream *h, struct byte_buf *bytes)
+{
+    char path[DISK_PATH_MAX];
+    enum store_rc rc = bytes->failed ? STORE_NO_MEMORY : STORE_OK;
+    if (bytes->len > 0 && files_path(path, h->dir, SCHEDULES)) {
+        if (rc == STORE_OK)
+            rc = files_replace(h->shard->node->options.env->disk, path, buf_view(bytes));
+        if (rc != STORE_OK)
+            log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
+                    store_rc_text(rc));
+    }
+    buf_free(bytes);
+}
+
+void hosted_schedules_turn(struct hosted_stream *h, int64_t now)
+{
+    struct store_progress p;
+    struct byte_buf bytes;
+    if (now < h->schedules_due || !stream_config(h->engine)->allow_msg_schedules || !stream_ready(h->engine))
+        return;
+    store_progress(stream_store(h->engine), &p);
+    bool first = h->schedules_due == 0; /* what the last run left is still good */
+    if (!first && p.written != h->schedules_of) {
+        hosted_schedules_take(h, &bytes);
+        if (bytes.len == 0)
+            return; /* not all is safe yet */
+        now += (int64_t)(bytes.len / BYTES_A_SEC) * INT64_C(1000000000);
+        hosted_schedules_leave(h, &bytes);
+    }
+    h->schedules_of = p.written;
+    h->schedules_due = now + SAVED_EVERY;
+}

@@ -1,0 +1,442 @@
+/* A stream that is filled from others: what connects its sourcing with the account, and a mirror with those
+ * who ask its origin for messages. */
+#include "jetstream/node/hosted/hosted.h"
+
+#include "delivery/client_info.h"
+#include "jetstream/node/clock.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/source/source.h"
+#include "store/files.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* What may wait to be stored. The origin sends at most a window of flow control for each source. */
+#define WAITING_MSGS  ((size_t)1 << 20)
+#define WAITING_BYTES ((size_t)1 << 30)
+#define TAG_DIRECT    UINT32_MAX /* above those of sourcing */
+#define POSITIONS     "sources.db"
+#define POSITIONS_MAX (UINT64_C(64) << 20)
+#define ORIGIN        "origin.db"
+#define IDENTITY_MAX  64
+#define ASKED_MAX     INT64_C(1000000000)   /* ns */
+#define YOUNG         INT64_C(5000000000)   /* ns: a stream of that age was just created, not restarted */
+#define SAVED_EVERY   INT64_C(120000000000) /* ns */
+
+struct hosted_source {
+    struct letterbox box; /* first */
+    struct hosted_stream *stream;
+    struct origin_client who;
+    struct sourcing *engine; /* NULL: it has ended */
+    struct net_timer timer;
+    struct sub **subs; /* of the engine */
+    size_t sub_count, sub_cap;
+    struct sub *direct[2]; /* of the origin's direct gets */
+    char origin[JS_NAME_MAX + 1];
+    int64_t saved;
+    uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
+    size_t identity_len;
+    void (*asked)(void *ctx); /* who waits for the answers of the origins; NULL: nobody */
+    void *asked_ctx;
+    struct net_timer patience;
+    int64_t configured;    /* monotonic: when its origins last changed */
+    struct net_timer poll; /* for hosted_source_has_asked */
+    struct net_task last;  /* its memory goes */
+    struct epoch_node dead;
+};
+
+/* ---- effects ---- */
+
+/* The JetStream of a cluster is a service of the system account, and asks whom a request comes from. */
+static void tell(const struct origin_client *who, struct client_info *out)
+{
+    const struct hosted_source *s =
+        (const struct hosted_source *)(const void *)((const char *)who - offsetof(struct hosted_source, who));
+    *out = (struct client_info){.account = s->stream->account->name,
+                                .cluster = s->stream->shard->node->options.clustering.name,
+                                .kind = SLICE_LIT("JetStream")};
+}
+
+static bool send_message(void *ctx, const struct stream_message *m)
+{
+    struct hosted_source *s = ctx;
+    const struct js_outgoing out = {
+        .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .client = &s->who};
+    return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
+}
+
+static bool has_room(struct hosted_source *s)
+{
+    if (s->sub_count < s->sub_cap)
+        return true;
+    size_t cap = s->sub_cap == 0 ? 4 : 2 * s->sub_cap;
+    struct sub **subs = realloc(s->subs, cap * sizeof(struct sub *));
+    if (subs == NULL)
+        return false;
+    s->subs = subs;
+    s->sub_cap = cap;
+    return true;
+}
+
+static void *subscribe(void *ctx, slice subject, uint32_t tag)
+{
+    struct hosted_source *s = ctx;
+    struct account *a = s->stream->account;
+    if (!has_room(s))
+        return NULL;
+    struct sub *sub = letterbox_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
+    if (sub != NULL && !letterbox_follow(&s->box, a, sub)) {
+        letterbox_unsubscribe(&s->box, a, sub);
+        return NULL;
+    }
+    if (sub != NULL)
+        s->subs[s->sub_count++] = sub;
+    return sub;
+}
+
+static void unsubscribe(void *ctx, void *sub)
+{
+    struct hosted_source *s = ctx;
+    for (size_t i = 0; i < s->sub_count; i++) {
+        if (s->subs[i] == sub) {
+            s->subs[i] = s->subs[--s->sub_count];
+            break;
+        }
+    }
+    letterbox_unsubscribe(&s->box, s->stream->account, sub);
+}
+
+void hosted_source_follow(struct hosted_stream *h)
+{
+    struct hosted_source *s = h->source;
+    for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
+        if (!letterbox_follow(&s->box, h->account, s->subs[i])) /* then it hears nothing, and asks anew */
+            log_err(h->shard->node->options.log, "out of memory: stream %s misses its origin", h->name);
+    }
+}
+
+static void on_time(void *ctx)
+{
+    struct hosted_source *s = ctx;
+    hosted_stream_wake(s->stream); /* whose turn runs it */
+}
+
+static void wake_at(void *ctx, int64_t at)
+{
+    struct hosted_source *s = ctx;
+    if (at == STORE_TIME_NONE)
+        net_disarm(s->stream->shard->loop, &s->timer);
+    else
+        js_shard_arm(s->stream->shard, &s->timer, at, on_time, s);
+}
+
+static void random_bytes(void *ctx, void *buf, size_t len)
+{
+    env_random(((struct hosted_source *)ctx)->stream->shard->loop->env, buf, len);
+}
+
+static void log_line(void *ctx, int level, const char *line)
+{
+    js_shard_log(((struct hosted_source *)ctx)->stream->shard, level, line);
+}
+
+/* ---- what comes in ---- */
+
+/* Asked of the origin; what stands behind its name and a dot is a subject. */
+static void direct_get(struct hosted_source *s, const struct letter *l, int64_t now)
+{
+    size_t skip = sizeof "$JS.API.DIRECT.GET." + strlen(s->origin);
+    slice subject = l->subject.len > skip ? slice_from(l->subject, skip) : SLICE_EMPTY;
+    const struct stream_message m = {
+        .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    stream_direct_get(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, now);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct hosted_source *s = (struct hosted_source *)box;
+    if (s->engine == NULL)
+        return true;
+    int64_t now = js_shard_now(s->stream->shard);
+    const struct sourcing_letter in = {.tag = l->tag,
+                                       .subject = l->shown.len > 0 ? l->shown : l->subject,
+                                       .reply = l->reply,
+                                       .hdr = l->hdr,
+                                       .data = l->data};
+    bool taken = true;
+    if (l->tag == TAG_DIRECT)
+        direct_get(s, l, now);
+    else
+        taken = sourcing_receive(s->engine, &in, now);
+    hosted_stream_wake(s->stream);
+    return taken;
+}
+
+/* ---- a mirror that answers for its origin ---- */
+
+static void stand_back(struct hosted_source *s)
+{
+    for (int i = 0; i < 2; i++) {
+        if (s->direct[i] != NULL)
+            letterbox_unsubscribe(&s->box, s->stream->account, s->direct[i]);
+        s->direct[i] = NULL;
+    }
+}
+
+/* One of all who can answers. */
+static void stand_in(struct hosted_source *s, const struct stream_config *c)
+{
+    char subject[JS_NAME_MAX + 32];
+    snprintf(s->origin, sizeof s->origin, "%.*s", LOG_SLICE(c->mirror.name));
+    for (int i = 0; i < 2; i++) {
+        int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", s->origin, i == 0 ? "" : ".>");
+        if (s->direct[i] == NULL)
+            s->direct[i] = letterbox_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n),
+                                               SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
+    }
+}
+
+/* ---- positions ---- */
+
+void hosted_source_save(struct hosted_stream *h)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf sources;
+    struct store_state st;
+    struct disk *disk = h->shard->node->options.env->disk;
+    if (h->source == NULL || h->source->engine == NULL || h->dir == NULL ||
+        !files_path(path, h->dir, POSITIONS))
+        return;
+    store_state(stream_store(h->engine), &st);
+    if (stream_visible(h->engine) < st.last) /* a position must not be ahead of the messages */
+        return;
+    h->source->saved = js_shard_now(h->shard);
+    stream_sources_write(h->engine, &sources);
+    if (sources.len > 0 && !sources.failed) {
+        enum store_rc rc = files_replace(disk, path, buf_view(&sources));
+        if (rc != STORE_OK)
+            log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
+                    store_rc_text(rc));
+    }
+    buf_free(&sources);
+}
+
+/* What the last run has left. */
+static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    if (h->dir != NULL && files_path(path, h->dir, POSITIONS) &&
+        files_read(h->shard->node->options.env->disk, path, POSITIONS_MAX, out) != STORE_OK)
+        out->len = 0;
+}
+
+bool hosted_source_track(struct hosted_stream *h)
+{
+    struct byte_buf positions = {0};
+    if (stream_config(h->engine)->sources.count > 0)
+        read_positions(h, &positions);
+    stream_lend_sources(h->engine, buf_view(&positions));
+    bool ok = sourcing_track(h->engine);
+    stream_lend_sources(h->engine, SLICE_EMPTY);
+    buf_free(&positions);
+    return ok;
+}
+
+/* ---- which one of the streams of its name a mirror follows ---- */
+
+static void read_identity(struct hosted_source *s)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf file = {0};
+    const struct hosted_stream *h = s->stream;
+    if (h->dir != NULL && files_path(path, h->dir, ORIGIN) &&
+        files_read(h->shard->node->options.env->disk, path, IDENTITY_MAX, &file) == STORE_OK &&
+        file.len > 0) {
+        memcpy(s->identity, file.ptr, file.len);
+        s->identity_len = file.len;
+    }
+    buf_free(&file);
+}
+
+static void keep_identity(struct hosted_source *s)
+{
+    char path[DISK_PATH_MAX];
+    const struct hosted_stream *h = s->stream;
+    slice now = sourcing_mirrored(s->engine);
+    if (now.len == 0 || now.len > IDENTITY_MAX || slice_eq(now, slice_make(s->identity, s->identity_len)) ||
+        h->dir == NULL || !files_path(path, h->dir, ORIGIN))
+        return;
+    memcpy(s->identity, now.ptr, now.len);
+    s->identity_len = now.len;
+    enum store_rc rc =
+        files_replace(h->shard->node->options.env->disk, path, slice_make(s->identity, s->identity_len));
+    if (rc != STORE_OK)
+        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path, store_rc_text(rc));
+}
+
+/* ---- life ---- */
+
+static struct hosted_source *make(struct hosted_stream *h, int64_t now)
+{
+    struct hosted_source *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        return NULL;
+    s->stream = h;
+    s->who.tell = tell;
+    letterbox_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, read_letter);
+    read_identity(s);
+    const struct sourcing_options o = {.stream = h->engine,
+                                       .account = h->account->name,
+                                       .domain = h->shard->node->options.domain,
+                                       .mirrored = slice_make(s->identity, s->identity_len),
+                                       .at_once = h->fresh || now - stream_created(h->engine) < YOUNG,
+                                       .sink = {.ctx = s,
+                                                .send = send_message,
+                                                .subscribe = subscribe,
+                                                .unsubscribe = unsubscribe,
+                                                .wake_at = wake_at,
+                                                .random = random_bytes,
+                                                .log = log_line}};
+    struct byte_buf positions = {0};
+    read_positions(h, &positions);
+    stream_lend_sources(h->engine, buf_view(&positions));
+    s->saved = now;
+    s->configured = h->shard->loop->now;
+    s->engine = sourcing_new(&o, now);
+    buf_free(&positions);
+    return s;
+}
+
+static void tell_asked(void *ctx)
+{
+    struct hosted_source *s = ctx;
+    void (*fn)(void *) = s->asked;
+    s->asked = NULL;
+    net_disarm(s->stream->shard->loop, &s->patience);
+    if (fn != NULL)
+        fn(s->asked_ctx);
+}
+
+/* An update may just have given the stream its first source. */
+static struct hosted_source *started(struct hosted_stream *h)
+{
+    if (h->source == NULL && atomic_load(&h->leads))
+        hosted_source_turn(h, js_shard_now(h->shard));
+    return h->source;
+}
+
+bool hosted_source_has_asked(struct hosted_stream *h)
+{
+    struct hosted_source *s = started(h);
+    struct net_loop *l = h->shard->loop;
+    if (s == NULL || s->engine == NULL || sourcing_settled(s->engine) || l->now - s->configured >= ASKED_MAX)
+        return true;
+    net_arm(l, &s->poll, s->configured + ASKED_MAX, on_time, s);
+    return false;
+}
+
+void hosted_source_when_asked(struct hosted_stream *h, void (*fn)(void *ctx), void *ctx)
+{
+    struct hosted_source *s = started(h);
+    if (s == NULL || s->engine == NULL || s->asked != NULL || sourcing_settled(s->engine)) {
+        fn(ctx);
+        return;
+    }
+    struct net_loop *l = h->shard->loop;
+    s->asked = fn;
+    s->asked_ctx = ctx;
+    net_arm(l, &s->patience, l->now + ASKED_MAX, tell_asked, s);
+}
+
+void hosted_source_turn(struct hosted_stream *h, int64_t now)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    struct hosted_source *s = h->source;
+    if (!stream_ready(h->engine))
+        return;
+    if (s == NULL && (c->has_mirror || c->sources.count > 0))
+        s = h->source = make(h, now);
+    if (s == NULL || s->engine == NULL)
+        return;
+    sourcing_run(s->engine, now);
+    keep_identity(s);
+    if (s->asked != NULL && sourcing_settled(s->engine))
+        tell_asked(s);
+    if (now - s->saved > SAVED_EVERY)
+        hosted_source_save(h);
+    if (c->mirror_direct && c->has_mirror && s->direct[0] == NULL && sourcing_caught_up(s->engine))
+        stand_in(s, c);
+}
+
+bool hosted_source_update(struct hosted_stream *h, int64_t now)
+{
+    struct hosted_source *s = h->source;
+    const struct stream_config *c = stream_config(h->engine);
+    if (s == NULL || s->engine == NULL)
+        return true;
+    if (!c->has_mirror || !c->mirror_direct)
+        stand_back(s);
+    s->configured = h->shard->loop->now;
+    return sourcing_update(s->engine, now);
+}
+
+void hosted_source_clock_stepped(struct hosted_stream *h, int64_t step)
+{
+    struct hosted_source *s = h->source;
+    if (s == NULL || s->engine == NULL)
+        return;
+    s->saved += step;
+    sourcing_clock_stepped(s->engine, step);
+}
+
+void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, struct codec_out *sources)
+{
+    struct hosted_source *s = h->source;
+    struct codec_json_writer m = codec_json_writer_on(mirror), o = codec_json_writer_on(sources);
+    if (s == NULL || s->engine == NULL)
+        return;
+    sourcing_mirror_write(s->engine, &m, js_shard_now(h->shard));
+    sourcing_sources_write(s->engine, &o, js_shard_now(h->shard));
+}
+
+static void free_source(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct hosted_source, dead));
+}
+
+static void run_last(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_source *s = (struct hosted_source *)((char *)task - offsetof(struct hosted_source, last));
+    epoch_retire(&l->reader, &s->dead, free_source);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct hosted_source *s = (struct hosted_source *)box;
+    s->last.fn = run_last;
+    net_post(box->mail.owner, &s->last);
+}
+
+void hosted_source_leave(struct hosted_stream *h)
+{
+    if (h->source != NULL && h->source->engine != NULL)
+        sourcing_leave(h->source->engine);
+}
+
+void hosted_source_close(struct hosted_stream *h)
+{
+    struct hosted_source *s = h->source;
+    if (s == NULL)
+        return;
+    if (s->engine != NULL)
+        hosted_source_save(h);
+    h->source = NULL;
+    stand_back(s);
+    sourcing_free(s->engine);
+    s->engine = NULL;
+    free(s->subs);
+    net_disarm(h->shard->loop, &s->timer);
+    net_disarm(h->shard->loop, &s->patience);
+    net_disarm(h->shard->loop, &s->poll);
+    letterbox_close(&s->box, box_gone);
+}

@@ -1,0 +1,570 @@
+#include "jetstream/node/hosted/hosted.h"
+
+#include "delivery/msg_trace.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica_reads.h"
+#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/view.h"
+#include "jetstream/node/zones.h"
+#include "jetstream/stream/batch_limits.h"
+#include "store/format/hash.h"
+#include "store/mem_store.h"
+
+#include <assert.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of direct gets, beside what may wait to be stored. */
+#define GETS_MSGS  100000
+#define GETS_BYTES ((size_t)64 << 20)
+
+enum tag { TAG_PUBLISH, TAG_DIRECT };
+
+/* ---- effects ---- */
+
+#define FULL_PAUSE_NS INT64_C(1000000)
+
+static void send_message(void *ctx, const struct stream_message *m)
+{
+    struct hosted_stream *h = ctx;
+    const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    js_shard_send(h->shard, h->account, &out);
+}
+
+static bool offer_message(void *ctx, const struct stream_message *m)
+{
+    struct hosted_stream *h = ctx;
+    const struct js_outgoing out = {.to = m->subject, .hdr = m->hdr, .data = m->data, .patient = true};
+    bool taken = js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
+    h->receiver_full |= !taken;
+    return taken;
+}
+
+static void tell_abandoned(void *ctx, slice batch, const char *reason)
+{
+    struct hosted_stream *h = ctx;
+    js_node_batch_abandoned(h, batch, reason);
+}
+
+static void log_line(void *ctx, int level, const char *line)
+{
+    js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
+}
+
+void hosted_stream_run(struct hosted_stream *h)
+{
+    if (!h->open) {
+        js_refill_piece(h);
+        return;
+    }
+    int64_t now = js_shard_now(h->shard);
+    if (h->replica != NULL)
+        replica_turn(h, now);
+    else
+        stream_turn(h->engine, now);
+    js_confirm_turn(h);
+    hosted_ids_turn(h, now);
+    hosted_schedules_turn(h, now);
+    if (atomic_load(&h->leads))
+        hosted_source_turn(h, now);
+}
+
+static void run_turn(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_stream *h = (struct hosted_stream *)((char *)task - offsetof(struct hosted_stream, turn));
+    (void)l;
+    h->turn_queued = false;
+    hosted_stream_run(h);
+}
+
+void hosted_stream_wake(struct hosted_stream *h)
+{
+    if (h->turn_queued)
+        return;
+    h->turn_queued = true;
+    net_soon(h->shard->loop, &h->turn);
+}
+
+static void queue_turn(void *ctx)
+{
+    hosted_stream_wake(ctx);
+}
+
+static void wake_at(void *ctx, int64_t at)
+{
+    struct hosted_stream *h = ctx;
+    net_disarm(h->shard->loop, &h->timer);
+    if (at == STREAM_NOW && h->receiver_full)
+        js_shard_arm(h->shard, &h->timer, js_shard_now(h->shard) + FULL_PAUSE_NS, queue_turn, h);
+    else if (at == STREAM_NOW)
+        queue_turn(h);
+    else if (at != STORE_TIME_NONE)
+        js_shard_arm(h->shard, &h->timer, at, queue_turn, h);
+    h->receiver_full = false;
+}
+
+static void tell_trace(void *ctx, void *trace, const struct stream_trace_event *event)
+{
+    struct hosted_stream *h = ctx;
+    h->traced = NULL;
+    js_trace_tell(h, h->shard->delivery, trace, event);
+}
+
+/* ---- what comes in ---- */
+
+/* What stands behind "$JS.API.DIRECT.GET.<stream>" and its dot. */
+static slice direct_subject(const struct hosted_stream *h, slice subject)
+{
+    size_t skip = sizeof "$JS.API.DIRECT.GET." - 1 + strlen(h->name) + 1;
+    return subject.len > skip ? slice_from(subject, skip) : SLICE_EMPTY;
+}
+
+void hosted_stream_get_as(struct hosted_stream *h, const struct stream_message *m,
+                          enum get_freshness freshness, int64_t now)
+{
+    slice subject = direct_subject(h, m->subject);
+    stream_direct_get_as(h->engine, m, subject.len > 0 ? &subject : NULL, freshness, now);
+}
+
+void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    hosted_stream_get_as(h, m, GET_CURRENT, now);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct hosted_stream *h = (struct hosted_stream *)box;
+    if (h->engine == NULL) {
+        if (l->tag == TAG_PUBLISH)
+            js_ingest_taken(h, l);
+        if (l->traced != NULL)
+            msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
+        return true;
+    }
+    if (!stream_ready(h->engine) || replica_holds(h))
+        return false; /* it is being opened, or looks through what it has */
+    int64_t now = js_shard_now(h->shard);
+    const struct stream_message m = {
+        .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    if (l->tag == TAG_DIRECT) {
+        if (h->replica == NULL)
+            hosted_stream_get(h, &m, now);
+        else if (!replica_get(h, &m))
+            return false;
+    } else {
+        struct stream_publish p = {.message = m};
+        if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
+                              : !stream_publish(h->engine, &p, now)) {
+            queue_turn(h);
+            return false;
+        }
+        js_ingest_taken(h, l);
+    }
+    queue_turn(h);
+    return true;
+}
+
+/* ---- subscriptions ---- */
+
+static void unsubscribe(struct hosted_stream *h, struct sub **subs, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (subs[i] != NULL)
+            letterbox_unsubscribe(&h->box, h->account, subs[i]);
+        subs[i] = NULL;
+    }
+}
+
+/* A subscription from before an update. `sub` is NULL once the new configuration has taken it over. */
+struct known_sub {
+    slice subject;
+    struct sub *sub;
+};
+
+static int by_subject(const void *a, const void *b)
+{
+    return slice_cmp(((const struct known_sub *)a)->subject, ((const struct known_sub *)b)->subject);
+}
+
+/* Returns the stream's subscriptions sorted by subject, or NULL on allocation failure. */
+static struct known_sub *sort_known(const struct hosted_stream *h, size_t *count)
+{
+    struct known_sub *known = calloc(h->sub_count + 1, sizeof *known);
+    *count = 0;
+    if (known == NULL)
+        return NULL;
+    for (size_t i = 0; i < h->sub_count; i++) {
+        if (h->subs[i] != NULL)
+            known[(*count)++] = (struct known_sub){sub_subject(h->subs[i]), h->subs[i]};
+    }
+    qsort(known, *count, sizeof *known, by_subject);
+    return known;
+}
+
+static struct sub *take_known(struct known_sub *known, size_t count, slice subject)
+{
+    struct known_sub *k =
+        bsearch(&(struct known_sub){.subject = subject}, known, count, sizeof *known, by_subject);
+    struct sub *sub = k == NULL ? NULL : k->sub;
+    if (k != NULL)
+        k->sub = NULL;
+    return sub;
+}
+
+static bool subscribe_direct(struct hosted_stream *h, const struct stream_config *c)
+{
+    char subject[JS_NAME_MAX + 32];
+    if (!c->allow_direct || replica_is_behind(h->replica) || (h->replica != NULL && !h->open)) {
+        unsubscribe(h, h->direct, 2);
+        return true;
+    }
+    for (int i = 0; i < 2; i++) {
+        int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", h->name, i == 0 ? "" : ".>");
+        if (h->direct[i] == NULL)
+            h->direct[i] = letterbox_subscribe(&h->box, h->account, slice_make(subject, (size_t)n),
+                                               SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
+        if (h->direct[i] == NULL)
+            return false;
+    }
+    return true;
+}
+
+bool hosted_stream_subscribe(struct hosted_stream *h)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    bool leads = atomic_load(&h->leads);
+    size_t count = leads ? c->subjects.count : 0;
+    size_t known_count;
+    struct known_sub *known = sort_known(h, &known_count);
+    struct sub **subs = known == NULL ? NULL : calloc(count + 1, sizeof *subs);
+    if (subs == NULL) {
+        free(known);
+        return false;
+    }
+    bool ok = true;
+    for (size_t i = 0; i < count; i++) {
+        slice subject = c->subjects.items[i];
+        subs[i] = take_known(known, known_count, subject);
+        if (subs[i] == NULL)
+            subs[i] = js_ingest_subscribe(h, subject);
+        ok = ok && subs[i] != NULL && letterbox_follow(&h->box, h->account, subs[i]);
+    }
+    for (size_t i = 0; i < known_count; i++)
+        unsubscribe(h, &known[i].sub, 1);
+    free(known);
+    free(h->subs);
+    h->subs = subs;
+    h->sub_count = count;
+    atomic_store(&h->hears, leads);
+    return subscribe_direct(h, c) && ok;
+}
+
+static struct stream_batch_limits batch_limits(const struct js_node *n)
+{
+    size_t per_stream = atomic_load(&n->batch_per_stream);
+    return (struct stream_batch_limits){.atomic_per_stream = per_stream,
+                                        .fast_per_stream = per_stream,
+                                        .max_msgs = atomic_load(&n->batch_msgs),
+                                        .timeout_ns = atomic_load(&n->batch_timeout_ns)};
+}
+
+void hosted_stream_follow(struct hosted_stream *h)
+{
+    if (h->engine != NULL)
+        stream_limit_batches(h->engine, batch_limits(h->shard->node));
+    for (size_t i = 0; i < h->sub_count; i++) {
+        if (h->subs[i] != NULL && !letterbox_follow(&h->box, h->account, h->subs[i]))
+            log_err(h->shard->node->options.log, "out of memory: stream %s misses imported messages",
+                    h->name);
+    }
+    hosted_source_follow(h);
+}
+
+/* ---- life ---- */
+
+struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a, slice name)
+{
+    struct hosted_stream *h = calloc(1, sizeof *h);
+    if (h == NULL || !js_ingest_open(h) || (h->account = account_ref(a->account)) == NULL) {
+        if (h != NULL && h->letter != NULL)
+            sub_free(h->letter);
+        free(h);
+        return NULL;
+    }
+    h->shard = s;
+    h->tenant = a;
+    atomic_init(&h->leads, true);
+    h->turn.fn = run_turn;
+    snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
+    const struct js_node_options *o = &s->node->options;
+    letterbox_init(&h->box, s->delivery, o->max_buffered_msgs + GETS_MSGS,
+                   2 * o->max_buffered_size + GETS_BYTES, read_letter);
+    return h;
+}
+
+uint64_t hosted_block_size(const struct js_node_options *node, const struct stream_config *c)
+{
+    struct file_store_sizing s = {.max_bytes = c->max_bytes,
+                                  .max_msgs = c->max_msgs,
+                                  .max_per_subject = c->max_msgs_per_subject,
+                                  .max_payload = c->max_msg_size > 0 ? c->max_msg_size : node->max_payload,
+                                  .encrypted = node->keys.key.len > 0,
+                                  .limits_retention = c->retention == RETENTION_LIMITS};
+    for (size_t i = 0; i < c->subjects.count; i++) {
+        slice subject = c->subjects.items[i];
+        if (codec_subject_is_literal(subject) && subject.len > s.longest_literal)
+            s.longest_literal = subject.len;
+    }
+    return file_store_block_size(&s);
+}
+
+/* A power cut may take messages of a replica from its end alone (cluster/replication/stream_group.h),
+ * whatever the configuration says: else the replicas would differ. */
+static enum store_sync sync_of(const struct hosted_stream *h, const struct stream_config *c)
+{
+    if (h->replica != NULL)
+        return STORE_SYNC_ALWAYS;
+    return c->persist_mode == PERSIST_ASYNC ? STORE_SYNC_INTERVAL : h->shard->node->options.sync;
+}
+
+struct file_store_options hosted_store_options(const struct hosted_stream *h, const struct stream_config *c,
+                                               int64_t created, struct codec_out *meta)
+{
+    const struct js_node_options *node = &h->shard->node->options;
+    stream_meta_write(meta, created, c);
+    struct file_store_options o = {.dir = h->dir,
+                                   .name = c->name,
+                                   .meta = codec_out_ok(meta) ? codec_out_slice(meta) : SLICE_EMPTY,
+                                   .limits = h->replica != NULL ? stream_replica_store_limits(c)
+                                                                : stream_store_limits(c),
+                                   .keys = node->keys,
+                                   .block_size = hosted_block_size(node, c),
+                                   .first_seq = c->first_seq,
+                                   .sync = sync_of(h, c),
+                                   .sync_interval_ns = node->sync_interval_ns,
+                                   .compress = c->compression == COMPRESSION_S2,
+                                   .track_subjects = true,
+                                   .allow_schedules = c->allow_msg_schedules,
+                                   .has_peers = h->replica != NULL,
+                                   .now = js_shard_now(h->shard)};
+    o.keys.info = h->account->name;
+    return o;
+}
+
+static enum store_rc open_files(struct hosted_stream *h, const struct stream_config *c, int64_t created,
+                                struct store **store)
+{
+    struct codec_out meta = js_out();
+    const struct store_hooks hooks = stream_store_hooks(h->engine);
+    enum store_rc rc = hosted_stream_found(h, &hooks, store);
+    if (*store != NULL || rc != STORE_OK)
+        return rc;
+    struct file_store_options o = hosted_store_options(h, c, created, &meta);
+    o.host = &h->shard->host;
+    o.hooks = hooks;
+    o.loop = h->shard->loop->el;
+    rc = codec_out_ok(&meta) ? file_store_open(&o, store) : STORE_NO_MEMORY;
+    free(meta.ptr);
+    return rc;
+}
+
+static enum store_rc open_memory(struct hosted_stream *h, const struct stream_config *c, struct store **store)
+{
+    enum store_rc rc;
+    const struct store_hooks hooks = stream_store_hooks(h->engine);
+    *store = js_refill_take(h, &hooks, &rc);
+    if (*store != NULL || rc != STORE_OK)
+        return rc;
+    struct mem_store_options o = {
+        .limits = stream_store_limits(c), .hooks = hooks, .first_seq = c->first_seq, .track_subjects = true};
+    env_random(h->shard->loop->env, o.hash_seed, sizeof o.hash_seed);
+    return mem_store_new(&o, store);
+}
+
+static struct stream *make_engine(struct hosted_stream *h, const struct stream_config *c, int64_t created)
+{
+    struct js_node *node = h->shard->node;
+    char hash[8];
+    assert(node->options.max_payload > 0 && node->options.max_pending > 0);
+    hash_name8(h->account->name, hash);
+    struct stream_options o = {.config = c,
+                               .created = created,
+                               .domain = node->options.domain,
+                               .account = h->account->name,
+                               .account_hash = slice_make(hash, sizeof hash),
+                               .ack_v2 = node->options.ack_v2,
+                               .max_payload = node->options.max_payload,
+                               .max_pending = node->options.max_pending,
+                               .find_zone = js_zones_find,
+                               .zone_ctx = h->shard,
+                               .sink = {.ctx = h,
+                                        .answer = send_message,
+                                        .offer = offer_message,
+                                        .republish = send_message,
+                                        .batch_abandoned = tell_abandoned,
+                                        .log = log_line,
+                                        .wake_at = wake_at,
+                                        .trace = tell_trace},
+                               .quota = js_node_quota(h),
+                               .batches = batch_limits(node),
+                               .atomic_batches = &node->atomic_batches,
+                               .fast_batches = &node->fast_batches};
+    if (h->replica != NULL)
+        o.log = replica_log(h->replica);
+    env_random(h->shard->loop->env, o.hash_seed, sizeof o.hash_seed);
+    return stream_new(&o);
+}
+
+static bool make_dir(struct hosted_stream *h)
+{
+    const char *root = h->shard->node->dir;
+    size_t room = strlen(root) + h->account->name.len + strlen(h->name) + sizeof "//streams/";
+    h->dir = malloc(room);
+    if (h->dir != NULL)
+        snprintf(h->dir, room, "%s/%.*s/streams/%s", root, LOG_SLICE(h->account->name), h->name);
+    return h->dir != NULL;
+}
+
+static void list_add(struct hosted_stream *h)
+{
+    if (h->listed) /* it was removed, and is made anew */
+        return;
+    h->listed = true;
+    h->next = h->shard->streams;
+    if (h->next != NULL)
+        h->next->prev = h;
+    h->shard->streams = h;
+}
+
+static void list_remove(struct hosted_stream *h)
+{
+    if (!h->listed)
+        return;
+    h->listed = false;
+    if (h->shard->next_maintained == h)
+        h->shard->next_maintained = h->next;
+    js_view_pass(h->shard->walks, h);
+    if (h->prev != NULL)
+        h->prev->next = h->next;
+    else if (h->shard->streams == h)
+        h->shard->streams = h->next;
+    if (h->next != NULL)
+        h->next->prev = h->prev;
+    h->prev = h->next = NULL;
+}
+
+bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created,
+                           struct js_failure *why)
+{
+    list_add(h);
+    h->engine = make_engine(h, c, created);
+    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL || make_dir(h)) &&
+        hosted_stream_subscribe(h))
+        return true;
+    return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
+bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
+                        struct js_failure *why)
+{
+    struct store *store = NULL;
+    if (h->engine == NULL && !hosted_stream_prepare(h, c, created, why))
+        return false;
+    enum store_rc rc =
+        c->storage == STORE_FILE ? open_files(h, c, created, &store) : open_memory(h, c, &store);
+    if (rc != STORE_OK)
+        return js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
+    hosted_ids_load(h);
+    hosted_schedules_load(h);
+    stream_open(h->engine, store, js_shard_now(h->shard));
+    h->open = true;
+    js_node_count(h, true);
+    queue_turn(h);
+    return h->replica == NULL || hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
+void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
+{
+    if (h->open)
+        store_maintain(stream_store(h->engine), now);
+}
+
+static void free_hosted(struct epoch_node *n)
+{
+    struct hosted_stream *h = (struct hosted_stream *)((char *)n - offsetof(struct hosted_stream, dead));
+    sub_free(h->letter);
+    free(h);
+}
+
+static void run_last(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_stream *h = (struct hosted_stream *)((char *)task - offsetof(struct hosted_stream, last));
+    if (h->turn_queued) {
+        net_post(l, task);
+        return;
+    }
+    account_unref(h->account, &l->reader);
+    free(h->subs);
+    free(h->consumers.items);
+    free(h->dir);
+    epoch_retire(&l->reader, &h->dead, free_hosted);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct hosted_stream *h = (struct hosted_stream *)box;
+    h->last.fn = run_last;
+    net_post(box->mail.owner, &h->last);
+}
+
+enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
+{
+    enum store_rc rc = STORE_OK;
+    int64_t now = js_shard_now(h->shard);
+    struct byte_buf schedules = {0};
+    if (h->engine == NULL)
+        return rc;
+    js_snapshots_end(h);
+    js_refill_end(h);
+    h->restored = NULL;
+    atomic_store(&h->hears, false);
+    if (destroy)
+        hosted_source_leave(h);
+    hosted_source_close(h);
+    if (h->open && !destroy)
+        hosted_ids_save(h);
+    unsubscribe(h, h->subs, h->sub_count);
+    unsubscribe(h, h->direct, 2);
+    while (h->consumer_replicas != NULL)
+        consumer_replica_close(h->consumer_replicas, destroy);
+    while (h->consumers.count > 0)
+        hosted_consumer_close(h->consumers.items[h->consumers.count - 1].value,
+                              destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN);
+    net_disarm(h->shard->loop, &h->timer);
+    if (h->open)
+        js_node_count(h, false);
+    if (h->open && !destroy)
+        hosted_schedules_take(h, &schedules);
+    h->open = false;
+    replica_close(h, destroy);
+    struct store *store = stream_end(h->engine);
+    if (store != NULL)
+        rc = destroy ? store_destroy(store) : store_close(store, now);
+    hosted_schedules_leave(h, &schedules);
+    stream_free(h->engine);
+    h->engine = NULL;
+    js_confirm_close(h);
+    js_task_abandon(h);
+    return rc;
+}
+
+void hosted_stream_release(struct hosted_stream *h)
+{
+    long_work_remove(&h->shard->upkeep, &h->upkeep);
+    list_remove(h);
+    letterbox_close(&h->box, box_gone);
+}

@@ -1,0 +1,541 @@
+/* What the store directory holds of an account. Metadata is read on meta's loop, a few streams a turn; then
+ * each stream opens on its own loop, and is served as soon as it is ready. */
+#include "jetstream/node/recovery/load_read.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/view.h"
+
+#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/config/document.h"
+
+#include "store/files.h"
+
+#include <midge/duration.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define STREAMS_A_TURN 16
+
+struct js_loader {
+    struct net_task post; /* first */
+    struct js_node *node;
+    struct js_account *account;
+    struct files_list streams; /* folders */
+    size_t next;
+    bool incomplete;                   /* a consumer of the last stream could not be read */
+    char unsupported[JS_NAME_MAX + 1]; /* or can not run here: its name; empty: none */
+};
+
+struct js_lost {
+    struct js_lost *next;
+    char name[];
+};
+
+struct take_up {
+    struct net_task post; /* first */
+    struct js_node *node;
+    struct js_shard *shard;
+    struct js_account *account;
+    struct hosted_stream *stream;
+    struct stream_config config;
+    int64_t created;
+    struct found_consumer *consumers;
+    char name[JS_NAME_MAX + 1];
+    bool complete; /* these are all */
+    bool failed;
+    int64_t begun;
+};
+
+/* ---- streams that are not taken up, or not yet; on meta's loop ---- */
+
+static void lose(struct js_account *a, const char *name)
+{
+    size_t len = strlen(name) + 1;
+    struct js_lost *l = malloc(sizeof *l + len);
+    if (l == NULL)
+        return; /* the log has it */
+    memcpy(l->name, name, len);
+    l->next = a->lost;
+    a->lost = l;
+}
+
+void js_load_regained(struct js_account *a, slice name)
+{
+    for (struct js_lost **at = &a->lost; *at != NULL;) {
+        struct js_lost *l = *at;
+        if (name.len > 0 && !slice_eq_str(name, l->name)) {
+            at = &l->next;
+            continue;
+        }
+        *at = l->next;
+        free(l);
+    }
+}
+
+void js_view_lost(const struct js_node *n, void (*fn)(void *ctx, slice account, slice stream), void *ctx)
+{
+    for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
+        for (const struct js_lost *l = a->lost; l != NULL; l = l->next)
+            fn(ctx, a->account->name, slice_str(l->name));
+    }
+}
+
+/* ---- on the stream's loop ---- */
+
+/* `consumer` is empty when it is about the stream. */
+static void warn(const struct hosted_stream *h, slice consumer, const char *why)
+{
+    log_wrn(h->shard->node->options.log, "JetStream could not recover '%.*s > %s%s%.*s': %s",
+            LOG_SLICE(h->account->name), h->name, consumer.len > 0 ? " > " : "", (int)consumer.len,
+            consumer.len > 0 ? (const char *)consumer.ptr : "", why);
+}
+
+void js_load_forget(struct found_consumer *c)
+{
+    while (c != NULL) {
+        struct found_consumer *next = c->next;
+        consumer_config_free(&c->config);
+        free(c->state.ptr);
+        free(c);
+        c = next;
+    }
+}
+
+/* The stream has lost its end: what comes now under those numbers is new to the consumer. */
+static void follow_stream(const struct hosted_stream *h, struct consumer *c)
+{
+    struct store_state st;
+    store_state(stream_store(h->engine), &st);
+    const struct consumer_state *s = consumer_store_state(consumer_state_store(c));
+    if (h->replica == NULL && (s->delivered.stream > st.last || s->lasts_through > st.last))
+        consumer_rewound(c, st.last, js_shard_now(h->shard));
+}
+
+/* Others are to begin with the same. */
+static void note_state(struct found_consumer *c, const struct hosted_consumer *opened)
+{
+    c->state = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&c->state);
+    if (!consumer_state_put_json(&w, consumer_store_state(consumer_state_store(opened->engine))))
+        c->state.len = c->state.cap + 1;
+}
+
+void js_load_open(struct hosted_stream *h, struct found_consumer *c)
+{
+    struct js_failure why = {0};
+    for (; c != NULL; c = c->next) {
+        const struct hosted_consumer *opened = hosted_consumer_open(h, c->name, &c->config, c->created, &why);
+        if (opened == NULL)
+            warn(h, c->name, why.text);
+        if (opened != NULL && opened->engine != NULL)
+            follow_stream(h, opened->engine);
+        if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL)
+            note_state(c, opened);
+    }
+}
+
+/* As the Go server tells it: 1,234,567. */
+static const char *with_commas(uint64_t n, char buf[32])
+{
+    char *at = buf + 31;
+    *at = 0;
+    for (int digits = 0; digits == 0 || n > 0; digits++, n /= 10) {
+        if (digits > 0 && digits % 3 == 0)
+            *--at = ',';
+        *--at = (char)('0' + n % 10);
+    }
+    return at;
+}
+
+static void tell_restored(const struct take_up *t)
+{
+    struct store_state st;
+    char number[32], span[CODEC_DURATION_TEXT];
+    size_t count = 0;
+    struct log *log = t->node->options.log;
+    slice account = t->account->account->name;
+    store_state(stream_store(t->stream->engine), &st);
+    codec_duration_text((js_shard_now(t->shard) - t->begun) / 1000 * 1000, span);
+    log_inf(log, "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
+            LOG_SLICE(account), t->name, span);
+    for (const struct found_consumer *c = t->consumers; c != NULL; c = c->next)
+        count++;
+    if (count > 0)
+        log_inf(log, "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account),
+                t->name);
+}
+
+/* [meta's loop] */
+static void run_taken_up(struct net_task *task, struct net_loop *l)
+{
+    struct take_up *t = (struct take_up *)task;
+    struct js_node *n = t->node;
+    (void)l;
+    if (!t->failed)
+        js_load_regained(t->account, slice_str(t->name));
+    n->opening--;
+    n->opened++;
+    js_start_go_on(n);
+    free(task);
+}
+
+static void open_stream(void *ctx)
+{
+    struct take_up *t = ctx;
+    struct hosted_stream *h = t->stream;
+    struct js_failure why = {0};
+    if (t->shard->stopped) {
+        /* the end has closed it */
+    } else if (h->engine != NULL && hosted_stream_open(h, &t->config, t->created, &why)) {
+        tell_restored(t);
+        js_load_open(h, t->consumers);
+        if (t->complete) /* else somebody may still need what nobody seems to */
+            stream_check_interest(h->engine);
+    } else {
+        warn(h, SLICE_EMPTY, why.text);
+        hosted_stream_close(h, false);
+        t->failed = true;
+    }
+    stream_config_free(&t->config);
+    js_load_forget(t->consumers);
+    t->post.fn = run_taken_up;
+    net_post(t->node->home, &t->post);
+}
+
+static void run_open(struct net_task *task, struct net_loop *l)
+{
+    struct take_up *t = (struct take_up *)task;
+    (void)l;
+    t->begun = js_shard_now(t->shard);
+    log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
+            LOG_SLICE(t->account->account->name), t->name);
+    if (t->shard->stopped || t->stream->engine == NULL ||
+        !hosted_stream_slow_open(t->stream, &t->config, t->created, open_stream, t))
+        open_stream(t);
+}
+
+/* First all streams of the loop hear what is published, then each is opened. */
+static void run_take_up(struct net_task *task, struct net_loop *l)
+{
+    struct take_up *t = (struct take_up *)task;
+    struct js_failure why = {0};
+    if (!t->shard->stopped && !hosted_stream_prepare(t->stream, &t->config, t->created, &why))
+        hosted_stream_close(t->stream, false);
+    t->post.fn = run_open;
+    net_post(l, &t->post);
+}
+
+/* ---- metadata, on meta's loop ---- */
+
+/* It lies in our own directory: it is taken as it is. */
+static void take_known(struct meta_stream *m, const struct found_consumer *c)
+{
+    struct consumer_config known;
+    if (consumer_config_copy(&known, &c->config) &&
+        meta_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) == NULL)
+        consumer_config_free(&known);
+}
+
+/* It comes from a backup, which anybody may have written: it has to pass as a new one would. */
+static bool take_new(struct meta_stream *m, struct found_consumer *c, slice folder, struct js_failure *why)
+{
+    struct consumer_config known;
+    struct meta_consumer *made;
+    struct js_failure f = {0};
+    bool ok = (slice_eq(c->name, folder) && folder.len <= sizeof c->own_name) ||
+              js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
+    if (ok && !consumer_config_copy(&known, &c->config))
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (ok &&
+        meta_consumer_put(m, c->name, &known, ACTION_CREATE, false, c->created, &made, &f) != META_MADE) {
+        consumer_config_free(&known);
+        ok = false;
+    }
+    if (!ok)
+        return js_fail_text(why, JS_ERR_STREAM_RESTORE, "error restoring consumer [\"%.*s\"]: %s (%d)",
+                            LOG_SLICE(folder), f.text, (int)f.error);
+    struct consumer_config checked;
+    if (!consumer_config_copy(&checked, &made->config))
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    consumer_config_free(&c->config);
+    c->config = checked;
+    c->name = slice_make(c->own_name, made->name.len);
+    memcpy(c->own_name, made->name.ptr, made->name.len);
+    return true;
+}
+
+/* Lists a directory. A missing one is empty; any other failure is logged and returns false. */
+static bool list_dir(const struct js_node *n, const char *dir, struct files_list *list)
+{
+    enum store_rc rc = files_list_dir(n->options.env->disk, dir, list);
+    if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(n->options.env->disk, dir)))
+        return true;
+    log_err(n->options.log, "JetStream could not read the directory \"%s\": %s", dir,
+            rc == STORE_NOT_FOUND ? "broken symbolic link" : store_rc_text(rc));
+    return false;
+}
+
+/* All that can be read, known to meta. `why` NULL: they are ours. */
+static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
+                                             struct js_failure *why)
+{
+    char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
+    struct files_list list = {0};
+    struct found_consumer *all = NULL;
+    snprintf(name, sizeof name, "%.*s", LOG_SLICE(m->name));
+    bool listed = files_path(obs, dir, "obs") && list_dir(l->node, obs, &list);
+    l->incomplete |= !listed;
+    if (listed) {
+        for (size_t i = 0; i < list.count && (why == NULL || why->error == JS_OK); i++) {
+            struct found_consumer *c =
+                list.is_dir[i] ? load_consumer(l->account, obs, name, list.names[i]) : NULL;
+            l->incomplete |= c == NULL && list.is_dir[i];
+            if (c == NULL)
+                continue;
+            c->next = all;
+            all = c;
+            if (why == NULL && c->offline[0] != 0) {
+                load_tell_unsupported(l->account, obs, name, c->name, c->offline);
+                snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
+            }
+            if (why == NULL)
+                take_known(m, c);
+            else
+                take_new(m, c, slice_str(list.names[i]), why);
+        }
+    }
+    files_free_list(&list);
+    return all;
+}
+
+struct found_consumer *js_load_consumers(struct js_account *a, struct meta_stream *m, const char *dir,
+                                         struct js_failure *why)
+{
+    struct js_loader l = {.node = a->node, .account = a};
+    return read_consumers(&l, m, dir, why);
+}
+
+static void take_up(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)
+{
+    struct take_up *t = calloc(1, sizeof *t);
+    struct hosted_stream *h =
+        t == NULL ? NULL : hosted_stream_new(js_node_place(l->node), l->account, m->name);
+    if (h == NULL || !names_put(&l->account->streams, slice_str(h->name), h) ||
+        !stream_config_copy(&t->config, &m->config)) {
+        free(t); /* the stream that was made stays without messages */
+        js_load_forget(consumers);
+        return;
+    }
+    t->post.fn = run_take_up;
+    t->node = l->node;
+    t->shard = h->shard;
+    t->account = l->account;
+    t->stream = h;
+    snprintf(t->name, sizeof t->name, "%s", h->name);
+    t->created = m->created;
+    t->consumers = consumers;
+    t->complete = !l->incomplete;
+    l->node->opening++;
+    net_post(h->shard->loop, &t->post);
+}
+
+bool js_load_dir(const struct js_account *a, const char *stream, char dir[DISK_PATH_MAX])
+{
+    char streams[DISK_PATH_MAX];
+    return (size_t)snprintf(streams, sizeof streams, "%s/%.*s/streams", a->node->dir,
+                            LOG_SLICE(a->account->name)) < sizeof streams &&
+           files_path(dir, streams, stream);
+}
+
+/* Who is not taken up stays lost. */
+static void read_stream(struct js_loader *l, const char *name)
+{
+    char dir[DISK_PATH_MAX], offline[LOAD_REASON] = "";
+    struct js_node *n = l->node;
+    struct stream_config config;
+    int64_t created;
+    if (!js_load_dir(l->account, name, dir) ||
+        !load_config(l->account, dir, name, &created, &config, offline))
+        return;
+    struct meta_stream *m = meta_stream_load(meta_account(n->meta, l->account->account->name), &config,
+                                             created, offline[0] != 0 ? offline : NULL);
+    if (m == NULL) {
+        log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
+        return;
+    }
+    l->incomplete = false;
+    l->unsupported[0] = 0;
+    struct found_consumer *consumers = read_consumers(l, m, dir, NULL);
+    if (m->offline == NULL && l->unsupported[0] != 0) { /* it would lose what that one is to get */
+        log_wrn(n->options.log, "  Stopping unsupported stream '%.*s > %s'",
+                LOG_SLICE(l->account->account->name), name);
+        snprintf(offline, sizeof offline, "stopped - unsupported consumer \"%s\"", l->unsupported);
+        m->offline = strdup(offline);
+    }
+    if (offline[0] != 0) {
+        js_load_forget(consumers);
+        js_load_regained(l->account, slice_str(name));
+        return;
+    }
+    take_up(l, m, consumers);
+}
+
+bool js_load_remove(const struct js_account *a, slice stream)
+{
+    char dir[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 2];
+    struct disk *disk = a->node->options.env->disk;
+    struct disk_stat st;
+    snprintf(name, sizeof name, ".%.*s", LOG_SLICE(stream));
+    return js_load_dir(a, name + 1, dir) && js_load_dir(a, name, hidden) && disk_stat(disk, dir, &st) == 0 &&
+           files_remove_tree(disk, hidden) == STORE_OK && disk_rename(disk, dir, hidden) == 0 &&
+           files_remove_tree(disk, hidden) == STORE_OK;
+}
+
+int64_t js_load_stream(struct js_account *a, slice stream, struct stream_config *config)
+{
+    char dir[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
+    struct disk_stat st;
+    struct meta_file file = {0};
+    struct js_failure why = {0};
+    struct hash_key key = hash_key_of(stream);
+    int64_t created = STORE_TIME_NONE;
+    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
+    if (!js_load_dir(a, name, dir) || disk_stat(a->node->options.env->disk, dir, &st) != 0)
+        return STORE_TIME_NONE;
+    bool ok = load_document(a, dir, &key, stream, true, &file) &&
+              stream_meta_read(slice_make(file.json.ptr, file.json.len), false, &created, config, &why);
+    meta_free(&file);
+    return ok ? created : STORE_TIME_NONE;
+}
+
+struct found_consumer *js_load_found(struct js_account *a, slice stream)
+{
+    char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
+    struct files_list list = {0};
+    struct found_consumer *all = NULL;
+    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
+    if (js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
+        files_list_dir(a->node->options.env->disk, obs, &list) == STORE_OK) {
+        for (size_t i = 0; i < list.count; i++) {
+            struct found_consumer *c = list.is_dir[i] ? load_consumer(a, obs, name, list.names[i]) : NULL;
+            if (c == NULL)
+                continue;
+            c->next = all;
+            all = c;
+        }
+    }
+    files_free_list(&list);
+    return all;
+}
+
+const struct found_consumer *js_load_next(const struct found_consumer *c)
+{
+    return c->next;
+}
+
+struct found_named js_load_named(const struct found_consumer *c)
+{
+    return (struct found_named){c->name, c->created, &c->config, &c->state};
+}
+
+int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
+{
+    struct stream_config config;
+    int64_t created = STORE_TIME_NONE;
+    if (consumer.len == 0) {
+        created = js_load_stream(a, stream, &config);
+        if (created != STORE_TIME_NONE)
+            stream_config_free(&config);
+        return created;
+    }
+    char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], path[DISK_PATH_MAX], name[JS_NAME_MAX + 1],
+        own[JS_NAME_MAX + 1];
+    struct disk_stat st;
+    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
+    snprintf(own, sizeof own, "%.*s", LOG_SLICE(consumer));
+    struct found_consumer *c = js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
+                                       files_path(path, obs, own) &&
+                                       disk_stat(a->node->options.env->disk, path, &st) == 0
+                                   ? load_consumer(a, obs, name, own)
+                                   : NULL;
+    if (c != NULL)
+        created = c->created;
+    js_load_forget(c);
+    return created;
+}
+
+/* ---- one after the other ---- */
+
+void js_load_end(struct js_account *a)
+{
+    if (a->loader == NULL)
+        return;
+    files_free_list(&a->loader->streams);
+    free(a->loader);
+    a->loader = NULL;
+}
+
+/* A stream that was being removed when the server ended. */
+static void remove_hidden(const struct js_account *a, const char *name)
+{
+    char dir[DISK_PATH_MAX];
+    if (js_load_dir(a, name, dir))
+        files_remove_tree(a->node->options.env->disk, dir);
+}
+
+static void run_load(struct net_task *task, struct net_loop *loop)
+{
+    struct js_loader *l = (struct js_loader *)task;
+    struct js_account *a = l->account;
+    if (l->node->home_shard->stopped)
+        return;
+    for (int i = 0; i < STREAMS_A_TURN && l->next < l->streams.count; i++) {
+        size_t at = l->next++;
+        const char *name = l->streams.names[at];
+        if (l->streams.is_dir[at] && name[0] == '.')
+            remove_hidden(a, name);
+        else if (l->streams.is_dir[at])
+            read_stream(l, name);
+    }
+    if (l->next < l->streams.count) {
+        net_post(loop, task);
+        return;
+    }
+    js_load_end(a);
+    js_account_loaded(a);
+}
+
+/* Of restores that the last end cut short, also of those of the Go server. */
+static void remove_leftovers(const struct js_account *a)
+{
+    char dir[DISK_PATH_MAX];
+    const struct js_node *n = a->node;
+    if (files_path(dir, n->dir, ".snap-staging"))
+        files_remove_tree(n->options.env->disk, dir);
+    if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/__snapshots__", n->dir, LOG_SLICE(a->account->name)) <
+        sizeof dir)
+        files_remove_tree(n->options.env->disk, dir);
+}
+
+bool js_load_begin(struct js_account *a)
+{
+    char dir[DISK_PATH_MAX];
+    struct js_node *n = a->node;
+    struct js_loader *l = calloc(1, sizeof *l);
+    if (l == NULL)
+        return false;
+    *l = (struct js_loader){.post = {.fn = run_load}, .node = n, .account = a};
+    a->loader = l;
+    js_load_regained(a, SLICE_EMPTY);
+    remove_leftovers(a);
+    if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/streams", n->dir, LOG_SLICE(a->account->name)) <
+            sizeof dir &&
+        !list_dir(n, dir, &l->streams))
+        lose(a, "*");                             /* any number of streams, for the health check */
+    for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
+        if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
+            lose(a, l->streams.names[i]);
+    }
+    net_post(n->home, &l->post);
+    return true;
+}

@@ -1,0 +1,213 @@
+#include "jetstream/node/recovery/preload.h"
+
+#include "base/arena.h"
+#include "jetstream/cluster/groups/group_load.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/open_job.h"
+#include "jetstream/node/replica/replica.h"
+
+#include <stdlib.h>
+
+#define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* tasks */
+
+struct js_preload {
+    struct js_open_job job;
+    struct hosted_stream *stream; /* NULL: abandoned */
+    struct js_preload *next;      /* among those of the stream's consumers */
+    struct account *account;      /* a reference, for its name */
+    struct arena *arena;
+    slice name; /* of the consumer; empty for a stream's group */
+    bool finished, awaited, offered;
+    struct js_group_load *group; /* or NULL */
+
+    bool has_store;
+    struct consumer_store_options options;
+    struct consumer_store *store;
+    enum store_rc rc;
+    char why[64];
+};
+
+/* [job] */
+static void work(void *ctx)
+{
+    struct js_preload *p = ctx;
+    if (p->has_store)
+        p->rc = consumer_store_open(&p->options, &p->store, p->why);
+    if (p->group != NULL && p->rc == STORE_OK)
+        js_group_load_run(p->group);
+}
+
+static void free_preload(struct js_preload *p)
+{
+    struct js_shard *s = p->job.shard;
+    if (p->store != NULL)
+        (void)consumer_store_close(p->store, js_shard_now(s)); /* Nobody has used it. */
+    js_group_load_free(p->group);
+    account_unref(p->account, &s->loop->reader);
+    arena_free(p->arena);
+    free(p);
+}
+
+static void done(void *ctx)
+{
+    struct js_preload *p = ctx;
+    p->finished = true;
+    if (p->stream == NULL)
+        free_preload(p);
+    else if (p->awaited)
+        hosted_stream_resume(p->stream);
+}
+
+/* ---- starting ---- */
+
+static struct js_preload *preload_new(struct hosted_stream *h, slice name)
+{
+    struct js_preload *p = calloc(1, sizeof *p);
+    if (p == NULL || (p->arena = arena_new(0)) == NULL) {
+        free(p);
+        return NULL;
+    }
+    p->job = (struct js_open_job){.shard = h->shard, .work = work, .done = done, .ctx = p};
+    p->stream = h;
+    p->account = account_ref(h->account);
+    p->name = arena_copy(p->arena, name);
+    return p;
+}
+
+static bool add_group(struct js_preload *p, const struct replica_config *c)
+{
+    const struct js_shard *s = p->job.shard;
+    const struct js_group_config g = {.name = c->group,
+                                      .memory = c->memory,
+                                      .peers = c->peers,
+                                      .peer_count = c->peer_count,
+                                      .fresh = c->fresh,
+                                      .preferred = c->preferred,
+                                      .learner = c->learner};
+    p->group = js_group_load_new(s->node->cluster, s->loop->index, &g, s->node->writer.storage);
+    return p->group != NULL;
+}
+
+static bool add_store(struct js_preload *p, const struct consumer_config *config, int64_t created,
+                      bool logged)
+{
+    char dir[DISK_PATH_MAX];
+    struct consumer_store_options *o = &p->options;
+    struct codec_out meta = js_out();
+    consumer_meta_write(&meta, created, p->name, config);
+    bool ok = codec_out_ok(&meta) && consumer_seat_options(p->stream, p->name, config, logged, o, dir);
+    p->has_store = ok && o->host != NULL;
+    if (p->has_store) {
+        o->meta = arena_copy(p->arena, codec_out_slice(&meta));
+        o->stream = arena_copy(p->arena, o->stream);
+        o->dir = (const char *)arena_copy(p->arena, slice_str(dir)).ptr;
+    }
+    free(meta.ptr);
+    return ok;
+}
+
+static struct js_preload *start(struct js_preload *p, bool complete)
+{
+    if (!complete || arena_failed(p->arena)) {
+        free_preload(p);
+        return NULL;
+    }
+    if (p->name.len > 0) {
+        p->next = p->stream->preloads;
+        p->stream->preloads = p;
+    }
+    js_open_job_submit(&p->job);
+    return p;
+}
+
+static struct js_preload *find(const struct hosted_stream *h, slice name)
+{
+    struct js_preload *p = h->preloads;
+    while (p != NULL && !slice_eq(p->name, name))
+        p = p->next;
+    return p;
+}
+
+struct js_preload *js_preload_consumer(struct hosted_stream *h, slice name,
+                                       const struct consumer_config *config, int64_t created,
+                                       const struct replica_config *group)
+{
+    if (!h->open || (group == NULL && !consumer_seat_is_synced(h, config)) || find(h, name) != NULL ||
+        hosted_consumer_find(h, name) != NULL || consumer_replica_find(h, name) != NULL)
+        return NULL;
+    struct js_preload *p = preload_new(h, name);
+    return p == NULL ? NULL
+                     : start(p, add_store(p, config, created, group != NULL) &&
+                                    (group == NULL || add_group(p, group)));
+}
+
+struct js_preload *js_preload_group(struct hosted_stream *h, const struct replica_config *group)
+{
+    struct js_preload *p = preload_new(h, SLICE_EMPTY);
+    return p == NULL ? NULL : start(p, add_group(p, group));
+}
+
+void js_preload_look_ahead(struct hosted_stream *h)
+{
+    struct net_task *t = h->open ? h->deferred : NULL;
+    for (int i = 0; i < LOOK_AHEAD && t != NULL && (js_task_look_ahead(t) || js_order_look_ahead(t)); i++)
+        t = t->next;
+}
+
+/* ---- the task's turn ---- */
+
+bool js_preload_await(struct js_preload *p, struct net_task *task)
+{
+    if (p == NULL || p->finished)
+        return false;
+    p->awaited = true;
+    hosted_stream_hold(p->stream, task);
+    return true;
+}
+
+void js_preload_offer(struct js_preload *p)
+{
+    if (p == NULL)
+        return;
+    p->offered = true;
+    if (p->group != NULL)
+        js_group_load_offer(p->group);
+}
+
+bool js_preload_take_store(struct hosted_stream *h, slice name, enum store_rc *rc,
+                           struct consumer_store **store, char why[64])
+{
+    struct js_preload *p = find(h, name);
+    if (p == NULL || !p->offered || !p->has_store)
+        return false;
+    *rc = p->rc;
+    *store = p->store;
+    memcpy(why, p->why, sizeof p->why);
+    p->store = NULL;
+    p->has_store = false;
+    return true;
+}
+
+static void unlist(const struct js_preload *p)
+{
+    struct js_preload **at = &p->stream->preloads;
+    while (*at != p)
+        at = &(*at)->next;
+    *at = p->next;
+}
+
+void js_preload_end(struct js_preload **preload)
+{
+    struct js_preload *p = *preload;
+    if (p == NULL)
+        return;
+    *preload = NULL;
+    if (p->name.len > 0) /* That of a stream's group may outlive the stream, when the shard stops. */
+        unlist(p);
+    p->stream = NULL;
+    if (p->finished)
+        free_preload(p);
+}

@@ -1,0 +1,251 @@
+/* A store that is new, or has much to look through after a crash, is opened by a job, with a host of its own,
+ * so that the loop serves others meanwhile. Then it moves to the loop.
+ *
+ * New ones are open jobs (open_job.h). Of the others, as many are opened at once as there are loops, and one
+ * for each loop in any case: they read and compute for long, and the others wait in the order of their
+ * streams. */
+#include "jetstream/node/hosted/hosted.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/open_job.h"
+#include "jetstream/node/recovery/preload.h"
+#include "store/files.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CACHE ((size_t)16 << 20)
+
+struct js_found {
+    struct js_found *next; /* that waits for its turn */
+    struct js_open_job creation;
+    struct hosted_stream *stream;
+    struct js_shard *shard;
+    struct file_store_options options;
+    struct store_host host;
+    struct codec_out meta;
+    struct codec_out names; /* the folder with its NUL, the stream and the account */
+    struct store *store;
+    enum store_rc rc; /* why there is none; STORE_OK: nobody has tried */
+    void (*fn)(void *ctx);
+    void *ctx;
+};
+
+static void let_go(struct js_found *f)
+{
+    if (f->store != NULL)
+        store_close(f->store, js_shard_now(f->shard));
+    if (f->host.port != NULL)
+        storage_port_free(f->host.port);
+    if (f->host.cache != NULL)
+        store_cache_free(f->host.cache);
+    free(f->meta.ptr);
+    free(f->names.ptr);
+    free(f);
+}
+
+/* The port is asked by who waits for it. */
+static void notify(void *ctx)
+{
+    (void)ctx;
+}
+
+/* [a thread of its own] */
+static void log_line(void *ctx, int level, const char *line)
+{
+    js_shard_log(ctx, level, line);
+}
+
+/* [a thread of its own] */
+static void work(void *ctx)
+{
+    struct js_found *f = ctx;
+    f->rc = file_store_open(&f->options, &f->store);
+    if (f->rc != STORE_OK)
+        f->store = NULL;
+}
+
+/* ---- who waits for the stream ---- */
+
+bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
+{
+    if (!h->opening)
+        return false;
+    task->next = NULL;
+    *(h->deferred == NULL ? &h->deferred : &h->deferred_last->next) = task;
+    h->deferred_last = task;
+    js_preload_look_ahead(h);
+    return true;
+}
+
+void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
+{
+    h->opening = true;
+    if (h->deferred == NULL)
+        h->deferred_last = task;
+    task->next = h->deferred;
+    h->deferred = task;
+    js_preload_look_ahead(h);
+}
+
+/* The first of them may open it anew. */
+void hosted_stream_resume(struct hosted_stream *h)
+{
+    h->opening = false;
+    while (!h->opening && h->deferred != NULL) {
+        struct net_task *task = h->deferred;
+        h->deferred = task->next;
+        task->fn(task, h->shard->loop);
+    }
+}
+
+/* ---- one after another ---- */
+
+/* When the shard has stopped, its streams are gone. */
+static void finish(struct js_found *f)
+{
+    struct hosted_stream *h = f->stream;
+    void (*fn)(void *) = f->fn;
+    void *to = f->ctx;
+    if (f->shard->stopped) {
+        let_go(f);
+        fn(to);
+        return;
+    }
+    h->found = f;
+    fn(to);
+    hosted_stream_resume(h);
+}
+
+static void on_created(void *ctx)
+{
+    finish(ctx);
+}
+
+static bool may_begin(const struct js_shard *s)
+{
+    return s->opening == 0 || atomic_load(&s->node->stores_opening) < s->node->shard_count;
+}
+
+static bool begin(struct js_found *f);
+
+/* One that can have no thread is opened by its loop. */
+static void begin_next(struct js_shard *s)
+{
+    while (s->to_open != NULL && (s->stopped || may_begin(s))) {
+        struct js_found *f = s->to_open;
+        s->to_open = f->next;
+        if (s->stopped || !begin(f))
+            finish(f);
+    }
+}
+
+static void done(void *ctx)
+{
+    struct js_found *f = ctx;
+    struct js_shard *s = f->shard;
+    net_enter(s->loop);
+    s->opening--;
+    atomic_fetch_sub(&s->node->stores_opening, 1);
+    finish(f);
+    begin_next(s);
+}
+
+static bool begin(struct js_found *f)
+{
+    const struct env_job job = {.work = work, .done = done, .ctx = f, .waits = true, .yields = true};
+    if (env_job(f->shard->loop->el, &job) != 0)
+        return false;
+    f->shard->opening++;
+    atomic_fetch_add(&f->shard->node->stores_opening, 1);
+    return true;
+}
+
+void hosted_streams_stop_opening(struct js_shard *s)
+{
+    begin_next(s);
+}
+
+static struct js_found *prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created)
+{
+    struct js_shard *s = h->shard;
+    struct js_found *f = calloc(1, sizeof *f);
+    if (f == NULL)
+        return NULL;
+    size_t dir = strlen(h->dir) + 1;
+    *f = (struct js_found){.stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = js_out()};
+    f->options = hosted_store_options(h, c, created, &f->meta);
+    codec_out_put(&f->names, slice_make(h->dir, dir));
+    codec_out_put(&f->names, slice_str(h->name));
+    codec_out_put(&f->names, h->account->name);
+    f->host.over = &s->over;
+    f->host.port = storage_port_new(s->node->writer.storage, notify, NULL);
+    f->host.cache = store_cache_new(CACHE);
+    if (f->host.port == NULL || f->host.cache == NULL || !codec_out_ok(&f->names) ||
+        !codec_out_ok(&f->meta)) {
+        let_go(f);
+        return NULL;
+    }
+    slice names = slice_from(codec_out_slice(&f->names), dir);
+    f->options.host = &f->host;
+    f->options.hooks = (struct store_hooks){.ctx = s, .log = log_line};
+    f->options.dir = (const char *)f->names.ptr;
+    f->options.name = slice_make(names.ptr, strlen(h->name));
+    f->options.keys.info = slice_from(names, strlen(h->name));
+    return f;
+}
+
+static bool is_new(struct disk *disk, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    return files_path(path, dir, "meta.inf") && disk_stat(disk, path, &st) == -ENOENT;
+}
+
+bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
+                             void (*fn)(void *ctx), void *ctx)
+{
+    struct js_shard *s = h->shard;
+    struct disk *disk = s->node->options.env->disk;
+    if (c->storage != STORE_FILE || h->dir == NULL || h->found != NULL)
+        return false;
+    bool takes_long = file_store_takes_long(disk, h->dir);
+    if (!takes_long && !is_new(disk, h->dir))
+        return false;
+    struct js_found *f = prepare(h, c, created);
+    if (f == NULL)
+        return false;
+    f->fn = fn;
+    f->ctx = ctx;
+    h->opening = true;
+    if (!takes_long) {
+        f->creation = (struct js_open_job){.shard = s, .work = work, .done = on_created, .ctx = f};
+        js_open_job_submit(&f->creation);
+        return true;
+    }
+    struct js_found **at = &s->to_open;
+    while (*at != NULL)
+        at = &(*at)->next;
+    *at = f;
+    begin_next(s);
+    return true;
+}
+
+enum store_rc hosted_stream_found(struct hosted_stream *h, const struct store_hooks *hooks,
+                                  struct store **store)
+{
+    struct js_found *f = h->found;
+    *store = NULL;
+    if (f == NULL)
+        return STORE_OK;
+    enum store_rc rc = f->rc;
+    *store = f->store;
+    if (f->store != NULL)
+        file_store_move(f->store, &h->shard->host, hooks, h->shard->loop->el);
+    f->store = NULL;
+    h->found = NULL;
+    let_go(f);
+    return rc;
+}

@@ -1,0 +1,83 @@
+#include "jetstream/node/replica/group_advise.h"
+
+#include "delivery/event.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/node_i.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TYPE "io.nats.jetstream.advisory.v1."
+#define FULL (UINT64_C(1) << 20) /* bytes: with less than that left a disk counts as full */
+
+static const char *const types[2][2] = {
+    [GROUP_LED_HERE] = {TYPE "stream_leader_elected", TYPE "consumer_leader_elected"},
+    [GROUP_WITHOUT_QUORUM] = {TYPE "stream_quorum_lost", TYPE "consumer_quorum_lost"}};
+
+void group_advise(struct hosted_stream *h, const char *consumer, const struct raft_group *group,
+                  enum group_news news)
+{
+    const struct js_node_options *o = &h->shard->node->options;
+    struct delivery *d = h->shard->delivery;
+    struct account *system = accounts_system(accounts_now(o->accounts));
+    struct account *const whom[] = {h->account == system ? NULL : h->account, system};
+    char subject[2 * JS_NAME_MAX + 64];
+    int n = snprintf(subject, sizeof subject, "$JS.EVENT.ADVISORY.%s.%s.%s%s%s",
+                     consumer == NULL ? "STREAM" : "CONSUMER",
+                     news == GROUP_LED_HERE ? "LEADER_ELECTED" : "QUORUM_LOST", h->name,
+                     consumer == NULL ? "" : ".", consumer == NULL ? "" : consumer);
+    slice to = slice_make(subject, (size_t)n);
+    struct event_head head; /* both are one event */
+    event_head_make(d, &head);
+    for (int i = 0; i < 2; i++) {
+        if (whom[i] == NULL || !event_is_wanted(d, whom[i], to))
+            continue;
+        struct codec_out out = js_out();
+        struct codec_json_writer w = codec_json_writer_on(&out);
+        codec_json_object(&w);
+        event_put_this_head(&head, &w, types[news][consumer != NULL]);
+        if (i == 1)
+            codec_json_put_string(&w, "account", h->account->name);
+        codec_json_put_string(&w, "stream", slice_str(h->name));
+        if (consumer != NULL)
+            codec_json_put_string(&w, "consumer", slice_str(consumer));
+        if (news == GROUP_LED_HERE)
+            codec_json_put_string(&w, "leader", o->server);
+        codec_json_key(&w, SLICE_LIT("replicas"));
+        js_group_put_replicas(h->shard->node->cluster, group, true, &w);
+        if (o->domain.len > 0)
+            codec_json_put_string(&w, "domain", o->domain);
+        codec_json_object_end(&w);
+        event_send(d, whom[i], to, &out);
+        free(out.ptr);
+    }
+}
+
+void group_advise_full(const struct hosted_stream *h)
+{
+    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
+    const struct js_node *n = h->shard->node;
+    const struct js_node_options *o = &n->options;
+    const struct js_peer *self = js_peers_find(js_cluster_peers(n->cluster), js_cluster_self(n->cluster));
+    struct account *system = accounts_system(accounts_now(o->accounts));
+    struct delivery *d = h->shard->delivery;
+    uint64_t left = 0, all = 0;
+    if (disk_space(o->env->disk, n->dir, &left, &all) != 0 || left >= FULL)
+        return;
+    log_err(o->log, "JetStream has no room left in %s", n->dir);
+    if (system == NULL || !event_is_wanted(d, system, subject))
+        return;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    event_put_head(d, &w, TYPE "server_out_of_space");
+    codec_json_put_string(&w, "server", o->server);
+    codec_json_put_string(&w, "server_id", self == NULL ? SLICE_EMPTY : self->server_id);
+    codec_json_put_string(&w, "stream", slice_str(h->name));
+    codec_json_put_string(&w, "cluster", o->clustering.name);
+    if (o->domain.len > 0)
+        codec_json_put_string(&w, "domain", o->domain);
+    codec_json_object_end(&w);
+    event_send(d, system, subject, &out);
+    free(out.ptr);
+}

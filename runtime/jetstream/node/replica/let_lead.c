@@ -1,0 +1,39 @@
+/* Who may lead an account's streams: not a server whose clients elsewhere can not reach it. */
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/node_i.h"
+
+#include <stdlib.h>
+
+struct permission {
+    struct js_node *node;
+    bool on;
+    slice account; /* stands behind */
+};
+
+static void each_loop(struct net_loop *l, void *ctx)
+{
+    const struct permission *p = ctx;
+    for (struct hosted_stream *h = p->node->shards[l->index].streams; h != NULL; h = h->next) {
+        if (h->replica == NULL || !slice_eq(h->account->name, p->account))
+            continue;
+        replica_let_lead(h->replica, p->on);
+        for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+            consumer_replica_let_lead(r, p->on);
+    }
+}
+
+void js_node_let_lead(struct js_node *n, slice account, bool on)
+{
+    if (n->cluster == NULL)
+        return;
+    struct permission *p = malloc(sizeof *p + account.len);
+    if (p != NULL) {
+        *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
+        memcpy(p + 1, account.ptr, account.len);
+    }
+    if (p != NULL && net_gather(n->options.loops, each_loop, free, p) == 0)
+        return;
+    free(p);
+    log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",
+            LOG_SLICE(account));
+}

@@ -1,0 +1,751 @@
+#include "jetstream/node/replica/replica.h"
+
+#include "jetstream/cluster/replication/clock_step.h"
+#include "jetstream/node/clock.h"
+#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/group_advise.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/config_watch.h"
+#include "jetstream/node/replica/replica_reads.h"
+#include "jetstream/node/replica/replica_repair.h"
+#include "raft/log.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LETTERS_MAX   ((size_t)1 << 20)
+#define LETTERS_BYTES ((size_t)512 << 20)
+#define PATIENCE      INT64_C(10000000000) /* ns, with consumers that do not come */
+
+struct link_sub {
+    struct link_sub *next;
+    struct sub *sub;
+};
+
+struct replica {
+    struct letterbox box; /* first: catch ups, in the system account */
+    struct hosted_stream *stream;
+    struct account *system;
+    struct link_sub *subs;
+    struct stream_group *engine;
+    struct raft_group *group; /* NULL: not joined yet, or closed */
+    bool leads;
+    bool alone; /* the stream has run before it had a group, and goes on alone until it leads that */
+    bool leaving;
+    bool gave_up;   /* it can not go on, and leads no more */
+    bool regrouped; /* other servers are in the log, or fewer */
+    int64_t since;  /* when it began to lead */
+    struct js_waiters told;
+    size_t awaited; /* consumers, without which nothing is applied before `patience` */
+    int64_t patience;
+    struct net_timer timer;
+    struct replica_reads reads;
+    struct leader_check *check;
+    struct replica_repair repair;
+    struct config_watch watch;
+    struct epoch_node dead;
+    struct js_group_config config; /* whose name stands behind the peers */
+    raft_id peers[];
+};
+
+static struct js_node *node_of(const struct replica *r)
+{
+    return r->stream->shard->node;
+}
+
+/* ---- the link of catch ups ---- */
+
+static void link_subscribe(void *ctx, slice subject, bool on)
+{
+    struct replica *r = ctx;
+    struct link_sub **at = &r->subs;
+    while (*at != NULL && !slice_eq(sub_subject((*at)->sub), subject))
+        at = &(*at)->next;
+    if (on == (*at != NULL))
+        return;
+    struct link_sub *s = on ? malloc(sizeof *s) : *at;
+    if (!on) {
+        *at = s->next;
+        letterbox_unsubscribe(&r->box, r->system, s->sub);
+        free(s);
+        return;
+    }
+    struct sub *sub = s == NULL ? NULL : letterbox_subscribe(&r->box, r->system, subject, SLICE_EMPTY, 0);
+    if (sub == NULL) {
+        free(s); /* nothing comes, and it is tried again */
+        log_err(node_of(r)->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
+                r->stream->name, LOG_SLICE(subject));
+        return;
+    }
+    *s = (struct link_sub){r->subs, sub};
+    r->subs = s;
+}
+
+static void link_send(void *ctx, slice subject, slice reply, slice body)
+{
+    struct replica *r = ctx;
+    const struct js_outgoing out = {.to = subject, .reply = reply, .data = body};
+    js_shard_send(r->stream->shard, r->system, &out);
+}
+
+static void link_random(void *ctx, void *buf, size_t len)
+{
+    env_random(((struct replica *)ctx)->stream->shard->loop->env, buf, len);
+}
+
+static void link_log(void *ctx, int level, const char *line)
+{
+    js_shard_log(((struct replica *)ctx)->stream->shard, level, line);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct replica *r = (struct replica *)box;
+    if (l->tag == REPAIR_TAG)
+        replica_repair_letter(&r->repair, l);
+    else if (l->tag >= READS_TERM_TAG)
+        reads_letter(&r->reads, l);
+    else if (r->engine != NULL)
+        stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->stream->shard));
+    return true;
+}
+
+/* ---- what the engine wants ---- */
+
+static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    struct replica *r = ctx;
+    return js_group_event(
+        r->group,
+        (struct raft_event){.type = RAFT_EV_PROPOSE, .term = term, .entries = entries, .count = count});
+}
+
+static void on_applied(void *ctx, uint64_t processed, uint64_t applied)
+{
+    js_group_applied(((struct replica *)ctx)->group, processed, applied);
+}
+
+static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
+{
+    struct replica *r = ctx;
+    return replica_repair_allows_snapshot(&r->repair) ? js_group_snapshot(r->group, state, force)
+                                                      : RAFT_SNAPSHOT_BUSY;
+}
+
+static enum raft_rc on_draft(void *ctx, slice state)
+{
+    struct replica *r = ctx;
+    return replica_repair_allows_snapshot(&r->repair) ? raft_node_draft(raft_group_node(r->group), state)
+                                                      : RAFT_SNAPSHOT_BUSY;
+}
+
+static void on_save_draft(void *ctx)
+{
+    raft_node_save_draft(raft_group_node(((struct replica *)ctx)->group));
+}
+
+static void answer(struct replica *r, const struct entry_asker *who, const struct js_failure *why,
+                   uint64_t count)
+{
+    struct js_waiter *a = js_waiter_new(node_of(r), r->stream->account->name, who->subject, who->reply,
+                                        who->client, SLICE_EMPTY);
+    if (a != NULL)
+        js_waiter_answer(a, why, count);
+}
+
+static void on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
+{
+    answer(ctx, &p->asker, why, count);
+}
+
+static void on_removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
+{
+    answer(ctx, &e->asker, why, 0);
+}
+
+static void on_flow(void *ctx, slice reply, slice hdr)
+{
+    struct replica *r = ctx;
+    const struct js_outgoing out = {.to = reply, .hdr = hdr};
+    if (r->leads)
+        js_shard_send(r->stream->shard, r->stream->account, &out);
+}
+
+void replica_let_lead(struct replica *r, bool on)
+{
+    if (r->group == NULL)
+        return;
+    if (!on)
+        js_group_step_down(node_of(r)->cluster, r->group, 0);
+    js_group_event(r->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = !on || r->gave_up});
+}
+
+static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
+{
+    struct replica *r = ctx;
+    struct hosted_stream *h = r->stream;
+    log_err(node_of(r)->options.log, "JetStream cluster stream '%.*s > %s': %s", LOG_SLICE(h->account->name),
+            h->name, why);
+    if (trouble == STREAM_GROUP_RESET) {
+        js_replicas_reset(h);
+        return;
+    }
+    group_advise_full(h);
+    r->gave_up = true;
+    js_replicas_reopen(h);
+    replica_let_lead(r, false);
+}
+
+static bool has_leader(void *ctx)
+{
+    const struct replica *r = ctx;
+    struct raft_status s;
+    if (r->group == NULL)
+        return false;
+    js_group_status(r->group, &s);
+    return s.leader != 0;
+}
+
+static bool has_settled(void *ctx)
+{
+    const struct replica *r = ctx;
+    struct raft_status s;
+    js_group_status(r->group, &s);
+    return s.applied == s.pindex;
+}
+
+static bool may_extend(void *ctx)
+{
+    return !config_watch_has_old_peers(((const struct replica *)ctx)->stream);
+}
+
+static void on_step_down(void *ctx)
+{
+    struct replica *r = ctx;
+    js_group_step_down(node_of(r)->cluster, r->group, 0);
+}
+
+static void on_pause(void *ctx, bool on)
+{
+    js_group_event(((struct replica *)ctx)->group,
+                   (struct raft_event){.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME});
+}
+
+static void on_wake(void *ctx)
+{
+    hosted_stream_wake(((struct replica *)ctx)->stream);
+}
+
+/* ---- from the raft group ---- */
+
+static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    (void)term;
+    stream_group_committed(((struct replica *)ctx)->engine, index, entries, count);
+}
+
+static void on_state(void *ctx, uint64_t index, slice data)
+{
+    stream_group_state(((struct replica *)ctx)->engine, index, data);
+}
+
+static void on_note(void *ctx, const struct raft_effect *note)
+{
+    struct replica *r = ctx;
+    struct hosted_stream *h = r->stream;
+    struct log *log = node_of(r)->options.log;
+    switch (note->note) {
+    case RAFT_NOTE_LEADER:
+        atomic_store(&h->leaderless, 0);
+        replica_repair_led(&r->repair, true, note->term);
+        return;
+    case RAFT_NOTE_NOT_LEADER:
+        if (note->peer != 0) {
+            atomic_store(&h->leaderless, 0);
+            js_waiters_free(&r->told); /* that one answers */
+        }
+        replica_repair_led(&r->repair, false, note->term);
+        return;
+    case RAFT_NOTE_LEADER_LOST:
+        if (atomic_load(&h->leaderless) == 0)
+            atomic_store(&h->leaderless, h->shard->loop->now);
+        return;
+    case RAFT_NOTE_MEMBERS:
+        r->regrouped = true;
+        hosted_stream_wake(h);
+        return;
+    case RAFT_NOTE_LOST_QUORUM:
+        log_wrn(log, "JetStream cluster stream '%.*s > %s' has NO quorum, stalled",
+                LOG_SLICE(h->account->name), h->name);
+        atomic_store(&h->leaderless, h->shard->loop->now - CLUSTERED_PATIENCE - 1);
+        group_advise(h, NULL, r->group, GROUP_WITHOUT_QUORUM);
+        return;
+    case RAFT_NOTE_CLOSED:
+        log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
+                LOG_SLICE(h->account->name), h->name, strerror(-raft_node_error(raft_group_node(r->group))));
+        group_advise_full(h);
+        return;
+    case RAFT_NOTE_REOPENED:
+        log_inf(log, "JetStream cluster stream '%.*s > %s': its log is open again",
+                LOG_SLICE(h->account->name), h->name);
+        return;
+    default:
+        return;
+    }
+}
+
+static void on_refused(void *ctx, slice data, enum raft_rc why)
+{
+    (void)ctx; /* nothing is proposed that way */
+    (void)data;
+    (void)why;
+}
+
+/* ---- the lead ---- */
+
+static void follow_lead(struct replica *r, bool leads, int64_t now)
+{
+    struct hosted_stream *h = r->stream;
+    if (leads == r->leads || (r->alone && !leads))
+        return;
+    r->alone = false;
+    r->leads = leads;
+    atomic_store(&h->leads, leads);
+    reads_lead(&r->reads, leads);
+    if (!hosted_stream_subscribe(h))
+        log_err(node_of(r)->options.log, "out of memory: stream %s misses messages", h->name);
+    if (!leads) {
+        hosted_source_close(h);
+        return;
+    }
+    r->since = now;
+    log_inf(node_of(r)->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
+            LOG_SLICE(h->account->name), h->name);
+    group_advise(h, NULL, r->group, GROUP_LED_HERE);
+}
+
+static void on_time(void *ctx)
+{
+    hosted_stream_wake(((struct replica *)ctx)->stream);
+}
+
+static bool awaits_consumers(struct replica *r, int64_t now)
+{
+    size_t count = 0;
+    for (const struct consumer_replica *c = r->stream->consumer_replicas; c != NULL;
+         c = consumer_replica_next(c))
+        count++;
+    if (count >= r->awaited || now >= r->patience)
+        r->awaited = 0;
+    return r->awaited > 0;
+}
+
+/* Before the cluster can hear that we are the last one, and take the log away. */
+static void follow_members(struct replica *r)
+{
+    struct raft_status s;
+    if (!r->regrouped || !stream_ready(r->stream->engine))
+        return;
+    r->regrouped = false;
+    js_group_status(r->group, &s);
+    stream_log_may_end(r->stream->engine, s.peers.count == 1);
+}
+
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
+}
+
+void replica_turn(struct hosted_stream *h, int64_t now)
+{
+    struct replica *r = h->replica;
+    struct stream_group_status s;
+    if (r->group == NULL) {
+        stream_turn(h->engine, now);
+        return;
+    }
+    follow_members(r);
+    bool waits = r->awaited > 0 && awaits_consumers(r, now);
+    stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
+    config_watch_before(&r->watch, h, r->engine);
+    stream_group_turn(r->engine, now);
+    replica_repair_after(&r->repair);
+    stream_group_status(r->engine, &s);
+    follow_lead(r, s.leads && !s.broken && (r->leads || config_watch_lets_lead(&r->watch, h, r->engine)),
+                now);
+    if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
+        js_waiters_tell(&r->told);
+    reads_turn(&r->reads, now);
+    int64_t at = waits ? r->patience : stream_group_at(r->engine);
+    at = earlier(at, reads_at(&r->reads));
+    at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->group, now));
+    if (at == STORE_TIME_NONE)
+        net_disarm(h->shard->loop, &r->timer);
+    else
+        js_shard_arm(h->shard, &r->timer, at, on_time, r);
+}
+
+void replica_clock_stepped(struct hosted_stream *h, int64_t step)
+{
+    struct replica *r = h->replica;
+    r->patience += step;
+    r->reads.point.again += step;
+    if (r->engine != NULL)
+        stream_group_clock_stepped(r->engine, step);
+}
+
+void replica_updated(struct replica *r, uint64_t meta_index)
+{
+    stream_group_updated(r->engine, meta_index);
+}
+
+bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
+{
+    return r == NULL || meta_index <= stream_group_interest_index(r->engine);
+}
+
+void replica_tell(struct hosted_stream *h, struct js_waiter *a)
+{
+    struct replica *r = h->replica;
+    if (r->leads && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
+        js_waiter_tell(a);
+    else if (!r->leads && js_group_is_led_elsewhere(r->group))
+        js_waiter_free(a); /* that one answers */
+    else
+        js_waiters_add(&r->told, a);
+}
+
+/* ---- requests ---- */
+
+static struct entry_asker asker_of(const struct js_task *t)
+{
+    return (struct entry_asker){
+        .client = t->client, .stream = t->stream, .subject = t->subject, .reply = t->reply};
+}
+
+bool replica_purge(struct hosted_stream *h, const struct js_task *t)
+{
+    const struct entry_purge p = {
+        .asker = asker_of(t),
+        .has_request = t->purge.seq > 0 || t->purge.keep > 0 || t->purge.filter.len > 0,
+        .request = {.below = t->purge.seq, .keep = t->purge.keep, .filter = t->purge.filter}};
+    return stream_group_purge(h->replica->engine, &p);
+}
+
+bool replica_remove(struct hosted_stream *h, const struct js_task *t)
+{
+    const struct entry_remove e = {.asker = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
+    return stream_group_remove(h->replica->engine, &e);
+}
+
+bool replica_get(struct hosted_stream *h, const struct stream_message *m)
+{
+    struct replica *r = h->replica;
+    if (r->group != NULL && !r->alone)
+        return reads_take(&r->reads, m, hosted_stream_get);
+    hosted_stream_get(h, m, js_shard_now(h->shard));
+    return true;
+}
+
+bool replica_ask(struct hosted_stream *h, const struct stream_message *m,
+                 void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now))
+{
+    struct replica *r = h->replica;
+    if (r == NULL || r->group == NULL || r->alone || r->leads || !reads_take(&r->reads, m, then))
+        return false;
+    hosted_stream_wake(h);
+    return true;
+}
+
+void replica_confirm(struct hosted_stream *h, void (*then)(void *ctx, bool current), void *ctx)
+{
+    struct replica *r = h->replica;
+    bool alone = r == NULL || r->group == NULL || r->alone;
+    if (alone || !reads_confirm(&r->reads, then, ctx))
+        then(ctx, alone);
+}
+
+void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
+{
+    struct replica *r = h->replica;
+    if (r == NULL || r->alone)
+        w->fn(w, LEADER_CONFIRMED);
+    else if (r->group == NULL || !r->leads)
+        w->fn(w, LEADER_UNCONFIRMED);
+    else
+        leader_check_wait(&r->check, h->shard, r->group, r->config.name, w);
+}
+
+bool replica_leads(const struct replica *r)
+{
+    return r == NULL || r->alone || r->leads;
+}
+
+bool replica_is_led(const struct replica *r)
+{
+    return replica_leads(r) || (r->group != NULL && js_group_is_led_elsewhere(r->group));
+}
+
+bool replica_is_behind(const struct replica *r)
+{
+    return r != NULL && r->reads.behind;
+}
+
+void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
+{
+    const struct replica *r = h->replica;
+    const struct js_node_options *o = &node_of(r)->options;
+    struct raft_status s;
+    js_group_status(r->group, &s);
+    const struct js_peer *leader = js_peers_find(js_cluster_peers(node_of(r)->cluster), s.leader);
+    codec_json_object(w);
+    codec_json_put_string(w, "name", o->clustering.name);
+    codec_json_put_string(w, "raft_group", r->config.name);
+    if (leader != NULL &&
+        (r->leads || s.leader != js_cluster_self(node_of(r)->cluster))) /* it hears by now */
+        codec_json_put_string(w, "leader", leader->name);
+    if (r->leads)
+        js_time_put(w, "leader_since", r->since);
+    js_group_put_traffic(node_of(r)->cluster, r->group, w);
+    codec_json_key(w, SLICE_LIT("replicas"));
+    js_group_put_replicas(node_of(r)->cluster, r->group, false, w);
+    replica_repair_put(&r->repair, w);
+    codec_json_object_end(w);
+}
+
+void replica_write(const struct hosted_stream *h, struct codec_out *out)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    if (h->replica->group != NULL)
+        replica_put(h, &w);
+}
+
+slice replica_group_name(const struct replica *r)
+{
+    return r->config.name;
+}
+
+/* ---- life ---- */
+
+struct raft_group *replica_group(const struct replica *r)
+{
+    return r == NULL ? NULL : r->group;
+}
+
+const char *replica_trouble(const struct replica *r)
+{
+    struct stream_group_status s;
+    if (r->group == NULL)
+        return NULL;
+    stream_group_status(r->engine, &s);
+    const char *damage = replica_repair_trouble(&r->repair);
+    return s.broken         ? "stream write error"
+           : damage != NULL ? damage
+           : s.catching_up  ? "stream catching up"
+                            : js_group_trouble(r->group);
+}
+
+uint64_t replica_lag(const struct replica *r, slice peer)
+{
+    return stream_group_lag(r->engine, peer);
+}
+
+struct stream_log replica_log(struct replica *r)
+{
+    return stream_group_log(r->engine);
+}
+
+static bool make_engine(struct replica *r, slice sync)
+{
+    char self[9];
+    struct js_node *n = node_of(r);
+    raft_id_text(js_cluster_self(n->cluster), self);
+    struct stream_group_options o = {.sink = {.ctx = r,
+                                              .propose = on_propose,
+                                              .applied = on_applied,
+                                              .snapshot = on_snapshot,
+                                              .draft = on_draft,
+                                              .save_draft = on_save_draft,
+                                              .purged = on_purged,
+                                              .removed = on_removed,
+                                              .flow = on_flow,
+                                              .trouble = on_trouble,
+                                              .has_leader = has_leader,
+                                              .has_settled = has_settled,
+                                              .may_extend = may_extend,
+                                              .step_down = on_step_down,
+                                              .pause = on_pause,
+                                              .wake = on_wake},
+                                     .link = {.ctx = r,
+                                              .subscribe = link_subscribe,
+                                              .send = link_send,
+                                              .random = link_random,
+                                              .log = link_log},
+                                     .sync = sync,
+                                     .decides = true,
+                                     .tells_sources = n->options.clustering.tells_sources,
+                                     .one_by_one = n->options.clustering.no_ranges,
+                                     .outstanding = &n->clustered->catchups};
+    memcpy(o.self, self, CATCHUP_NAME);
+    r->engine = stream_group_new(&o);
+    return r->engine != NULL;
+}
+
+struct replica *replica_new(struct hosted_stream *h, const struct replica_config *c)
+{
+    size_t ids = c->peer_count * sizeof(raft_id);
+    struct replica *r = calloc(1, sizeof *r + ids + c->group.len);
+    struct account *system = accounts_system(accounts_now(h->shard->node->options.accounts));
+    if (r == NULL || system == NULL) {
+        free(r);
+        return NULL;
+    }
+    r->stream = h;
+    memcpy(r->peers, c->peers, ids);
+    memcpy(&r->peers[c->peer_count], slice_ptr(c->group), c->group.len);
+    r->config = (struct js_group_config){.name = slice_make(&r->peers[c->peer_count], c->group.len),
+                                         .memory = c->memory,
+                                         .peers = r->peers,
+                                         .peer_count = c->peer_count,
+                                         .fresh = c->fresh,
+                                         .preferred = c->preferred,
+                                         .learner = c->learner};
+    if (!make_engine(r, c->sync)) {
+        free(r);
+        return NULL;
+    }
+    r->system = account_ref(system);
+    r->reads = (struct replica_reads){
+        .stream = h, .box = &r->box, .system = r->system, .engine = r->engine, .group_name = r->config.name};
+    r->reads.terms = (struct term_probe){.shard = h->shard, .box = &r->box, .tag = READS_TERM_TAG};
+    if (c->sync.len > sizeof r->reads.name)
+        memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
+    replica_repair_init(&r->repair, &r->reads, c->sync);
+    js_waiters_add(&r->told, c->told);
+    r->regrouped = true;
+    r->awaited = c->consumers;
+    r->patience = js_shard_now(h->shard) + PATIENCE;
+    letterbox_init(&r->box, h->shard->delivery, LETTERS_MAX, LETTERS_BYTES, read_letter);
+    atomic_store(&h->leads, false);
+    return r;
+}
+
+static bool join(struct hosted_stream *h)
+{
+    static const struct raft_upper upper = {on_apply, on_state, on_note, on_refused};
+    struct replica *r = h->replica;
+    r->config.account = h->account->name;
+    r->config.upper = &upper;
+    r->config.ctx = r;
+    atomic_store(&h->leaderless, h->shard->loop->now);
+    int rc = js_group_open(node_of(r)->cluster, h->shard->loop->index, &r->config, &r->group);
+    if (rc != 0)
+        log_err(node_of(r)->options.log,
+                "JetStream cluster could not open the group of stream '%.*s > %s': %s",
+                LOG_SLICE(h->account->name), h->name, strerror(-rc));
+    r->reads.group = r->group;
+    return rc == 0;
+}
+
+bool replica_open(struct hosted_stream *h)
+{
+    stream_group_join(h->replica->engine, h->engine);
+    return join(h);
+}
+
+bool replica_adopt(struct hosted_stream *h, const struct replica_config *c, struct js_failure *why)
+{
+    h->replica = replica_new(h, c);
+    atomic_store(&h->leads, true);
+    if (h->replica == NULL)
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    h->replica->alone = true;
+    stream_group_adopt(h->replica->engine, h->engine);
+    if (join(h))
+        return true;
+    replica_close(h, true);
+    return js_fail_text(why, JS_ERR_RAFT_GENERAL, "%s", "the group of the stream could not be opened");
+}
+
+bool replica_release(struct hosted_stream *h)
+{
+    struct replica *r = h->replica;
+    r->leaving = true;
+    if (!stream_group_release(r->engine, js_shard_now(h->shard)))
+        return false;
+    replica_close(h, true);
+    atomic_store(&h->leaderless, 0);
+    atomic_store(&h->leads, true);
+    if (!hosted_stream_subscribe(h))
+        log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
+    return true;
+}
+
+bool replica_holds(const struct hosted_stream *h)
+{
+    return h->replica != NULL && h->replica->leaving;
+}
+
+bool replica_is_of(const struct replica *r, slice group)
+{
+    return slice_eq(r->config.name, group);
+}
+
+void replica_join(struct replica *r)
+{
+    if (r->group != NULL)
+        js_group_event(r->group, (struct raft_event){.type = RAFT_EV_LEARNER});
+}
+
+static void free_replica(struct epoch_node *n)
+{
+    free((char *)n - offsetof(struct replica, dead));
+}
+
+static void box_gone(struct letterbox *box)
+{
+    struct replica *r = (struct replica *)box;
+    epoch_retire(&box->mail.owner->reader, &r->dead, free_replica);
+}
+
+static void group_gone(void *ctx, enum store_rc rc)
+{
+    struct js_shard *s = ctx;
+    s->leaving--;
+    if (rc != STORE_OK)
+        log_err(s->node->options.log, "JetStream could not remove the raft group of a stream: %s",
+                store_rc_text(rc));
+}
+
+void replica_close(struct hosted_stream *h, bool destroy)
+{
+    struct replica *r = h->replica;
+    if (r == NULL)
+        return;
+    if (r->group != NULL && !destroy)
+        stream_group_rest(r->engine, js_shard_now(h->shard));
+    if (r->group != NULL && destroy && r->leads && !r->leaving) /* others need not wait until they miss us */
+        js_group_step_down(node_of(r)->cluster, r->group, 0);
+    leader_check_close(&r->check);
+    replica_repair_close(&r->repair);
+    reads_close(&r->reads, r->leaving);
+    stream_group_free(r->engine);
+    r->engine = NULL;
+    r->reads.group = NULL;
+    if (r->group != NULL) {
+        h->shard->leaving += destroy;
+        raft_group_close(r->group, destroy, destroy ? group_gone : NULL, h->shard);
+    }
+    r->group = NULL;
+    while (r->subs != NULL)
+        link_subscribe(r, sub_subject(r->subs->sub), false);
+    net_disarm(h->shard->loop, &r->timer);
+    js_waiters_free(&r->told);
+    account_unref(r->system, &h->shard->loop->reader);
+    h->replica = NULL;
+    letterbox_close(&r->box, box_gone);
+}

@@ -1,0 +1,358 @@
+#include "jetstream/node/replica/replica_reads.h"
+
+#include "codec/line.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/peer_state.h"
+#include "store/format/bytes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER };
+enum {
+    ANSWER_LEN = 24,
+    PIECE = 256 /* gets that one turn answers */
+};
+
+/* ---- gets that wait ---- */
+
+struct held_get {
+    struct held_get *next;
+    void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now);
+    void (*confirmed)(void *ctx, bool current); /* in place of `answer` */
+    void *ctx;
+    struct stream_message message; /* into the bytes */
+    size_t len;
+    uint8_t bytes[];
+};
+
+static slice keep(uint8_t **at, slice s)
+{
+    slice kept = slice_make(*at, s.len);
+    memcpy(*at, slice_ptr(s), s.len);
+    *at += s.len;
+    return kept;
+}
+
+static void append(struct held_gets *list, struct held_get *g)
+{
+    g->next = NULL;
+    *(list->first == NULL ? &list->first : &list->last->next) = g;
+    list->last = g;
+}
+
+bool reads_take(struct replica_reads *r, const struct stream_message *m,
+                void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now))
+{
+    size_t len = m->subject.len + m->reply.len + m->hdr.len + m->data.len;
+    bool full = r->count >= READS_WAIT_MSGS || r->bytes + len > READS_WAIT_BYTES;
+    struct held_get *g = full && r->count > 0 ? NULL : malloc(sizeof *g + len);
+    if (g == NULL)
+        return false;
+    uint8_t *at = g->bytes;
+    g->len = len;
+    g->answer = answer;
+    g->confirmed = NULL;
+    g->message = (struct stream_message){.subject = keep(&at, m->subject),
+                                         .reply = keep(&at, m->reply),
+                                         .hdr = keep(&at, m->hdr),
+                                         .data = keep(&at, m->data)};
+    append(&r->later, g);
+    r->count++;
+    r->bytes += len;
+    return true;
+}
+
+bool reads_confirm(struct replica_reads *r, void (*then)(void *ctx, bool current), void *ctx)
+{
+    if (!reads_take(r, &(struct stream_message){.subject = SLICE_EMPTY}, NULL))
+        return false;
+    r->later.last->confirmed = then;
+    r->later.last->ctx = ctx;
+    return true;
+}
+
+static void drop_first(struct replica_reads *r, struct held_gets *list)
+{
+    struct held_get *g = list->first;
+    list->first = g->next;
+    r->count--;
+    r->bytes -= g->len;
+    free(g);
+}
+
+static void answer_some(struct replica_reads *r, struct held_gets *list, size_t count, int64_t now)
+{
+    while (list->first != NULL && count-- > 0) {
+        struct held_get *g = list->first;
+        if (g->confirmed != NULL)
+            g->confirmed(g->ctx, !r->stale);
+        else if (r->stale && g->answer == hosted_stream_get)
+            hosted_stream_get_as(r->stream, &g->message, GET_STALE, now);
+        else
+            g->answer(r->stream, &g->message, now);
+        drop_first(r, list);
+    }
+}
+
+/* ---- questions ---- */
+
+static void send_system(struct replica_reads *r, slice subject, slice reply, slice body)
+{
+    const struct js_outgoing out = {.to = subject, .reply = reply, .data = body};
+    js_shard_send(r->stream->shard, r->system, &out);
+}
+
+/* Where its answer is to go; false without memory: it is asked again. */
+static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
+{
+    char name[8];
+    if (r->answers == NULL) {
+        js_inbox_token(r->stream->shard, name);
+        snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%.8s.*", name);
+        r->answers = letterbox_subscribe(r->box, r->system, slice_str(r->inbox), SLICE_EMPTY, TAG_ANSWER);
+    }
+    snprintf(reply, READS_INBOX, "%.15s.%" PRIu32, r->inbox, number);
+    return r->answers != NULL;
+}
+
+static void ask_leader(void *ctx, uint32_t number)
+{
+    struct replica_reads *r = ctx;
+    char subject[32], reply[READS_INBOX];
+    int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
+    if (open_inbox(r, number, reply))
+        send_system(r, slice_make(subject, (size_t)n), slice_str(reply), SLICE_EMPTY);
+}
+
+static void ask_all(void *ctx, uint32_t number)
+{
+    struct replica_reads *r = ctx;
+    char reply[READS_INBOX];
+    struct codec_out subject = js_out();
+    codec_out_put(&subject, SLICE_LIT("$JSC.SI."));
+    codec_out_put(&subject, r->stream->account->name);
+    codec_out_byte(&subject, '.');
+    codec_out_put(&subject, slice_str(r->stream->name));
+    if (codec_out_ok(&subject) && open_inbox(r, number, reply))
+        send_system(r, codec_out_slice(&subject), slice_str(reply), SLICE_LIT("{\"state\":true}"));
+    free(subject.ptr);
+}
+
+static void ask_terms(void *ctx, bool anew)
+{
+    struct replica_reads *r = ctx;
+    term_probe_send(&r->terms, r->group, r->group_name, anew);
+}
+
+/* ---- answers ---- */
+
+static struct read_scene look(const struct replica_reads *r, struct raft_status *s)
+{
+    struct stream_group_status g;
+    struct store_state st;
+    js_group_status(r->group, s);
+    stream_group_status(r->engine, &g);
+    store_state(stream_store(r->stream->engine), &st);
+    return (struct read_scene){.leader = s->leader,
+                               .term = s->term,
+                               .quorum = s->quorum,
+                               .self = js_cluster_self(r->stream->shard->node->cluster),
+                               .members = s->peers.ids,
+                               .member_count = s->peers.count,
+                               .leads = s->role == RAFT_LEADER && g.leads && g.term == s->term,
+                               .processed = g.processed,
+                               .last = st.last};
+}
+
+static void tell(struct replica_reads *r, slice reply)
+{
+    struct raft_status s;
+    struct stream_group_status g;
+    const struct read_scene now = look(r, &s);
+    uint8_t body[ANSWER_LEN];
+    if (!now.leads || reply.len == 0)
+        return;
+    stream_group_status(r->engine, &g);
+    memcpy(body, &now.self, sizeof now.self);
+    put_u64(body + 8, s.term);
+    put_u64(body + 16, g.begun);
+    send_system(r, reply, SLICE_EMPTY, slice_make(body, sizeof body));
+}
+
+static void hear_answer(struct replica_reads *r, slice subject, slice body)
+{
+    struct raft_status s;
+    struct peer_state told;
+    size_t prefix = strlen(r->inbox) - 1;
+    uint32_t number;
+    if (subject.len < prefix || !codec_line_number(slice_from(subject, prefix), &number))
+        return;
+    if (body.len == ANSWER_LEN) {
+        raft_id from;
+        memcpy(&from, body.ptr, sizeof from);
+        read_point_told(&r->point, number, from, get_u64(body.ptr + 8), get_u64(body.ptr + 16));
+    } else if (peer_state_read(body, &told) && told.named) {
+        const struct read_scene now = look(r, &s);
+        read_point_told_sequence(&r->point, number, raft_id_of(told.peer), told.last, &now);
+    }
+}
+
+void reads_letter(struct replica_reads *r, const struct letter *l)
+{
+    if (r->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
+        return;
+    switch (l->tag) {
+    case TAG_ASKED:
+        tell(r, l->reply);
+        return;
+    case TAG_ANSWER:
+        hear_answer(r, l->subject, l->data);
+        break;
+    default:
+        term_probe_letter(&r->terms, l, &r->point);
+    }
+    hosted_stream_wake(r->stream);
+}
+
+/* ---- turns ---- */
+
+static void step_back(struct replica_reads *r, bool on)
+{
+    if (r->behind == on)
+        return;
+    r->behind = on;
+    if (!hosted_stream_subscribe(r->stream))
+        log_err(r->stream->shard->node->options.log, "out of memory: stream %s misses messages",
+                r->stream->name);
+}
+
+/* Hands the waiting direct gets to the other replicas. What only this one can answer stays, and so does a get
+ * while no other replica listens. */
+static void pass_on_list(struct replica_reads *r, struct held_gets *list, bool refuse)
+{
+    struct held_gets rest = *list;
+    *list = (struct held_gets){NULL, NULL};
+    while (rest.first != NULL) {
+        struct held_get *g = rest.first;
+        const struct stream_message *m = &g->message;
+        const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+        bool is_get = g->answer == hosted_stream_get;
+        if (refuse && g->confirmed != NULL) {
+            g->confirmed(g->ctx, false);
+            drop_first(r, &rest);
+            continue;
+        }
+        if (is_get && refuse)
+            hosted_stream_get_as(r->stream, m, GET_REFUSED, js_shard_now(r->stream->shard));
+        if (is_get && (refuse || js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES)) {
+            drop_first(r, &rest);
+            continue;
+        }
+        rest.first = g->next;
+        append(list, g);
+    }
+}
+
+static void pass_on(struct replica_reads *r)
+{
+    step_back(r, true);
+    pass_on_list(r, &r->asked, false);
+    pass_on_list(r, &r->later, false);
+    if (r->asked.first == NULL)
+        read_point_forget(&r->point);
+}
+
+/* A replica that was far behind takes gets again when it has caught up, or when nobody leads: it may be the
+ * only one that is left. */
+static void come_back(struct replica_reads *r)
+{
+    struct raft_status s;
+    const struct read_scene scene = look(r, &s);
+    r->point.blind = r->point.blind && scene.leader == 0;
+    if (scene.leads || scene.leader == 0 || read_point_reached(&r->point, &scene))
+        step_back(r, false);
+}
+
+/* May those who wait be answered now? */
+static bool may_answer(struct replica_reads *r, int64_t now)
+{
+    const struct read_link link = {r, ask_leader, ask_all, ask_terms};
+    struct raft_status s;
+    if (r->asked.first == NULL) {
+        r->asked = r->later;
+        r->later = (struct held_gets){NULL, NULL};
+    }
+    const struct read_scene scene = look(r, &s);
+    if (r->damaged) {
+        pass_on(r);
+        return false;
+    }
+    enum read_verdict v = read_point_turn(&r->point, &link, &scene, now);
+    if (v == READ_LATE)
+        pass_on(r);
+    r->stale = v == READ_STALE;
+    if (r->stale && atomic_load(&r->stream->shard->node->no_stale_reads)) {
+        pass_on_list(r, &r->asked, true);
+        pass_on_list(r, &r->later, true);
+        return false;
+    }
+    return v == READ_NOW || r->stale;
+}
+
+void reads_turn(struct replica_reads *r, int64_t now)
+{
+    while (r->count > 0 && (r->due || may_answer(r, now))) {
+        answer_some(r, &r->asked, PIECE, now);
+        r->due = r->asked.first != NULL;
+        if (r->due) {
+            hosted_stream_wake(r->stream);
+            return;
+        }
+    }
+    if (r->damaged)
+        step_back(r, true);
+    else if (r->behind || r->point.blind)
+        come_back(r);
+}
+
+int64_t reads_at(const struct replica_reads *r)
+{
+    return r->count > 0 && !r->damaged && !r->point.blind ? read_point_at(&r->point) : STORE_TIME_NONE;
+}
+
+/* ---- life ---- */
+
+void reads_lead(struct replica_reads *r, bool on)
+{
+    char subject[32];
+    int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
+    if (on && r->ear == NULL && r->name[0] != 0) {
+        r->ear = letterbox_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
+                                     TAG_ASKED); /* if not, the others ask as they ask Go servers */
+    } else if (!on && r->ear != NULL) {
+        letterbox_unsubscribe(r->box, r->system, r->ear);
+        r->ear = NULL;
+    }
+}
+
+void reads_close(struct replica_reads *r, bool answer)
+{
+    int64_t now = js_shard_now(r->stream->shard);
+    r->stale = false;
+    if (answer) {
+        answer_some(r, &r->asked, SIZE_MAX, now);
+        answer_some(r, &r->later, SIZE_MAX, now);
+    }
+    while (r->asked.first != NULL)
+        drop_first(r, &r->asked);
+    while (r->later.first != NULL)
+        drop_first(r, &r->later);
+    reads_lead(r, false);
+    term_probe_close(&r->terms);
+    if (r->answers != NULL)
+        letterbox_unsubscribe(r->box, r->system, r->answers);
+    r->answers = NULL;
+}

@@ -1,0 +1,335 @@
+#include "jetstream/node/replica/replica_repair.h"
+
+#include "jetstream/cluster/replication/stream_group_lost.h"
+#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/restored.h"
+#include "store/repair.h"
+
+#include <stdio.h>
+
+#define CATCHUP_STUCK    (20 * RAFT_S)
+#define SCRUB_FIRST      (5 * RAFT_S) /* after the stream was opened */
+#define SCRUB_PAUSE_MIN  (30 * RAFT_S)
+#define SCRUB_PAUSE_MAX  (INT64_C(86400) * RAFT_S)
+#define SCRUB_PAUSE_EACH 16384u /* bytes of the stream for each second between two passes */
+
+static struct hosted_stream *stream_of(const struct replica_repair *r)
+{
+    return r->reads->stream;
+}
+
+static struct store *store_of(const struct replica_repair *r)
+{
+    return stream_store(stream_of(r)->engine);
+}
+
+static struct net_loop *loop_of(const struct replica_repair *r)
+{
+    return stream_of(r)->shard->loop;
+}
+
+static struct js_cluster *cluster_of(const struct replica_repair *r)
+{
+    return stream_of(r)->shard->node->cluster;
+}
+
+/* ---- what the engine wants ---- */
+
+static void on_log(void *ctx, int level, const char *line)
+{
+    const struct hosted_stream *h = stream_of(ctx);
+    char text[1024];
+    snprintf(text, sizeof text, "JetStream cluster stream '%.*s > %s' %s", LOG_SLICE(h->account->name),
+             h->name, line);
+    js_shard_log(h->shard, level, text);
+}
+
+static void on_subscribe(void *ctx, slice subject, bool on)
+{
+    struct replica_repair *r = ctx;
+    for (size_t i = 0; i < sizeof r->subs / sizeof r->subs[0]; i++) {
+        if (on && r->subs[i] == NULL) {
+            r->subs[i] =
+                letterbox_subscribe(r->reads->box, r->reads->system, subject, SLICE_EMPTY, REPAIR_TAG);
+            if (r->subs[i] == NULL)
+                on_log(r, 3, "cannot listen for repairs: out of memory");
+            return;
+        }
+        if (!on && r->subs[i] != NULL && slice_eq(sub_subject(r->subs[i]), subject)) {
+            letterbox_unsubscribe(r->reads->box, r->reads->system, r->subs[i]);
+            r->subs[i] = NULL;
+        }
+    }
+}
+
+static bool on_send(void *ctx, slice subject, slice reply, slice body)
+{
+    const struct replica_repair *r = ctx;
+    const struct js_outgoing out = {.to = subject, .reply = reply, .data = body};
+    return js_shard_send(stream_of(r)->shard, r->reads->system, &out) == DELIVERY_YES;
+}
+
+static void on_step_down(void *ctx)
+{
+    const struct replica_repair *r = ctx;
+    struct raft_status s;
+    js_group_status(r->reads->group, &s);
+    if (s.role == RAFT_LEADER && s.peers.count > 1)
+        js_group_step_down(cluster_of(r), r->reads->group, 0);
+}
+
+static void on_restored(void *ctx)
+{
+    struct hosted_stream *h = stream_of(ctx);
+    stream_messages_restored(h->engine, js_shard_now(h->shard));
+}
+
+static void on_reset(void *ctx)
+{
+    js_replicas_reset(stream_of(ctx));
+}
+
+/* ---- the background check ---- */
+
+static int64_t scrub_pause(const struct replica_repair *r)
+{
+    struct store_state st;
+    store_state(store_of(r), &st);
+    uint64_t seconds = st.bytes / SCRUB_PAUSE_EACH;
+    if (seconds > (uint64_t)(SCRUB_PAUSE_MAX / RAFT_S))
+        return SCRUB_PAUSE_MAX;
+    return (int64_t)seconds * RAFT_S > SCRUB_PAUSE_MIN ? (int64_t)seconds * RAFT_S : SCRUB_PAUSE_MIN;
+}
+
+/* Each block takes two steps: a share of the loop's budget is reserved, and the block is checked when it is
+ * due. */
+static void on_scrub(void *ctx)
+{
+    struct replica_repair *r = ctx;
+    struct net_loop *l = loop_of(r);
+    bool more = !r->scrub_reserved || store_scrub_next(store_of(r));
+    uint64_t bytes = more ? store_scrub_size(store_of(r)) : 0;
+    r->scrub_reserved = bytes > 0;
+    if (more && bytes == 0)
+        (void)store_scrub_next(store_of(r)); /* there is no block left, and it ends the pass */
+    int64_t at =
+        bytes > 0 ? js_cluster_reserve_scrub(cluster_of(r), l->index, bytes) : l->now + scrub_pause(r);
+    net_arm(l, &r->scrub, at, on_scrub, r);
+}
+
+/* ---- turns ---- */
+
+/* A restart or a catch-up leaves the store ahead of the log. It is ahead of no index that the leader has
+ * committed since, so peers that have applied that much can be compared with it. */
+static struct repair_view look(struct replica_repair *r)
+{
+    struct raft_status s;
+    struct stream_group_status g;
+    js_group_status(r->reads->group, &s);
+    stream_group_status(r->reads->engine, &g);
+    bool complete = !g.catching_up && !g.broken;
+    if (!complete)
+        r->current_at = 0;
+    else if (r->current_at == 0 && s.leader != 0 && !s.catching_up && !s.paused && !s.learner &&
+             raft_term_at(raft_node_raft(raft_group_node(r->reads->group)), s.commit) == s.term)
+        r->current_at = s.commit;
+    if (r->was_catching_up && !g.catching_up)
+        repair_recheck(r->engine);
+    r->was_catching_up = g.catching_up;
+    return (struct repair_view){.now = loop_of(r)->now,
+                                .wall = js_shard_now(stream_of(r)->shard),
+                                .leader = s.leader,
+                                .members = s.peers.ids,
+                                .member_count = s.peers.count,
+                                .processed = g.processed,
+                                .begun = g.begun,
+                                .complete = complete,
+                                .current = r->current_at != 0 && g.processed >= r->current_at};
+}
+
+static void open_engine(struct replica_repair *r)
+{
+    const struct repair_sink sink = {r, on_subscribe, on_send, on_log, on_step_down, on_restored, on_reset};
+    struct net_loop *l = loop_of(r);
+    uint64_t random;
+    env_random(l->env, &random, sizeof random);
+    r->engine =
+        repair_new(&sink, stream_of(r)->engine, js_cluster_self(cluster_of(r)), slice_str(r->sync), random);
+    if (r->engine != NULL) /* else it is tried again in the next turn */
+        net_arm(l, &r->scrub, l->now + SCRUB_FIRST, on_scrub, r);
+}
+
+/* An unverified replica without a leader cannot check itself, and probably has no hole: it goes on answering.
+ */
+static void set_guard(struct replica_repair *r)
+{
+    struct raft_status s;
+    js_group_status(r->reads->group, &s);
+    store_repair_guard(store_of(r), !stream_ready(stream_of(r)->engine) ? STORE_GUARD_WATCH
+                                    : s.leader == 0                     ? STORE_GUARD_DAMAGED
+                                                                        : STORE_GUARD_ALL);
+}
+
+static bool is_blocked(const struct replica_repair *r)
+{
+    return r->engine != NULL && repair_is_blocked(r->engine);
+}
+
+static void pass_on_election(struct replica_repair *r)
+{
+    uint64_t term = r->won_term;
+    if (term == 0 || is_blocked(r))
+        return;
+    r->won_term = 0;
+    stream_group_led(r->reads->engine, true, term);
+}
+
+bool replica_repair_before(struct replica_repair *r)
+{
+    if (r->engine == NULL && store_of(r)->kind == STORE_FILE && r->sync[0] != 0)
+        open_engine(r);
+    if (r->engine == NULL)
+        return false;
+    set_guard(r);
+    return repair_holds_log(r->engine);
+}
+
+static bool are_all_online(const struct replica_repair *r, const struct repair_view *v)
+{
+    for (size_t i = 0; i < v->member_count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), v->members[i]);
+        if (p == NULL || !p->online)
+            return false;
+    }
+    return true;
+}
+
+/* Without a leader any replica that has the messages serves a catch-up. If none does, none has them all. The
+ * catch-up's own retries bring the turns. */
+static void end_stuck_catchup(struct replica_repair *r, const struct repair_view *v)
+{
+    struct store_state st;
+    if (!r->was_catching_up || v->leader != 0 || !are_all_online(r, v)) {
+        r->stuck_since = 0;
+        return;
+    }
+    store_state(store_of(r), &st);
+    if (r->stuck_since == 0 || st.last != r->stuck_at) {
+        r->stuck_since = v->now;
+        r->stuck_at = st.last;
+    } else if (v->now - r->stuck_since >= CATCHUP_STUCK) {
+        stream_group_abandon_catchup(r->reads->engine, v->wall);
+    }
+}
+
+static void on_time(void *ctx)
+{
+    struct replica_repair *r = ctx;
+    r->timer_at = 0;
+    hosted_stream_wake(stream_of(r));
+}
+
+void replica_repair_after(struct replica_repair *r)
+{
+    struct store_damage d;
+    if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
+        return;
+    bool held = repair_holds_log(r->engine);
+    const struct repair_view v = look(r);
+    end_stuck_catchup(r, &v);
+    int64_t at = repair_turn(r->engine, &v);
+    set_guard(r);
+    pass_on_election(r);
+    store_repair_status(store_of(r), &d);
+    r->reads->damaged = d.damaged;
+    if (held && !repair_holds_log(r->engine))
+        hosted_stream_wake(stream_of(r));
+    if (at == r->timer_at)
+        return;
+    r->timer_at = at;
+    net_disarm(loop_of(r), &r->timer);
+    if (at != REPAIR_NEVER)
+        net_arm(loop_of(r), &r->timer, at, on_time, r);
+}
+
+void replica_repair_letter(struct replica_repair *r, const struct letter *l)
+{
+    if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
+        return;
+    const struct repair_view v = look(r);
+    repair_message(r->engine, &v, l->subject, l->reply, l->data);
+    hosted_stream_wake(stream_of(r));
+}
+
+void replica_repair_led(struct replica_repair *r, bool we, uint64_t term)
+{
+    r->won_term = we ? term : 0;
+    if (we)
+        pass_on_election(r);
+    else
+        stream_group_led(r->reads->engine, false, term);
+    hosted_stream_wake(stream_of(r));
+}
+
+/* ---- queries ---- */
+
+bool replica_repair_allows_snapshot(const struct replica_repair *r)
+{
+    return r->engine == NULL || repair_allows_snapshot(r->engine, loop_of(r)->now);
+}
+
+const char *replica_repair_trouble(const struct replica_repair *r)
+{
+    struct store_damage d = {0};
+    if (r->engine != NULL)
+        store_repair_status(store_of(r), &d);
+    return d.damaged      ? "stream is damaged and is being repaired"
+           : d.unverified ? "stream is being compared with its replicas"
+                          : NULL;
+}
+
+void replica_repair_put(const struct replica_repair *r, struct codec_json_writer *w)
+{
+    struct repair_status s = {0};
+    if (r->engine != NULL)
+        repair_status(r->engine, loop_of(r)->now, &s);
+    if (!s.damaged && s.repaired == 0 && s.lost == 0 && s.supplied == 0 && s.damaged_peer_count == 0)
+        return;
+    codec_json_key(w, SLICE_LIT("repair"));
+    codec_json_object(w);
+    codec_json_put_bool(w, "damaged", s.damaged);
+    codec_json_put_uint(w, "missing", s.missing);
+    codec_json_put_uint(w, "repaired", s.repaired);
+    codec_json_put_uint(w, "lost", s.lost);
+    codec_json_put_uint(w, "supplied", s.supplied);
+    codec_json_key(w, SLICE_LIT("damaged_peers"));
+    codec_json_array(w);
+    for (size_t i = 0; i < s.damaged_peer_count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), s.damaged_peers[i]);
+        if (p != NULL)
+            codec_json_string(w, p->name);
+    }
+    codec_json_array_end(w);
+    codec_json_object_end(w);
+}
+
+/* ---- life ---- */
+
+void replica_repair_init(struct replica_repair *r, struct replica_reads *reads, slice sync)
+{
+    r->reads = reads;
+    snprintf(r->sync, sizeof r->sync, "%.*s", (int)sync.len, (const char *)slice_ptr(sync));
+}
+
+/* The guard stays on the store while it closes, so that it writes no index.db with holes. */
+void replica_repair_close(struct replica_repair *r)
+{
+    if (r->engine == NULL)
+        return;
+    net_disarm(loop_of(r), &r->timer);
+    net_disarm(loop_of(r), &r->scrub);
+    store_repair_guard(store_of(r), stream_of(r)->open ? STORE_GUARD_OFF : STORE_GUARD_WATCH);
+    repair_free(r->engine);
+    r->engine = NULL;
+}

@@ -1,0 +1,79 @@
+/* What is allowed, and hardly meant. */
+#include "fabric/gateway/gateways.h"
+#include "fabric/leaf/leaf_nodes.h"
+#include "server/config/options.h"
+
+static bool is_open(const struct options *o)
+{
+    return o->blank_login && !options_auth_required(o);
+}
+
+static bool refuses_all(const struct options *o)
+{
+    return o->max_connections == 0;
+}
+
+#define BELOW_0(member)                                   \
+    static bool below_0_##member(const struct options *o) \
+    {                                                     \
+        return o->member < 0;                             \
+    }
+BELOW_0(max_control_line)
+BELOW_0(ping_interval_ns)
+BELOW_0(ping_max)
+BELOW_0(write_deadline_ns)
+BELOW_0(auth_timeout_s)
+
+static bool is_blind(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->insecure;
+}
+
+static bool trusts_routes(const struct options *o)
+{
+    return o->cluster.port != 0 && is_blind(o->cluster.tls);
+}
+
+static bool trusts_hubs(const struct options *o)
+{
+    bool any = is_blind(o->leafnodes.tls);
+    for (size_t i = 0; i < o->leafnodes.remote_count; i++)
+        any = any || is_blind(o->leafnodes.remotes[i].tls_block);
+    return any && o->leafnodes.port != 0;
+}
+
+static bool trusts_gateways(const struct options *o)
+{
+    bool any = is_blind(o->gateway.tls);
+    for (size_t i = 0; i < o->gateway.remote_count; i++)
+        any = any || is_blind(o->gateway.remotes[i].tls_block);
+    return any;
+}
+
+#define NOT_VERIFIED(whose)                                  \
+    "TLS certificate chain and hostname of solicited " whose \
+    " will not be verified. DO NOT USE IN PRODUCTION!"
+
+const char *options_advice(const struct options *o, size_t i)
+{
+    static const struct {
+        bool (*holds)(const struct options *o);
+        const char *text;
+    } rules[] = {
+        {is_open, "authorization: the user, password or token is empty, so any client may connect"},
+        {refuses_all, "max_connections is not above 0: every client is refused; without it 65536 are served"},
+        {below_0_max_control_line, "max_control_line is below 0: 4096 is used"},
+        {below_0_ping_interval_ns, "ping_interval is below 0: 2 minutes are used"},
+        {below_0_ping_max, "ping_max is below 0: 2 is used"},
+        {below_0_write_deadline_ns, "write_deadline is below 0: 10 seconds are used"},
+        {below_0_auth_timeout_s, "the timeout of authorization is below 0: 2 seconds are used"},
+        {trusts_routes, NOT_VERIFIED("routes")},
+        {trusts_hubs, NOT_VERIFIED("leafnodes")},
+        {trusts_gateways, NOT_VERIFIED("gateways")},
+    };
+    for (size_t rule = 0; rule < sizeof rules / sizeof rules[0]; rule++) {
+        if (rules[rule].holds(o) && i-- == 0)
+            return rules[rule].text;
+    }
+    return NULL;
+}

@@ -1,0 +1,478 @@
+/* The jetstream block, and that of an account. */
+#include "server/config/options_jetstream.h"
+
+#include <strings.h>
+
+/* ---- values
+ * ------------------------------------------------------------------------------------------------
+ */
+
+static bool is_word(slice s, const char *word)
+{
+    return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
+}
+
+/* enabled, enable, disabled, disable in any letter case. false: reported. */
+static bool read_switch(struct opt_reader *r, const struct cfg_value *v, bool *on)
+{
+    *on = is_word(v->string, "enabled") || is_word(v->string, "enable");
+    if (*on || is_word(v->string, "disabled") || is_word(v->string, "disable"))
+        return true;
+    opt_error(r, v, "Expected 'enabled' or 'disabled' for string value, got '%.*s'", OPT_S(v->string));
+    return false;
+}
+
+/* Digits and one of K, M, G, T: what is wrong, or NULL. */
+static const char *parse_size(struct opt_reader *r, slice s, int64_t *out)
+{
+    static const char units[] = "KMGT";
+    const char *unit = s.len == 0 ? NULL : strchr(units, s.ptr[s.len - 1]);
+    *out = 0;
+    if (s.len == 0)
+        return NULL;
+    if (unit == NULL || *unit == '\0')
+        return "sizes defined as strings must end in K, M, G, T";
+    slice digits = slice_first(s, s.len - 1);
+    uint64_t n = 0;
+    for (size_t i = 0; i < digits.len; i++) {
+        if (digits.ptr[i] < '0' || digits.ptr[i] > '9' || n > INT64_MAX / 10 - 1)
+            digits.len = 0;
+        else
+            n = n * 10 + (uint64_t)(digits.ptr[i] - '0');
+    }
+    if (digits.len == 0)
+        return (const char *)arena_printf(r->report->arena, "strconv.ParseInt: parsing %s: invalid syntax",
+                                          opt_quote(r, slice_first(s, s.len - 1)))
+            .ptr;
+    int shift = 10 * (int)(unit - units + 1);
+    *out = n > ((uint64_t)INT64_MAX >> shift) ? INT64_MAX : (int64_t)(n << shift);
+    return NULL;
+}
+
+/* NULL, or what is wrong with it. */
+static const char *read_size(struct opt_reader *r, const struct cfg_value *v, int64_t *out)
+{
+    if (v->type == CFG_INTEGER) {
+        *out = v->integer;
+        return NULL;
+    }
+    return v->type == CFG_STRING ? parse_size(r, v->string, out) : "must be int64 or string";
+}
+
+/* ---- the server's block
+ * ------------------------------------------------------------------------------------
+ */
+
+static struct opt_jetstream *js_of(void *into)
+{
+    return into;
+}
+
+bool opt_set_store_dir(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_jetstream *js = into;
+    slice dir;
+    if (!opt_string(r, e->value, &dir))
+        return false;
+    if (js->store_dir.len > 0)
+        opt_error(r, e->value, "Duplicate 'store_dir' configuration");
+    else
+        js->store_dir = dir;
+    return true;
+}
+
+static bool set_max(struct opt_reader *r, const struct cfg_entry *e, const char *name, int64_t *to,
+                    bool *given)
+{
+    const char *error = read_size(r, e->value, to);
+    if (error != NULL)
+        opt_error(r, e->value, "%s %s", name, error);
+    else
+        *given = true;
+    return true;
+}
+
+static bool set_max_memory(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return set_max(r, e, "max_mem_store", &js_of(into)->max_memory, &js_of(into)->has_max_memory);
+}
+
+static bool set_max_storage(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return set_max(r, e, "max_file_store", &js_of(into)->max_storage, &js_of(into)->has_max_storage);
+}
+
+static bool set_sync(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type == CFG_STRING && is_word(e->value->string, "always")) {
+        js_of(into)->sync = OPT_SYNC_ALWAYS;
+        return true;
+    }
+    js_of(into)->sync = OPT_SYNC_INTERVAL;
+    return opt_duration(r, e->value, (const char *)arena_copy(r->arena, e->key).ptr,
+                        &js_of(into)->sync_interval_ns);
+}
+
+static bool set_cipher(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    slice s;
+    if (!opt_string(r, e->value, &s))
+        return false;
+    if (is_word(s, "aes"))
+        js_of(into)->aes = true;
+    else if (!is_word(s, "chacha") && !is_word(s, "chachapoly"))
+        opt_error(r, e->value, "Unknown cipher type: %s", opt_quote(r, s));
+    return true;
+}
+
+static bool set_unique_tag(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    slice s;
+    if (!opt_string(r, e->value, &s))
+        return false;
+    while (s.len > 0 && s.ptr[0] == ' ')
+        s = slice_from(s, 1);
+    while (s.len > 0 && s.ptr[s.len - 1] == ' ')
+        s.len--;
+    js_of(into)->unique_tag = opt_lower(r, s);
+    return true;
+}
+
+/* A count that must be one: "Expected a parseable size for "KEY", got V". */
+static bool read_count(struct opt_reader *r, const struct cfg_entry *e, int64_t *to)
+{
+    int64_t n;
+    if (read_size(r, e->value, &n) != NULL)
+        opt_error(r, e->value, "Expected a parseable size for %s, got %s", opt_quote(r, e->key),
+                  opt_show(r, e->value));
+    else
+        *to = n;
+    return true;
+}
+
+#define COUNT(member)                                                                     \
+    static bool set_##member(struct opt_reader *r, void *into, const struct cfg_entry *e) \
+    {                                                                                     \
+        return read_count(r, e, &js_of(into)->member);                                    \
+    }
+COUNT(max_buffered_msgs)
+COUNT(max_buffered_size)
+COUNT(max_catchup)
+COUNT(request_queue)
+COUNT(info_queue)
+#undef COUNT
+
+/* "between A and B" or "at least 0", as Go says it. */
+static bool read_absolute(struct opt_reader *r, const struct cfg_entry *e, int64_t min, int64_t max,
+                          const char *range, int64_t *to)
+{
+    int64_t n;
+    if (read_size(r, e->value, &n) != NULL || n < min || n > max)
+        opt_error(r, e->value, "Expected an absolute size for %s%s, got %s", opt_quote(r, e->key), range,
+                  opt_show(r, e->value));
+    else
+        *to = n;
+    return true;
+}
+
+static bool set_concurrent_io(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_absolute(r, e, 4, 8192, " between 4 and 8192", &js_of(into)->max_concurrent_io);
+}
+
+static bool set_meta_compact(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_absolute(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact);
+}
+
+static bool set_meta_compact_size(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return read_absolute(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact_size);
+}
+
+/* ---- limits ---- */
+
+static bool set_duration_of(struct opt_reader *r, const struct cfg_entry *e, int64_t *to)
+{
+    slice s;
+    if (!opt_string(r, e->value, &s))
+        return false;
+    const char *error = opt_duration_error(r, s, to);
+    if (error != NULL)
+        opt_error(r, NULL, "%s", error);
+    return true;
+}
+
+static bool set_duplicate_window(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return set_duration_of(r, e, &js_of(into)->limits.duplicate_window_ns);
+}
+
+static bool set_batch_timeout(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return set_duration_of(r, e, &js_of(into)->limits.batch_timeout_ns);
+}
+
+#define OPT_OWNER struct opt_jetstream
+static const struct opt_key batch_keys[] = {
+    OPT_KEY("max_inflight_per_stream", OPT_FIELD(OPT_INTEGER, limits.batch_per_stream),
+            OPT_UNSET("50 atomic, 1000 fast"), OPT_LIVE, "Open batches of one stream."),
+    OPT_KEY("max_inflight_total", OPT_FIELD(OPT_INTEGER, limits.batch_total),
+            OPT_UNSET("1000 atomic, 50000 fast"), OPT_LIVE, "Open batches of the server."),
+    OPT_KEY("max_msgs", OPT_FIELD(OPT_INTEGER, limits.batch_msgs), OPT_UNSET("1000"), OPT_LIVE,
+            "Messages in one atomic batch."),
+    OPT_KEY("timeout", OPT_FIELD_SET(OPT_DURATION, limits.batch_timeout_ns, set_batch_timeout),
+            OPT_UNSET("10s"), OPT_LIVE, "Idle time after which a batch is abandoned."),
+};
+#undef OPT_OWNER
+static const struct opt_block batch_block = {OPT_KEYS("jetstream.limits.batch", batch_keys),
+                                             OPT_IN_OPTIONS(jetstream), .unknown_before = "unknown field ",
+                                             .unknown_after = ""};
+
+static bool set_batch(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type == CFG_MAP)
+        return opt_read_block(r, &batch_block, into, e->value->map, NULL);
+    opt_error(r, e->value, "Expected a map to define batch limits, got %s", cfg_type_name(e->value->type));
+    return true;
+}
+
+#define OPT_OWNER struct opt_jetstream
+static const struct opt_key limit_keys[] = {
+    OPT_KEY("max_ack_pending", OPT_FIELD(OPT_INTEGER, limits.max_ack_pending), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Highest `max_ack_pending` that a consumer may set."),
+    OPT_KEY("max_ha_assets", OPT_FIELD(OPT_INTEGER, limits.max_ha_assets), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Replicated streams and consumers that this server accepts."),
+    OPT_KEY("max_request_batch", OPT_FIELD(OPT_INTEGER, limits.max_request_batch), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Highest `max_batch` that a consumer may set."),
+    OPT_KEY("duplicate_window", OPT_FIELD_SET(OPT_DURATION, limits.duplicate_window_ns, set_duplicate_window),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Longest duplicate window that a stream may set."),
+    OPT_KEY("default_max_consumers", OPT_FIELD(OPT_INTEGER, limits.default_max_consumers), OPT_UNSET("1000"),
+            OPT_LIVE, "Consumers of a stream that sets no limit itself. -1 means unlimited."),
+    OPT_KEY("batch", OPT_BLOCK("block", set_batch, batch_block), OPT_NONE, OPT_LIVE,
+            "Limits on batch publishing."),
+};
+#undef OPT_OWNER
+static const struct opt_block limit_block = {OPT_KEYS("jetstream.limits", limit_keys),
+                                             OPT_IN_OPTIONS(jetstream), .unknown_before = "unknown field ",
+                                             .unknown_after = ""};
+
+static bool set_limits(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type == CFG_MAP)
+        return opt_read_block(r, &limit_block, into, e->value->map, NULL);
+    opt_error(r, e->value, "Expected a map to define JetStreamLimits, got %s", cfg_type_name(e->value->type));
+    return true;
+}
+
+/* ---- tpm ---- */
+
+#define OPT_OWNER struct opt_jetstream
+static const struct opt_key tpm_keys[] = {
+    OPT_KEY("keys_file", OPT_FIELD(OPT_STRING, tpm.keys_file), OPT_NONE, OPT_RESTART("JetStreamTpm"),
+            "File of sealed keys. If it is set, JetStream refuses to start."),
+    OPT_KEY("encryption_password", OPT_FIELD(OPT_SECRET, tpm.encryption_password), OPT_NONE,
+            OPT_RESTART("JetStreamTpm"), "No effect."),
+    OPT_KEY("srk_password", OPT_FIELD(OPT_SECRET, tpm.srk_password), OPT_NONE, OPT_RESTART("JetStreamTpm"),
+            "No effect."),
+    OPT_KEY("pcr", OPT_FIELD(OPT_INTEGER, tpm.pcr), OPT_NONE, OPT_RESTART("JetStreamTpm"), "No effect."),
+    OPT_KEY("cipher", OPT_SET("string", set_cipher), OPT_NONE, OPT_RESTART_CUSTOM,
+            "The same as `cipher` in the `jetstream` block."),
+};
+#undef OPT_OWNER
+static const struct opt_block tpm_block = {OPT_KEYS("jetstream.tpm", tpm_keys), OPT_IN_OPTIONS(jetstream),
+                                           .unknown_before = "unknown field ", .unknown_after = ""};
+
+static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type == CFG_MAP)
+        return opt_read_block(r, &tpm_block, into, e->value->map, NULL);
+    opt_error(r, e->value, "Expected a map to define JetStreamLimits, got %s", cfg_type_name(e->value->type));
+    return true;
+}
+
+/* ---- the table ---- */
+
+#define OPT_OWNER struct opt_jetstream
+static const struct opt_key keys[] = {
+    OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"), OPT_LIVE,
+            "`false` turns JetStream off although the block is present."),
+    OPT_KEY("store_dir store storedir", OPT_SET("string", opt_set_store_dir),
+            OPT_UNSET("a temporary directory"), OPT_RESTART_CUSTOM,
+            "Directory under which the data is kept, in `jetstream/`. Always set it in production."),
+    OPT_KEY("max_memory_store max_mem_store max_mem", OPT_SET("size", set_max_memory),
+            OPT_UNSET("75% of RAM, or of the cgroup limit or `GOMEMLIMIT` if lower"), OPT_PARTLY,
+            "Limit on all memory streams together. A reload may only raise a limit that was set."),
+    OPT_KEY("max_file_store max_file", OPT_SET("size", set_max_storage),
+            OPT_UNSET("75% of the free and already used space"), OPT_PARTLY,
+            "Limit on all file streams together. A reload may only raise a limit that was set."),
+    OPT_KEY("sync_interval sync", OPT_SET("`always` or duration", set_sync), OPT_UNSET("`always`"),
+            OPT_RESTART_CUSTOM,
+            "With `always`, a message is fsynced before it is acknowledged. With a duration it is "
+            "acknowledged first, and a power failure can lose that much. The Go server's default is `2m`."),
+    OPT_KEY("domain", OPT_FIELD(OPT_STRING, domain), OPT_NONE, OPT_RESTART("JetStreamDomain"),
+            "JetStream domain. The API is then also served under `$JS.DOMAIN.API`."),
+    OPT_KEY("extension_hint", OPT_FIELD(OPT_STRING, extension_hint), OPT_NONE,
+            OPT_RESTART("JetStreamExtHint"),
+            "`will_extend` or `no_extend`: whether a leaf node joins its hub's JetStream cluster."),
+    OPT_KEY("unique_tag", OPT_FIELD_SET(OPT_STRING, unique_tag, set_unique_tag), OPT_NONE,
+            OPT_RESTART("JetStreamUniqueTag"),
+            "Tag prefix, such as `az:`, in which the servers of a stream's replicas must differ."),
+    OPT_KEY("strict", OPT_FIELD(OPT_BOOL, strict), OPT_DEFAULT(true), OPT_RESTART_CUSTOM,
+            "Refuse API requests that have unknown fields."),
+    OPT_KEY("key ek encryption_key", OPT_FIELD(OPT_SECRET, key), OPT_NONE, OPT_RESTART("JetStreamKey"),
+            "Key for encryption at rest."),
+    OPT_KEY("prev_key prev_ek prev_encryption_key", OPT_FIELD(OPT_SECRET, prev_key), OPT_NONE,
+            OPT_RESTART("JetStreamOldKey"), "The previous key, while the store changes to a new `key`."),
+    OPT_KEY("cipher", OPT_SET("string", set_cipher), OPT_UNSET("`chacha`"), OPT_RESTART_CUSTOM,
+            "`chacha` (or `chachapoly`) or `aes`."),
+    OPT_KEY("tpm", OPT_BLOCK("block", set_tpm, tpm_block), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Keys in a TPM. Not supported, as in the Go server on Linux."),
+    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
+            "Server-wide limits on streams and consumers."),
+    OPT_KEY("max_buffered_msgs", OPT_FIELD_SET(OPT_INTEGER, max_buffered_msgs, set_max_buffered_msgs),
+            OPT_UNSET("100000"), OPT_RESTART("StreamMaxBufferedMsgs"),
+            "Published messages that may wait for one stream."),
+    OPT_KEY("max_buffered_size", OPT_FIELD_SET(OPT_SIZE, max_buffered_size, set_max_buffered_size),
+            OPT_UNSET("128MB"), OPT_RESTART("StreamMaxBufferedSize"),
+            "Bytes of published messages that may wait for one stream."),
+    OPT_KEY("request_queue_limit", OPT_FIELD_SET(OPT_INTEGER, request_queue, set_request_queue),
+            OPT_DEFAULT(10000), OPT_RESTART("JetStreamRequestQueueLimit"), "API requests that may wait."),
+    OPT_KEY("info_queue_limit", OPT_FIELD_SET(OPT_INTEGER, info_queue, set_info_queue),
+            OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
+            "Info and list requests that may wait."),
+    OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true), OPT_LIVE,
+            "Let a replica that cannot reach a quorum answer direct gets and info requests, with the header "
+            "`Midge-Stale: true`; if false it refuses them."),
+    OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
+            "Take the periodic snapshot of the meta group only when its log has more entries than this."),
+    OPT_KEY("meta_compact_size", OPT_FIELD_SET(OPT_SIZE, meta_compact_size, set_meta_compact_size), OPT_NONE,
+            OPT_LIVE, "The same limit in bytes."),
+    OPT_KEY("meta_compact_sync", OPT_FIELD(OPT_BOOL, meta_compact_sync), OPT_NONE, OPT_LIVE,
+            "Accepted for compatibility; no effect."),
+    OPT_KEY("max_outstanding_catchup", OPT_FIELD_SET(OPT_SIZE, max_catchup, set_max_catchup), OPT_NONE,
+            OPT_RESTART("JetStreamMaxCatchup"), "Accepted for compatibility; no effect."),
+    OPT_KEY("max_concurrent_io", OPT_FIELD_SET(OPT_INTEGER, max_concurrent_io, set_concurrent_io), OPT_NONE,
+            OPT_RESTART("JetStreamConcurrentIOs"), "Accepted for compatibility (4 to 8192); no effect."),
+};
+#undef OPT_OWNER
+const struct opt_block opt_jetstream_block = {OPT_KEYS("jetstream", keys), OPT_IN_OPTIONS(jetstream),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
+
+bool opt_read_jetstream(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_jetstream *js = &((struct options *)into)->jetstream;
+    switch (e->value->type) {
+    case CFG_BOOL:
+        js->enabled = e->value->boolean;
+        return true;
+    case CFG_STRING:
+        read_switch(r, e->value, &js->enabled);
+        return true;
+    case CFG_MAP:
+        js->enabled = true;
+        return opt_read_block(r, &opt_jetstream_block, js, e->value->map, NULL);
+    default:
+        opt_error(r, e->value, "Expected map, bool or string to define JetStream, got %s",
+                  cfg_type_name(e->value->type));
+        return true;
+    }
+}
+
+/* ---- an account's block
+ * ------------------------------------------------------------------------------------
+ */
+
+static bool set_account_number(struct opt_reader *r, const struct cfg_entry *e, int64_t *to)
+{
+    if (e->value->type != CFG_INTEGER)
+        opt_error(r, e->value, "Expected a parseable size for %s, got %s", opt_quote(r, e->key),
+                  opt_show(r, e->value));
+    else
+        *to = e->value->integer;
+    return true;
+}
+
+#define NUMBER(member)                                                                        \
+    static bool account_##member(struct opt_reader *r, void *into, const struct cfg_entry *e) \
+    {                                                                                         \
+        return set_account_number(r, e, &((struct account_jetstream *)into)->member);         \
+    }
+NUMBER(max_memory)
+NUMBER(max_storage)
+NUMBER(max_streams)
+NUMBER(max_consumers)
+NUMBER(max_ack_pending)
+NUMBER(memory_max_stream_bytes)
+NUMBER(storage_max_stream_bytes)
+#undef NUMBER
+
+static bool account_bytes_required(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type != CFG_BOOL)
+        opt_error(r, e->value, "Expected a parseable bool for %s, got %s", opt_quote(r, e->key),
+                  opt_show(r, e->value));
+    else
+        ((struct account_jetstream *)into)->max_bytes_required = e->value->boolean;
+    return true;
+}
+
+static bool account_traffic_of(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_value *v = e->value;
+    if (v->type != CFG_STRING)
+        opt_error(r, v, "Expected either 'system' or 'owner' string value for %s, got %s",
+                  opt_quote(r, e->key), opt_show(r, v));
+    else if (slice_eq_str(v->string, "owner"))
+        ((struct account_jetstream *)into)->owner_traffic = true;
+    else if (v->string.len > 0 && !slice_eq_str(v->string, "system"))
+        opt_error(r, v, "Expected 'system' or 'owner' string value for %s, got %s", opt_quote(r, e->key),
+                  opt_show(r, v));
+    return true;
+}
+
+static const struct opt_key account_keys[] = {
+    OPT_KEY("max_memory max_mem mem memory", OPT_SET("size", account_max_memory), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Bytes in the account's memory streams."),
+    OPT_KEY("max_store max_file max_disk store disk", OPT_SET("size", account_max_storage),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Bytes in its file streams."),
+    OPT_KEY("max_streams streams", OPT_SET("integer", account_max_streams), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Number of streams."),
+    OPT_KEY("max_consumers consumers", OPT_SET("integer", account_max_consumers), OPT_UNSET("unlimited"),
+            OPT_LIVE, "Consumers of each stream."),
+    OPT_KEY("max_ack_pending", OPT_SET("integer", account_max_ack_pending), OPT_UNSET("unlimited"), OPT_LIVE,
+            "Highest `max_ack_pending` that a consumer may set."),
+    OPT_KEY("mem_max_stream_bytes memory_max_stream_bytes", OPT_SET("size", account_memory_max_stream_bytes),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a memory stream."),
+    OPT_KEY("disk_max_stream_bytes store_max_stream_bytes", OPT_SET("size", account_storage_max_stream_bytes),
+            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a file stream."),
+    OPT_KEY("max_bytes_required max_stream_bytes max_bytes", OPT_SET("boolean", account_bytes_required),
+            OPT_UNSET("`false`"), OPT_LIVE, "Every stream must set `max_bytes`."),
+    OPT_KEY("cluster_traffic", OPT_SET("string", account_traffic_of), OPT_UNSET("`system`"), OPT_LIVE,
+            "`owner` carries the Raft traffic of the account's streams in the account instead of the system "
+            "account."),
+};
+const struct opt_block opt_account_jetstream_block = {OPT_KEYS("accounts.NAME.jetstream", account_keys),
+                                                      .unknown_before = "unknown field ",
+                                                      .unknown_after = ""};
+
+bool opt_read_account_jetstream(struct opt_reader *r, const struct cfg_entry *e,
+                                struct account_jetstream *out)
+{
+    *out = ACCOUNT_JETSTREAM_UNLIMITED;
+    switch (e->value->type) {
+    case CFG_BOOL:
+        out->enabled = e->value->boolean;
+        return true;
+    case CFG_STRING:
+        read_switch(r, e->value, &out->enabled);
+        return true;
+    case CFG_MAP:
+        out->enabled = true;
+        return opt_read_block(r, &opt_account_jetstream_block, out, e->value->map, NULL);
+    default:
+        opt_error(r, e->value, "Expected map, bool or string to define JetStream, got %s",
+                  cfg_type_name(e->value->type));
+        return true;
+    }
+}

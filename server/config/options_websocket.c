@@ -1,0 +1,236 @@
+/* websocket { ... } */
+#include "server/config/options_listener.h"
+
+#include "websocket/handshake.h"
+#include <strings.h>
+
+#define SECOND INT64_C(1000000000)
+
+static struct opt_websocket *of(void *into)
+{
+    return into;
+}
+
+/* One string, or several. */
+static bool set_origins(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    static const char wrong[] = "error parsing allowed origins: unsupported type";
+    struct opt_list *to = &of(into)->origins;
+    const struct cfg_value *v = e->value;
+    size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    *to = (struct opt_list){.items = arena_array(r->arena, count, sizeof *to->items)};
+    if (v->type != CFG_LIST && v->type != CFG_STRING)
+        opt_error(r, v, "%s %s", wrong, cfg_type_name(v->type));
+    for (size_t i = 0; i < count && to->items != NULL; i++) {
+        const struct cfg_value *item = v->type == CFG_LIST ? v->list->items[i] : v;
+        if (item->type == CFG_STRING)
+            to->items[to->count++] = arena_copy(r->arena, item->string);
+        else if (v->type == CFG_LIST)
+            opt_error(r, item, "%s in array %s", wrong, cfg_type_name(item->type));
+    }
+    return true;
+}
+
+static bool set_handshake_timeout(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    int64_t *to = &of(into)->handshake_timeout_ns;
+    const struct cfg_value *v = e->value;
+    const char *wrong = NULL;
+    if (v->type == CFG_INTEGER)
+        *to = v->integer > INT64_MAX / SECOND ? INT64_MAX : v->integer * SECOND;
+    else if (v->type == CFG_STRING)
+        wrong = opt_duration_error(r, v->string, to);
+    else
+        opt_error(r, v, "error parsing handshake timeout: unsupported type %s", cfg_type_name(v->type));
+    if (wrong != NULL)
+        opt_error(r, v, "%s", wrong);
+    return true;
+}
+
+static bool set_ping_interval(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_duration(r, e->value, "ping_interval", &of(into)->ping_interval_ns);
+}
+
+static bool set_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_pairs *to = &of(into)->headers;
+    const struct cfg_value *v = e->value;
+    if (v->type != CFG_MAP) {
+        opt_error(r, v, "error parsing headers: unsupported type %s", cfg_type_name(v->type));
+        return true;
+    }
+    *to = (struct opt_pairs){.items = arena_array(r->arena, v->map->count, sizeof *to->items)};
+    for (const struct cfg_entry *h = v->map->first; h != NULL && to->items != NULL; h = h->next) {
+        if (h->value->type == CFG_STRING)
+            to->items[to->count++] = (struct opt_pair){.key = arena_copy(r->arena, h->key),
+                                                       .value = arena_copy(r->arena, h->value->string)};
+        else
+            opt_error(r, h->value, "error parsing header key %.*s: unsupported type %s", OPT_S(h->key),
+                      cfg_type_name(h->value->type));
+    }
+    return true;
+}
+
+#define OPT_OWNER struct opt_websocket
+static const struct opt_key keys[] = {
+    OPT_KEY("listen", OPT_SET("address", opt_set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Address for WebSocket clients. Sets `host` and `port`."),
+    OPT_KEY("host net", OPT_FIELD(OPT_STRING, l.host), OPT_UNSET("`0.0.0.0`"), OPT_RESTART("Websocket"),
+            "Interface for WebSocket clients."),
+    OPT_KEY("port", OPT_FIELD(OPT_INT, l.port), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
+            "Port for WebSocket clients. -1 picks a free port."),
+    OPT_KEY("tls", OPT_BLOCK("block", opt_set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+            "TLS for this listener, required unless `no_tls` is set. A reload reads the certificates again, "
+            "but cannot turn TLS on or off."),
+    OPT_KEY("no_tls", OPT_FIELD(OPT_BOOL, no_tls), OPT_NONE, OPT_RESTART("Websocket"),
+            "Serve plain `ws://`, for example behind a proxy that terminates TLS."),
+    OPT_KEY("authorization authentication", OPT_BLOCK("block", opt_set_login, opt_login_block),
+            OPT_UNSET("that of clients"), OPT_RESTART_CUSTOM, "Credentials for this listener."),
+    OPT_KEY("no_auth_user", OPT_FIELD(OPT_STRING, l.no_auth_user), OPT_UNSET("the server's"),
+            OPT_RESTART("Websocket"), "User as which WebSocket clients without credentials log in."),
+    OPT_KEY("advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE, OPT_RESTART("Websocket"),
+            "`host[:port]` that WebSocket clients are told to use."),
+    OPT_KEY("same_origin", OPT_FIELD(OPT_BOOL, same_origin), OPT_NONE, OPT_RESTART("Websocket"),
+            "Require the `Origin` header to match the request's host."),
+    OPT_KEY("allowed_origins allowed_origin allow_origins allow_origin origins origin",
+            OPT_SET("string or list", set_origins), OPT_UNSET("all"), OPT_RESTART_CUSTOM,
+            "Origins from which browsers may connect."),
+    OPT_KEY("handshake_timeout", OPT_FIELD_SET(OPT_DURATION, handshake_timeout_ns, set_handshake_timeout),
+            OPT_NONE, OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
+    OPT_KEY("compression compress", OPT_FIELD(OPT_BOOL, compress), OPT_NONE, OPT_RESTART("Websocket"),
+            "Offer permessage-deflate."),
+    OPT_KEY("jwt_cookie", OPT_FIELD(OPT_STRING, jwt_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds a bearer user JWT. Needs operator mode."),
+    OPT_KEY("user_cookie", OPT_FIELD(OPT_STRING, user_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the user name."),
+    OPT_KEY("pass_cookie", OPT_FIELD(OPT_STRING, pass_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the password."),
+    OPT_KEY("token_cookie", OPT_FIELD(OPT_STRING, token_cookie), OPT_NONE, OPT_RESTART("Websocket"),
+            "Cookie that holds the token."),
+    OPT_KEY("headers", OPT_SET("map of strings", set_headers), OPT_NONE, OPT_RESTART_CUSTOM,
+            "Headers that are added to the upgrade response."),
+    OPT_KEY("ping_interval", OPT_FIELD_SET(OPT_DURATION, ping_interval_ns, set_ping_interval),
+            OPT_UNSET("the server's"), OPT_RESTART("Websocket"), "Time between PINGs to a WebSocket client."),
+};
+#undef OPT_OWNER
+const struct opt_block opt_websocket_block = {OPT_KEYS("websocket", keys), OPT_IN_OPTIONS(websocket),
+                                              .unknown_before = "unknown field ", .unknown_after = ""};
+
+bool opt_read_websocket(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    opt_read_named(r, "websocket", &opt_websocket_block, &((struct options *)into)->websocket, e->value);
+    return true;
+}
+
+/* ---- checks ---- */
+
+static const char *keep(slice text)
+{
+    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+}
+
+static const char *check_origin(const struct options *o, slice text)
+{
+    struct websocket_origin origin;
+    const char *wrong = websocket_origin_read(text, &origin);
+    if (wrong != NULL)
+        return keep(
+            arena_printf(o->arena, "unable to parse allowed origin: parse \"%.*s\": %s", OPT_S(text), wrong));
+    if (!slice_eq_str(origin.scheme, "http") && !slice_eq_str(origin.scheme, "https"))
+        return keep(arena_printf(o->arena,
+                                 "unable to parse allowed origin \"%.*s\": allowed origins must be absolute "
+                                 "URLs with http or https scheme",
+                                 OPT_S(text)));
+    if (origin.host.len == 0)
+        return keep(
+            arena_printf(o->arena, "unable to parse allowed origin \"%.*s\": host is required", OPT_S(text)));
+    return NULL;
+}
+
+static bool is(slice s, const char *word)
+{
+    return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
+}
+
+static bool breaks_line(slice s)
+{
+    for (size_t i = 0; i < s.len; i++) {
+        if (s.ptr[i] == '\r' || s.ptr[i] == '\n')
+            return true;
+    }
+    return false;
+}
+
+static const char *check_header(const struct options *o, const struct opt_pair *h)
+{
+    static const char *const taken[] = {"host", "content-length", "connection", "upgrade", "nats-no-masking"};
+    static const char prefix[] = "sec-websocket-";
+    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
+        if (is(h->key, taken[i]))
+            return keep(
+                arena_printf(o->arena, "websocket: invalid header \"%.*s\" not allowed", OPT_S(h->key)));
+    }
+    if (h->key.len >= sizeof prefix - 1 && is(slice_first(h->key, sizeof prefix - 1), prefix))
+        return keep(arena_printf(o->arena,
+                                 "websocket: invalid header \"%.*s\", \"Sec-WebSocket-\" prefix not allowed",
+                                 OPT_S(h->key)));
+    if (breaks_line(h->key) || breaks_line(h->value))
+        return "websocket: a header contains a line break";
+    return NULL;
+}
+
+const char *opt_check_websocket(const struct options *o)
+{
+    const struct opt_websocket *w = &o->websocket;
+    const char *wrong = NULL;
+    if (w->l.port == 0)
+        return NULL;
+    if (w->l.tls == NULL && !w->no_tls)
+        return "websocket requires TLS configuration";
+    for (size_t i = 0; i < w->origins.count && wrong == NULL; i++)
+        wrong = check_origin(o, w->origins.items[i]);
+    if (wrong == NULL)
+        wrong = opt_check_login(o, &w->l, "websocket");
+    if (wrong == NULL && w->jwt_cookie.len > 0 && !opt_operator_mode(&o->operator))
+        wrong = keep(arena_printf(o->arena,
+                                  "trusted operators or trusted keys configuration is required for JWT "
+                                  "authentication via cookie \"%.*s\"",
+                                  OPT_S(w->jwt_cookie)));
+    for (size_t i = 0; i < w->headers.count && wrong == NULL; i++)
+        wrong = check_header(o, &w->headers.items[i]);
+    return wrong;
+}
+
+/* ---- reload ---- */
+
+static slice list_text(struct arena *arena, const struct opt_list *list)
+{
+    slice text = SLICE_LIT("[");
+    for (size_t i = 0; i < list->count; i++)
+        text = arena_printf(arena, "%.*s%s%.*s", OPT_S(text), i > 0 ? " " : "", OPT_S(list->items[i]));
+    return arena_printf(arena, "%.*s]", OPT_S(text));
+}
+
+static slice pairs_text(struct arena *arena, const struct opt_pairs *pairs)
+{
+    slice text = SLICE_LIT("map[");
+    for (size_t i = 0; i < pairs->count; i++)
+        text = arena_printf(arena, "%.*s%s%.*s:%.*s", OPT_S(text), i > 0 ? " " : "",
+                            OPT_S(pairs->items[i].key), OPT_S(pairs->items[i].value));
+    return arena_printf(arena, "%.*s]", OPT_S(text));
+}
+
+slice opt_websocket_text(const struct options *o, int port, struct arena *arena)
+{
+    const struct opt_websocket *w = &o->websocket;
+    slice login = opt_listener_text(&w->l, port, arena), origins = list_text(arena, &w->origins),
+          headers = pairs_text(arena, &w->headers);
+    return arena_printf(arena,
+                        "{%.*s Advertise:%.*s NoTLS:%d SameOrigin:%d AllowedOrigins:%.*s Compression:%d "
+                        "Cookies:[%.*s %.*s %.*s %.*s] Headers:%.*s HandshakeTimeout:%lld PingInterval:%lld}",
+                        OPT_S(login), OPT_S(w->advertise), w->no_tls, w->same_origin, OPT_S(origins),
+                        w->compress, OPT_S(w->jwt_cookie), OPT_S(w->user_cookie), OPT_S(w->pass_cookie),
+                        OPT_S(w->token_cookie), OPT_S(headers), (long long)w->handshake_timeout_ns,
+                        (long long)w->ping_interval_ns);
+}

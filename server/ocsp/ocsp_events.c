@@ -1,0 +1,107 @@
+/* Certificates that were refused, told in the system account (docs/spec/monitoring-events.md, section 20). */
+#include "account/certmap.h"
+#include "delivery/event.h"
+#include "server/ocsp/ocsp_i.h"
+#include <midge/base64.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REJECT "io.nats.server.advisory.v1.ocsp_peer_reject"
+#define LINK   "io.nats.server.advisory.v1.ocsp_peer_link_invalid"
+
+/* On its way from a job to the first loop. */
+struct news {
+    struct net_task task;
+    struct ocsp *ocsp;
+    const char *kind; /* of the connection; NULL: about a link */
+    X509 *peer, *link;
+    char reason[];
+};
+
+static void put_certificate(struct codec_json_writer *w, const char *key, X509 *cert)
+{
+    char print[OCSP_KEY_CHARS + 1];
+    uint8_t *der = NULL;
+    char *subject = ocsp_subject(cert), *issuer = cert_name_text(X509_get_issuer_name(cert));
+    int len = i2d_X509(cert, &der);
+    ocsp_key(cert, print);
+    codec_json_key(w, slice_str(key));
+    codec_json_object(w);
+    if (subject != NULL && subject[0] != '\0')
+        codec_json_put_string(w, "subject", slice_str(subject));
+    if (issuer != NULL && issuer[0] != '\0')
+        codec_json_put_string(w, "issuer", slice_str(issuer));
+    codec_json_put_string(w, "fingerprint", slice_str(print));
+    size_t n = codec_base64_size(len > 0 ? (size_t)len : 0, CODEC_BASE64_STD);
+    uint8_t *text = malloc(n + 1);
+    if (text != NULL && len > 0) {
+        codec_base64_encode(slice_make(der, (size_t)len), CODEC_BASE64_STD, text);
+        codec_json_put_string(w, "raw", slice_make(text, n));
+    }
+    codec_json_object_end(w);
+    OPENSSL_free(der);
+    free(text);
+    free(subject);
+    free(issuer);
+}
+
+static void put_news(const struct news *n, struct delivery *d, struct codec_out *out)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    event_put_head(d, &w, n->kind != NULL ? REJECT : LINK);
+    if (n->kind != NULL)
+        codec_json_put_string(&w, "kind", slice_str(n->kind));
+    else
+        put_certificate(&w, "link", n->link);
+    put_certificate(&w, "peer", n->peer);
+    server_info_put(n->ocsp->config.info, &w);
+    codec_json_put_string(&w, "reason", slice_str(n->reason));
+    codec_json_object_end(&w);
+}
+
+static void run_tell(struct net_task *task, struct net_loop *l)
+{
+    struct news *n = (struct news *)(void *)task;
+    struct server_info *info = n->ocsp->config.info;
+    struct delivery *d = delivery_on(info->host->delivery, l);
+    struct account *system = accounts_system(accounts_now(&info->host->accounts));
+    char subject[128];
+    snprintf(subject, sizeof subject, "$SYS.SERVER.%s.OCSP.PEER.%s", info->identity->id,
+             n->kind != NULL ? "CONN.REJECT" : "LINK.INVALID");
+    if (system != NULL && event_is_wanted(d, system, slice_str(subject))) {
+        struct codec_out json = {.grow = delivery_text_grow};
+        put_news(n, d, &json);
+        event_send(d, system, slice_str(subject), &json);
+        free(json.ptr);
+    }
+    X509_free(n->peer);
+    X509_free(n->link);
+    free(n);
+}
+
+static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const char *reason)
+{
+    size_t len = strlen(reason) + 1;
+    struct news *n = malloc(sizeof *n + len);
+    if (n == NULL) {
+        log_err(o->log, "out of memory: the event for a refused certificate is not sent");
+        return;
+    }
+    *n = (struct news){.task = {.fn = run_tell}, .ocsp = o, .kind = kind, .peer = peer, .link = link};
+    memcpy(n->reason, reason, len);
+    X509_up_ref(peer);
+    if (link != NULL)
+        X509_up_ref(link);
+    net_post(o->loop, &n->task);
+}
+
+void ocsp_tell_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason)
+{
+    tell(o, kind, peer, NULL, reason);
+}
+
+void ocsp_tell_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason)
+{
+    tell(o, NULL, peer, link, reason);
+}

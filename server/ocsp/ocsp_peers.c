@@ -1,0 +1,238 @@
+/* The certificates of others. Runs in their handshakes: in a job, or on a loop where nobody is
+ * asked. */
+#include "server/ocsp/ocsp_i.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NS_PER_S INT64_C(1000000000)
+
+struct peers {
+    struct ocsp *ocsp;
+    enum tls_purpose purpose;
+    struct opt_ocsp_peer rules;
+    char *url; /* of the responder, for routes and gateways */
+};
+
+const char *ocsp_kind(enum tls_purpose p)
+{
+    return p == TLS_OF_ROUTES     ? "Router"
+           : p == TLS_OF_GATEWAYS ? "Gateway"
+           : p == TLS_OF_LEAFS    ? "Leafnode"
+           : p == TLS_OF_HUBS     ? "Leafnode"
+                                  : "Client";
+}
+
+/* One certificate of the chain and who has issued it. */
+struct chain_link {
+    X509 *cert, *issuer;
+    char *name;
+    char key[OCSP_KEY_CHARS + 1];
+};
+
+/* ---- is an answer still fresh? ---- */
+
+static bool is_current(const struct peers *p, const struct ocsp_answer *a)
+{
+    int64_t seconds = env_wall_ns(p->ocsp->env) / NS_PER_S;
+    double now = (double)seconds, skew = p->rules.skew_s;
+    double until = a->until != 0 ? (double)a->until : (double)a->since + p->rules.ttl_s;
+    return until >= now - skew && (double)a->since <= now + skew;
+}
+
+/* ---- one link ---- */
+
+/* An answer that was kept and still serves. *revoked: it did not hold any more, but said so. */
+static bool look_up(const struct peers *p, const struct chain_link *l, struct ocsp_answer *out, bool *revoked)
+{
+    struct ocsp *o = p->ocsp;
+    char err[OCSP_ERROR_MAX];
+    slice kept = ocsp_cache_get(o->cache, l->key);
+    if (kept.ptr == NULL)
+        return false;
+    bool read = ocsp_read(kept, l->cert, l->issuer, out, err) == OCSP_OK;
+    bool current = read && is_current(p, out);
+    free((void *)(uintptr_t)kept.ptr);
+    *revoked = read && out->status == OCSP_REVOKED;
+    if (!read)
+        log_dbg(o->log, "Invalid cached OCSP response for [%s] with fingerprint [%s]", l->name, l->key);
+    else
+        log_dbg(o->log, "Cached OCSP response is %s, status [%s]", current ? "current" : "expired",
+                ocsp_status_text(out->status));
+    if (!current)
+        ocsp_cache_remove(o->cache, l->key);
+    return current;
+}
+
+static bool let_pass(const struct peers *p, const struct chain_link *l)
+{
+    if (p->rules.warn_only)
+        log_wrn(p->ocsp->log, "OCSP verify fail for [%s] but WarnOnly is true so allowing", l->name);
+    return p->rules.warn_only;
+}
+
+/* Nobody has answered. */
+static bool unreachable(const struct peers *p, const struct chain_link *l, const char *why, bool revoked)
+{
+    struct log *log = p->ocsp->log;
+    log_wrn(log, "Attempt to obtain OCSP response from CA responder for [%s] failed: %s", l->name, why);
+    if (let_pass(p, l))
+        return true;
+    if (p->rules.allow_unreachable)
+        log_wrn(log, "Failed to obtain OCSP CA response for [%s] but AllowWhenCAUnreachable set; %s", l->name,
+                revoked ? "cached revocation exists so rejecting" : "no cached revocation so allowing");
+    return p->rules.allow_unreachable && !revoked;
+}
+
+enum ask_rc { ASK_ANSWERED, ASK_PASSES, ASK_REFUSED };
+
+/* Asks the authority. ANSWERED: *out is fresh; REFUSED: why. */
+static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool revoked,
+                       struct ocsp_answer *out, char *why, size_t size)
+{
+    struct ocsp *o = p->ocsp;
+    char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX];
+    const struct ocsp_ask q = {l->cert, l->issuer, p->url, p->rules.timeout_s > 0 ? p->rules.timeout_s : 2,
+                               false};
+    slice der = ocsp_ask(o, &q, err, sizeof err);
+    if (der.ptr == NULL) {
+        snprintf(why, size, "Failed OCSP response fetch");
+        return unreachable(p, l, err, revoked) ? ASK_PASSES : ASK_REFUSED;
+    }
+    enum ocsp_rc rc = ocsp_read(der, l->cert, l->issuer, out, err);
+    if (rc == OCSP_UNDELEGATED) {
+        snprintf(why, size, "Invalid OCSP response delegation: %s", l->name);
+        log_wrn(o->log, "%s", why);
+    } else if (rc != OCSP_OK) {
+        snprintf(why, size, "Failed OCSP response parse");
+        log_err(o->log, "Could not parse OCSP CA response for [%s]: %s", l->name, err);
+    } else if (!is_current(p, out)) {
+        rc = OCSP_UNREADABLE;
+        snprintf(why, size, "OCSP response not in effectivity window");
+        log_wrn(o->log, "New OCSP CA response obtained for [%s] but not current", l->name);
+    } else {
+        ocsp_cache_put(o->cache, l->key, l->name, out, der);
+    }
+    free((void *)(uintptr_t)der.ptr);
+    return rc == OCSP_OK ? ASK_ANSWERED : let_pass(p, l) ? ASK_PASSES : ASK_REFUSED;
+}
+
+static bool judge_status(const struct peers *p, const struct chain_link *l, enum ocsp_status s, char *why,
+                         size_t size)
+{
+    struct log *log = p->ocsp->log;
+    if (s == OCSP_GOOD || (s == OCSP_UNKNOWN && p->rules.unknown_is_good)) {
+        log_dbg(log, "OCSP verify pass for [%s]", l->name);
+        return true;
+    }
+    log_wrn(log, "OCSP verify fail for [%s] with CA status [%s]", l->name, ocsp_status_text(s));
+    snprintf(why, size, "Invalid OCSP response status: %s", ocsp_status_text(s));
+    return let_pass(p, l);
+}
+
+static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *why, size_t size)
+{
+    struct chain_link l = {.cert = cert, .issuer = issuer, .name = ocsp_subject(cert)};
+    struct ocsp_answer answer;
+    bool revoked = false, good;
+    if (l.name == NULL) {
+        snprintf(why, size, "out of memory");
+        return false;
+    }
+    ocsp_key(cert, l.key);
+    enum ask_rc rc =
+        look_up(p, &l, &answer, &revoked) ? ASK_ANSWERED : ask(p, &l, revoked, &answer, why, size);
+    good = rc == ASK_ANSWERED ? judge_status(p, &l, answer.status, why, size) : rc == ASK_PASSES;
+    free(l.name);
+    return good;
+}
+
+/* ---- clients and leaf nodes: each link whose authority can be asked ---- */
+
+static bool can_be_asked(X509 *cert)
+{
+    char *url = ocsp_responder(cert, 0);
+    free(url);
+    return url != NULL;
+}
+
+static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
+                        size_t err_size)
+{
+    const struct peers *p = ctx;
+    char why[OCSP_ERROR_MAX + 64];
+    int count = sk_X509_num(chain);
+    (void)staple;
+    for (int i = 0; i < count - 1; i++) {
+        X509 *cert = sk_X509_value(chain, i);
+        if (!can_be_asked(cert) || judge_link(p, cert, sk_X509_value(chain, i + 1), why, sizeof why))
+            continue;
+        log_dbg(p->ocsp->log, "%s", why);
+        snprintf(err, err_size, "%s not OCSP valid", called ? "server" : "client");
+        ocsp_tell_link(p->ocsp, sk_X509_value(chain, 0), cert, why);
+        ocsp_tell_reject(p->ocsp, ocsp_kind(p->purpose), sk_X509_value(chain, 0), err);
+        return false;
+    }
+    return count > 0;
+}
+
+/* ---- routes and gateways: who is called shows an answer, who comes is asked about ---- */
+
+static bool judge_staple(const struct peers *p, X509 *cert, X509 *issuer, slice staple, char *err,
+                         size_t size)
+{
+    const char *kind = ocsp_kind(p->purpose);
+    struct ocsp_answer a;
+    char why[OCSP_ERROR_MAX];
+    enum ocsp_rc rc = staple.len == 0 ? OCSP_OK : ocsp_read(staple, cert, issuer, &a, why);
+    if (staple.len == 0)
+        snprintf(err, size, "%s peer missing OCSP Staple", kind);
+    else if (rc == OCSP_UNDELEGATED)
+        snprintf(err, size, "OCSP staple's signer missing authorization by CA to act as OCSP signer");
+    else if (rc != OCSP_OK)
+        snprintf(err, size, "failed to parse OCSP response from %s peer: %s", kind, why);
+    else if (!is_current(p, &a))
+        snprintf(err, size, "OCSP staple from %s peer not current", kind);
+    else if (a.status != OCSP_GOOD)
+        snprintf(err, size, "bad status for OCSP Staple from %s peer: %s", kind, ocsp_status_text(a.status));
+    else
+        return true;
+    return false;
+}
+
+static bool judge_server(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
+                         size_t err_size)
+{
+    const struct peers *p = ctx;
+    if (sk_X509_num(chain) < 2) {
+        snprintf(err, err_size, "failed to get issuer certificate for %s peer", ocsp_kind(p->purpose));
+        return false;
+    }
+    X509 *cert = sk_X509_value(chain, 0), *issuer = sk_X509_value(chain, 1);
+    return called ? judge_staple(p, cert, issuer, staple, err, err_size)
+                  : judge_link(p, cert, issuer, err, err_size);
+}
+
+static void free_peers(void *ctx)
+{
+    struct peers *p = ctx;
+    free(p->url);
+    free(p);
+}
+
+bool peers_judge_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
+                     bool staples, struct net_tls_judge *out)
+{
+    struct peers *p = calloc(1, sizeof *p);
+    if (p == NULL)
+        return false;
+    *p = (struct peers){.ocsp = o, .purpose = purpose, .rules = *rules};
+    if (staples) {
+        p->rules = (struct opt_ocsp_peer){.verify = true, .timeout_s = 2, .skew_s = 30, .ttl_s = 3600};
+        p->url = o->url == NULL ? NULL : strdup(o->url);
+    }
+    *out = (struct net_tls_judge){
+        .judge = staples ? judge_server : judge_chain, .free = free_peers, .ctx = p, .staples = staples};
+    return true;
+}

@@ -1,0 +1,454 @@
+/* The server's own certificate: its status is got when a context is made, and renewed at half its time. */
+#include "server/ocsp/ocsp_i.h"
+
+#include "base/time_text.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <midge/duration.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NS_PER_S INT64_C(1000000000)
+
+enum {
+    TIMEOUT_S = 30,
+    PAST_S = 120,        /* the answer has run out already */
+    UNSAID_S = 24 * 3600 /* it does not say how long it holds */
+};
+
+struct staple_watch {
+    struct staple_watch *next;
+    struct ocsp *owner;
+    struct net_staple *staple;
+    X509 *cert, *issuer;
+    char *file, *url;
+    char path[DISK_PATH_MAX]; /* where the status is kept; empty: nowhere */
+    enum tls_purpose purpose;
+    uint64_t generation;
+    bool ends;   /* the server, when the certificate is revoked */
+    int64_t due; /* monotonic ns; 0: never again */
+    bool busy, over;
+    struct ocsp_answer answer;
+    bool failed;
+    char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX + 64];
+};
+
+static void free_watch(struct staple_watch *w)
+{
+    if (w == NULL)
+        return;
+    net_staple_drop(w->staple);
+    X509_free(w->cert);
+    X509_free(w->issuer);
+    free(w->file);
+    free(w->url);
+    free(w);
+}
+
+/* ---- the certificate and who issued it ---- */
+
+static bool has_signed(X509 *issuer, X509 *cert)
+{
+    ERR_set_mark();
+    bool yes = X509_verify(cert, X509_get0_pubkey(issuer)) == 1;
+    ERR_pop_to_mark();
+    return yes;
+}
+
+/* Among the authorities of the block or of the system. */
+static X509 *find_authority(X509 *cert, slice ca_file)
+{
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    X509 *found = NULL;
+    bool ok = store != NULL && ctx != NULL &&
+              (ca_file.len > 0 ? X509_STORE_load_file(store, (const char *)ca_file.ptr)
+                               : X509_STORE_set_default_paths(store)) == 1 &&
+              X509_STORE_CTX_init(ctx, store, cert, NULL) == 1;
+    STACK_OF(X509) *named = ok ? X509_STORE_CTX_get1_certs(ctx, X509_get_issuer_name(cert)) : NULL;
+    for (int i = 0; found == NULL && i < sk_X509_num(named); i++) {
+        if (has_signed(sk_X509_value(named, i), cert)) {
+            found = sk_X509_value(named, i);
+            X509_up_ref(found);
+        }
+    }
+    sk_X509_pop_free(named, X509_free);
+    X509_STORE_CTX_free(ctx);
+    X509_STORE_free(store);
+    ERR_clear_error();
+    return found;
+}
+
+/* The first two certificates of the file: the server's and, perhaps, its issuer. */
+static bool read_certificates(struct staple_watch *w, const struct opt_tls *t, char *err, size_t err_size)
+{
+    BIO *in = BIO_new_file(w->file, "r");
+    w->cert = in == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, NULL);
+    w->issuer = w->cert == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, NULL);
+    BIO_free(in);
+    ERR_clear_error();
+    if (w->cert == NULL) {
+        snprintf(err, err_size, "no certificate found");
+        return false;
+    }
+    if (w->issuer == NULL) {
+        w->issuer = find_authority(w->cert, t->ca_file);
+    } else if (!has_signed(w->issuer, w->cert)) {
+        X509_free(w->issuer);
+        w->issuer = NULL;
+    }
+    return true;
+}
+
+static bool check_issuer(struct staple_watch *w, char *err, size_t err_size)
+{
+    if (w->issuer == NULL) {
+        snprintf(err, err_size, "no issuers found");
+        return false;
+    }
+    if (X509_check_ca(w->issuer) != 0)
+        return true;
+    char *name = ocsp_subject(w->issuer);
+    snprintf(err, err_size, "%s invalid ca basic constraints: is not ca", name == NULL ? "" : name);
+    free(name);
+    return false;
+}
+
+/* ---- the status: from the disk, then from the authority ---- */
+
+static void take_path(struct staple_watch *w, const char *store_dir)
+{
+    uint8_t hash[32];
+    if (store_dir == NULL || strlen(store_dir) > DISK_PATH_MAX - 128 ||
+        X509_digest(w->cert, EVP_sha256(), hash, NULL) != 1)
+        return;
+    char *at = w->path + snprintf(w->path, sizeof w->path, "%s/ocsp/", store_dir);
+    for (size_t i = 0; i < sizeof hash; i++)
+        at += snprintf(at, 3, "%02x", hash[i]);
+}
+
+/* Does it hold now? `now` in Unix seconds. */
+static bool is_current(const struct ocsp_answer *a, int64_t now)
+{
+    return (a->until == 0 || a->until >= now) && a->since <= now;
+}
+
+static int64_t unix_now(const struct staple_watch *w)
+{
+    return env_wall_ns(w->owner->env) / NS_PER_S;
+}
+
+static bool read_kept(struct staple_watch *w)
+{
+    uint8_t *der = malloc(OCSP_ANSWER_MAX);
+    int fd = w->path[0] == '\0' || der == NULL ? -1 : open(w->path, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd < 0 ? 0 : read(fd, der, OCSP_ANSWER_MAX);
+    slice answer = slice_make(der, n > 0 ? (size_t)n : 0);
+    bool ok = n > 0 && ocsp_read(answer, w->cert, w->issuer, &w->answer, w->err) == OCSP_OK &&
+              is_current(&w->answer, unix_now(w)) && net_staple_set(w->staple, answer);
+    if (fd >= 0)
+        close(fd);
+    free(der);
+    return ok;
+}
+
+static bool keep(struct staple_watch *w, slice answer)
+{
+    char tmp[DISK_PATH_MAX + 32], dir[DISK_PATH_MAX];
+    if (w->path[0] == '\0')
+        return true;
+    snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(w->path, '/') - w->path), w->path);
+    snprintf(tmp, sizeof tmp, "%s/tmp-cert-statusXXXXXX", dir);
+    char *parent_end = strrchr(dir, '/');
+    *parent_end = '\0';
+    (void)mkdir(dir, 0750); /* what fails here fails below */
+    *parent_end = '/';
+    (void)mkdir(dir, 0750);
+    int fd = mkostemp(tmp, O_CLOEXEC);
+    bool ok = fd >= 0 && write(fd, answer.ptr, answer.len) == (ssize_t)answer.len;
+    ok = fd >= 0 && close(fd) == 0 && ok && rename(tmp, w->path) == 0;
+    if (!ok) {
+        snprintf(w->err, sizeof w->err, "failed to write ocsp status: %s", strerror(errno));
+        if (fd >= 0)
+            unlink(tmp);
+    }
+    return ok;
+}
+
+/* [job, or before the loops run] */
+static bool fetch(struct staple_watch *w)
+{
+    char why[OCSP_ERROR_MAX];
+    const struct ocsp_ask ask = {w->cert, w->issuer, w->url, TIMEOUT_S, true};
+    slice answer = ocsp_ask(w->owner, &ask, w->err, sizeof w->err);
+    if (answer.ptr == NULL)
+        return false;
+    bool ok = false;
+    struct ocsp_answer a;
+    if (ocsp_read(answer, w->cert, w->issuer, &a, why) != OCSP_OK) {
+        snprintf(w->err, sizeof w->err, "failed to get remote status: %s", why);
+    } else if (!is_current(&a, unix_now(w))) {
+        char text[TIME_TEXT_MAX];
+        bool past = a.since <= unix_now(w);
+        time_text((past ? a.until : a.since) * NS_PER_S, text);
+        snprintf(w->err, sizeof w->err, "invalid ocsp %s time: %s",
+                 past ? "NextUpdate, is past" : "ThisUpdate, is future", text);
+    } else if (keep(w, answer)) {
+        ok = net_staple_set(w->staple, answer);
+        w->answer = a;
+    }
+    free((void *)(uintptr_t)answer.ptr);
+    return ok;
+}
+
+/* ---- watching ---- */
+
+static int64_t wait_of(const struct staple_watch *w)
+{
+    int64_t left = w->answer.until - unix_now(w);
+    return (w->answer.until == 0 ? UNSAID_S : left < 0 ? PAST_S : left / 2 + 1) * NS_PER_S;
+}
+
+/* What came of looking; `how`: "Found" or "Received". */
+static void judge(struct staple_watch *w, const char *how)
+{
+    struct ocsp *o = w->owner;
+    char until[TIME_TEXT_MAX] = "", wait[CODEC_DURATION_TEXT];
+    const char *kind = ocsp_kind(w->purpose), *at = strcmp(how, "Found") == 0 ? " at" : "";
+    w->due = env_mono_ns(o->env) + wait_of(w);
+    codec_duration_text(wait_of(w), wait);
+    if (w->failed) {
+        log_err(o->log, "Bad OCSP status update for certificate '%s': %s, trying again in %s", w->file,
+                w->err, wait);
+        return;
+    }
+    if (w->answer.status == OCSP_GOOD) {
+        time_text(w->answer.until * NS_PER_S, until);
+        log_inf(o->log,
+                "%s OCSP status for %s certificate%s '%s': good, next update %s, checking again in %s", how,
+                kind, at, w->file, until, wait);
+        return;
+    }
+    log_err(o->log, "%s OCSP status for %s certificate%s '%s': %s", how, kind, at, w->file,
+            ocsp_status_text(w->answer.status));
+    w->due = 0;
+    if (w->ends)
+        o->config.revoked(o->config.ctx);
+}
+
+static void work(void *ctx)
+{
+    struct staple_watch *w = ctx;
+    w->failed = !fetch(w);
+}
+
+static void done(void *ctx)
+{
+    struct staple_watch *w = ctx;
+    struct ocsp *o = w->owner;
+    pthread_mutex_lock(&o->lock);
+    w->busy = false;
+    bool over = w->over;
+    if (!over)
+        judge(w, "Received");
+    pthread_mutex_unlock(&o->lock);
+    if (over)
+        free_watch(w);
+    else
+        staples_arm(o);
+}
+
+static void on_due(void *ctx)
+{
+    struct ocsp *o = ctx;
+    pthread_mutex_lock(&o->lock);
+    for (struct staple_watch *w = o->watches; w != NULL; w = w->next) {
+        const struct env_job job = {.work = work, .done = done, .ctx = w, .waits = true};
+        if (w->busy || w->due == 0 || w->due > o->loop->now)
+            continue;
+        w->busy = env_job(o->loop->el, &job) == 0;
+        if (!w->busy)
+            w->due = o->loop->now + NS_PER_S;
+    }
+    pthread_mutex_unlock(&o->lock);
+    staples_arm(o);
+}
+
+void staples_arm(struct ocsp *o)
+{
+    int64_t next = 0;
+    pthread_mutex_lock(&o->lock);
+    for (const struct staple_watch *w = o->watches; w != NULL; w = w->next) {
+        if (!w->busy && w->due != 0 && (next == 0 || w->due < next))
+            next = w->due;
+    }
+    pthread_mutex_unlock(&o->lock);
+    if (next != 0 && !o->loop->stopping)
+        net_arm(o->loop, &o->staple_timer, next, on_due, o);
+}
+
+/* ---- contexts come and go ---- */
+
+/* Whether this certificate is stapled, and what becomes of the server when it is revoked. */
+static bool is_wanted(struct ocsp *o, struct staple_watch *w)
+{
+    bool must = ocsp_must_staple(w->cert);
+    if (o->mode == OPT_OCSP_NEVER && must)
+        log_wrn(o->log, "Certificate at '%s' has MustStaple but OCSP is disabled", w->file);
+    w->ends = o->mode == OPT_OCSP_ALWAYS || (o->mode == OPT_OCSP_MUST && must);
+    return o->mode == OPT_OCSP_ALWAYS || (must && o->mode != OPT_OCSP_NEVER);
+}
+
+/* Monitoring shows what clients see. */
+static struct net_staple *find_same(struct ocsp *o, X509 *cert)
+{
+    struct net_staple *found = NULL;
+    pthread_mutex_lock(&o->lock);
+    for (const struct staple_watch *w = o->watches; w != NULL && found == NULL; w = w->next) {
+        if (X509_cmp(w->cert, cert) == 0)
+            found = net_staple_ref(w->staple);
+    }
+    pthread_mutex_unlock(&o->lock);
+    return found;
+}
+
+/* The first status; false: the server may not run with it. */
+static bool begin(struct staple_watch *w, char *err, size_t err_size)
+{
+    if (!check_issuer(w, err, err_size))
+        return false;
+    take_path(w, w->owner->store_dir);
+    if (!read_kept(w) && !fetch(w)) {
+        snprintf(err, err_size, "bad OCSP status update for certificate at '%s': %s", w->file, w->err);
+        return false;
+    }
+    if (w->answer.status != OCSP_GOOD && w->ends) {
+        snprintf(err, err_size, "found existing OCSP status for certificate at '%s': %s", w->file,
+                 ocsp_status_text(w->answer.status));
+        return false;
+    }
+    return true;
+}
+
+static void enlist(struct ocsp *o, struct staple_watch *w)
+{
+    log_inf(o->log, "OCSP Stapling enabled for %s connections", ocsp_kind(w->purpose));
+    judge(w, "Found");
+    pthread_mutex_lock(&o->lock);
+    w->generation = o->generation;
+    w->next = o->watches;
+    o->watches = w;
+    pthread_mutex_unlock(&o->lock);
+}
+
+bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t, struct net_staple **out,
+                char *err, size_t err_size)
+{
+    struct staple_watch *w = calloc(1, sizeof *w);
+    *out = NULL;
+    if (w == NULL || (w->staple = net_staple_new()) == NULL) {
+        free(w);
+        snprintf(err, err_size, "out of memory");
+        return false;
+    }
+    w->owner = o;
+    w->purpose = purpose;
+    w->file = strndup((const char *)t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
+    w->url = o->url == NULL ? NULL : strdup(o->url);
+    bool ok = w->file != NULL && read_certificates(w, t, err, err_size);
+    if (ok && purpose == TLS_OF_WATCHERS) {
+        *out = find_same(o, w->cert);
+    } else if (ok && is_wanted(o, w)) {
+        ok = begin(w, err, err_size);
+        if (ok) {
+            *out = net_staple_ref(w->staple);
+            enlist(o, w);
+            return true;
+        }
+    }
+    free_watch(w);
+    return ok;
+}
+
+static void run_arm(struct net_task *task, struct net_loop *l)
+{
+    struct arm_task {
+        struct net_task task;
+        struct ocsp *o;
+    } *t = (void *)task;
+    (void)l;
+    staples_arm(t->o);
+    free(t);
+}
+
+static void arm_soon(struct ocsp *o)
+{
+    struct arm_task {
+        struct net_task task;
+        struct ocsp *o;
+    } *t = o->loop == NULL ? NULL : malloc(sizeof *t);
+    if (t == NULL)
+        return;
+    t->task = (struct net_task){.fn = run_arm};
+    t->o = o;
+    net_post(o->loop, &t->task);
+}
+
+static void drop(struct ocsp *o, enum tls_purpose purpose,
+                 bool (*is_over)(const struct ocsp *o, const struct staple_watch *w,
+                                 enum tls_purpose purpose))
+{
+    pthread_mutex_lock(&o->lock);
+    for (struct staple_watch **at = &o->watches, *w; (w = *at) != NULL;) {
+        if (!is_over(o, w, purpose)) {
+            at = &w->next;
+            continue;
+        }
+        *at = w->next;
+        w->over = true;
+        if (!w->busy)
+            free_watch(w);
+    }
+    pthread_mutex_unlock(&o->lock);
+}
+
+static bool is_replaced(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose purpose)
+{
+    return w->purpose == purpose && w->generation < o->generation;
+}
+
+static bool is_new(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose purpose)
+{
+    (void)purpose;
+    return w->generation == o->generation;
+}
+
+static bool is_any(const struct ocsp *o, const struct staple_watch *w, enum tls_purpose purpose)
+{
+    (void)purpose;
+    (void)o;
+    (void)w;
+    return true;
+}
+
+void staples_settle(struct ocsp *o, bool in_force)
+{
+    drop(o, TLS_OF_CLIENTS, in_force ? is_replaced : is_new);
+    arm_soon(o);
+}
+
+void ocsp_replaced(struct ocsp *o, enum tls_purpose purpose)
+{
+    drop(o, purpose, is_replaced);
+    arm_soon(o);
+}
+
+void staples_free(struct ocsp *o)
+{
+    drop(o, TLS_OF_CLIENTS, is_any);
+}

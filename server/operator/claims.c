@@ -1,0 +1,356 @@
+#include "server/operator/claims_i.h"
+
+#include "delivery/event.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND INT64_C(1000000000)
+
+enum { REQUESTS_MAX = 4096, EXPIRY_S = 60 };
+#define REQUESTS_MAX_BYTES ((size_t)64 << 20)
+
+/* ---- answers ---- */
+
+void claims_send(struct claims *c, slice subject, slice reply, slice data, uint32_t *taken)
+{
+    struct origin from = {.from = FROM_INTERNAL, .self = &c->box, .no_echo = true};
+    struct message_sizes sizes;
+    struct message m = {.subject = subject, .reply = reply, .data = data};
+    message_sizes(&m, &sizes);
+    uint32_t n = delivery_publish(c->delivery, &from, c->account, &m);
+    if (taken != NULL)
+        *taken = n;
+}
+
+static void log_result(const struct claims_call *call)
+{
+    struct log *log = call->claims->host->log;
+    const char *dash = call->about[0] == '\0' ? "" : " - ";
+    if (call->error[0] != '\0')
+        log_err(log, "%s%s%s - %s", call->message, dash, call->about, call->error);
+    else
+        log_dbg(log, "%s%s%s", call->message, dash, call->about);
+}
+
+static void put_result(struct codec_json_writer *w, const struct claims_call *call)
+{
+    bool failed = call->error[0] != '\0';
+    codec_json_key(w, failed ? SLICE_LIT("error") : SLICE_LIT("data"));
+    codec_json_object(w);
+    if (call->about[0] != '\0')
+        codec_json_put_string(w, "account", slice_str(call->about));
+    codec_json_put_int(w, "code", failed ? 500 : 200);
+    char text[sizeof call->message + sizeof call->error + 4];
+    snprintf(text, sizeof text, "%s%s%s", call->message, failed ? " - " : "", call->error);
+    codec_json_put_string(w, failed ? "description" : "message", slice_str(text));
+    codec_json_object_end(w);
+}
+
+/* The next text of those that the job has left. */
+static bool next_text(slice *rest, slice *text)
+{
+    uint32_t len;
+    if (rest->len < sizeof len)
+        return false;
+    memcpy(&len, rest->ptr, sizeof len);
+    *text = slice_first(slice_from(*rest, sizeof len), len);
+    *rest = slice_from(*rest, sizeof len + len);
+    return true;
+}
+
+static void answer(struct claims_call *call)
+{
+    struct claims *c = call->claims;
+    struct codec_out json = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, text;
+    if (call->told)
+        log_result(call);
+    if (call->reply.len == 0 || c->account == NULL)
+        return;
+    if (!call->told && call->tag != CLAIMS_LIST) {
+        while (next_text(&rest, &text))
+            claims_send(c, call->reply, SLICE_EMPTY, text, NULL);
+        return;
+    }
+    codec_json_object(&w);
+    if (call->tag == CLAIMS_LIST) {
+        codec_json_key(&w, SLICE_LIT("data"));
+        codec_json_array(&w);
+        while (next_text(&rest, &text))
+            codec_json_string(&w, text);
+        codec_json_array_end(&w);
+    }
+    server_info_put(c->info, &w);
+    if (call->tag != CLAIMS_LIST)
+        put_result(&w, call);
+    codec_json_object_end(&w);
+    if (codec_out_ok(&json))
+        claims_send(c, call->reply, SLICE_EMPTY, codec_out_slice(&json), NULL);
+    free(json.ptr);
+}
+
+/* Nobody waits for them, but an account imports from them. */
+static void fetch_exporters(const struct claims_call *call)
+{
+    slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, account;
+    while (next_text(&rest, &account))
+        accounts_lookup(&call->claims->host->accounts, account);
+}
+
+static void done(struct tenant_task *task)
+{
+    struct claims_call *call = (struct claims_call *)task;
+    if (call->wish != NULL) {
+        fetch_exporters(call);
+        tenants_grant(call->claims->tenants, call->wish);
+    }
+    if (call->tag != CLAIMS_ANSWER)
+        answer(call);
+    free(call->texts.ptr);
+    free(call);
+}
+
+/* ---- requests ---- */
+
+static slice keep(uint8_t **at, slice s)
+{
+    uint8_t *to = *at;
+    if (s.len > 0)
+        memcpy(to, s.ptr, s.len);
+    *at += s.len;
+    return slice_make(to, s.len);
+}
+
+struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice account, slice data,
+                                    slice reply)
+{
+    struct claims_call *call = calloc(1, sizeof *call + account.len + data.len + reply.len);
+    if (call == NULL)
+        return NULL;
+    uint8_t *at = call->bytes;
+    call->task.run = claims_run;
+    call->task.done = done;
+    call->claims = c;
+    call->tag = tag;
+    call->texts.grow = delivery_text_grow;
+    call->account = keep(&at, account);
+    call->data = keep(&at, data);
+    call->reply = keep(&at, reply);
+    return call;
+}
+
+/* The n-th token of a subject, from 0. */
+static slice token_at(slice subject, unsigned n)
+{
+    size_t at = 0, end;
+    for (; n > 0 && at < subject.len; at++)
+        n -= subject.ptr[at] == '.';
+    for (end = at; end < subject.len && subject.ptr[end] != '.';)
+        end++;
+    return slice_make(subject.ptr + at, end - at);
+}
+
+static bool read_letter(struct letterbox *box, const struct letter *l)
+{
+    struct claims *c = (struct claims *)box;
+    bool old = slice_starts(l->subject, SLICE_LIT("$SYS.ACCOUNT."));
+    bool named = l->tag == CLAIMS_UPDATE || l->tag == CLAIMS_LOOKUP;
+    if (l->tag == CLAIMS_ANSWER) {
+        claims_answered(c, l);
+        return true;
+    }
+    struct claims_call *call =
+        claims_call_new(c, (enum claims_tag)l->tag, named ? token_at(l->subject, old ? 2 : 3) : SLICE_EMPTY,
+                        l->data, l->reply);
+    if (call == NULL || !tenants_ask(c->tenants, &call->task)) {
+        log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("claims"),
+                        "Too many requests about accounts at once");
+        free(call);
+    }
+    return true;
+}
+
+/* ---- what happens by itself ---- */
+
+static void run_expiry(struct tenant_task *task, struct tenant_work *w)
+{
+    (void)task;
+    if (w->resolver != NULL)
+        resolver_expire(w->resolver, w->now);
+}
+
+static void free_task(struct tenant_task *task)
+{
+    free(task);
+}
+
+static void on_expiry(void *ctx)
+{
+    struct claims *c = ctx;
+    int64_t wait = EXPIRY_S * SECOND, ttl = c->resolver.ttl_ns / 2;
+    struct tenant_task *task = calloc(1, sizeof *task);
+    if (task != NULL) {
+        task->run = run_expiry;
+        task->done = free_task;
+        if (!tenants_ask(c->tenants, task))
+            free(task);
+    }
+    wait = ttl > 0 && ttl < wait ? ttl : wait;
+    net_arm(c->loop, &c->expiry, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_expiry, c);
+}
+
+struct sync {
+    struct tenant_task task; /* first */
+    struct claims *claims;
+    uint8_t hash[TOKEN_HASH];
+    bool ready;
+};
+
+static void run_sync(struct tenant_task *task, struct tenant_work *w)
+{
+    struct sync *s = (struct sync *)task;
+    s->ready = w->resolver != NULL;
+    if (s->ready)
+        resolver_hash(w->resolver, s->hash);
+}
+
+/* Whoever has other tokens sends them. */
+static void send_sync(struct tenant_task *task)
+{
+    struct sync *s = (struct sync *)task;
+    struct claims *c = s->claims;
+    char reply[CLAIMS_INBOX_MAX + 4];
+    snprintf(reply, sizeof reply, "%sPACK", c->inbox);
+    if (s->ready && c->account != NULL)
+        claims_send(c, SLICE_LIT("$SYS.REQ.CLAIMS.PACK"), slice_str(reply),
+                    slice_make(s->hash, sizeof s->hash), NULL);
+    free(s);
+}
+
+static void on_sync(void *ctx)
+{
+    struct claims *c = ctx;
+    struct sync *s = calloc(1, sizeof *s);
+    int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND;
+    if (s != NULL) {
+        *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
+        if (!tenants_ask(c->tenants, &s->task))
+            free(s);
+    }
+    net_arm(c->loop, &c->sync, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_sync, c);
+}
+
+/* ---- life ---- */
+
+struct claims *claims_new(struct client_host *host, struct server_info *info, struct tenants *tenants)
+{
+    struct claims *c = aligned_alloc(alignof(struct claims), sizeof *c);
+    if (c == NULL)
+        return NULL;
+    memset(c, 0, sizeof *c);
+    c->host = host;
+    c->info = info;
+    c->tenants = tenants;
+    c->source.look = claims_look;
+    return c;
+}
+
+static bool subscribe(struct claims *c)
+{
+    enum { ALL = 1, FOLDER = 2, FULL = 4 };
+    char inbox[CLAIMS_INBOX_MAX + 1];
+    snprintf(inbox, sizeof inbox, "%s*", c->inbox);
+    const struct {
+        const char *subject, *queue;
+        enum claims_tag tag;
+        int who;
+    } wanted[] = {
+        {"$SYS.REQ.ACCOUNT.*.CLAIMS.UPDATE", "", CLAIMS_UPDATE, ALL},
+        {"$SYS.ACCOUNT.*.CLAIMS.UPDATE", "", CLAIMS_UPDATE, ALL},
+        {"$SYS.REQ.CLAIMS.UPDATE", "", CLAIMS_UPDATE_ANY, FOLDER},
+        {"$SYS.REQ.CLAIMS.LIST", "", CLAIMS_LIST, FOLDER},
+        {"$SYS.REQ.CLAIMS.DELETE", "", CLAIMS_DELETE, FOLDER},
+        {inbox, "", CLAIMS_ANSWER, FOLDER},
+        {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", "", CLAIMS_LOOKUP, FULL},
+        {"$SYS.REQ.CLAIMS.PACK", "responder", CLAIMS_PACK, FULL},
+    };
+    int mine = ALL | (c->resolver.kind == OPT_RESOLVER_FULL    ? FOLDER | FULL
+                      : c->resolver.kind == OPT_RESOLVER_CACHE ? FOLDER
+                                                               : 0);
+    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
+        if ((wanted[i].who & mine) == 0)
+            continue;
+        c->subs[i] = letterbox_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
+                                         slice_str(wanted[i].queue), wanted[i].tag);
+        if (c->subs[i] == NULL)
+            return false;
+    }
+    return true;
+}
+
+void claims_start(struct claims *c)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    const struct accounts *t = accounts_now(&c->host->accounts);
+    struct account *system = accounts_system(t);
+    uint8_t random[8];
+    c->loop = &c->host->loops->loops[0];
+    c->delivery = delivery_on(c->host->delivery, c->loop);
+    c->resolver = settings_options(client_settings(c->host))->operator.resolver;
+    if (accounts_trust(t) != NULL && c->resolver.kind == OPT_RESOLVER_URL) {
+        c->source.look = claims_fetch;
+        tenants_set_source(c->tenants, &c->source);
+    }
+    if (accounts_trust(t) == NULL || system == NULL)
+        return;
+    c->account = account_ref(system);
+    env_random(c->host->env, random, sizeof random);
+    snprintf(c->inbox, sizeof c->inbox, "$SYS._INBOX.%8s.", "");
+    for (int i = 0; i < 8; i++)
+        c->inbox[12 + i] = digits[random[i] % 62];
+    letterbox_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+    if (!subscribe(c))
+        log_err(c->host->log, "out of memory: requests about accounts get no reply");
+    bool full = c->resolver.kind == OPT_RESOLVER_FULL,
+         folder = full || c->resolver.kind == OPT_RESOLVER_CACHE;
+    if (folder) {
+        log_inf(c->host->log, "Managing %s jwt in exclusive directory %.*s", full ? "all" : "some",
+                LOG_SLICE(c->resolver.dir));
+        tenants_set_source(c->tenants, &c->source);
+        net_arm(c->loop, &c->expiry, c->loop->now + SECOND, on_expiry, c);
+    }
+    if (full)
+        net_arm(c->loop, &c->sync,
+                c->loop->now + (c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND), on_sync,
+                c);
+}
+
+static void box_gone(struct letterbox *box)
+{
+    (void)box; /* its memory stays until the loops are gone */
+}
+
+void claims_stop(struct claims *c)
+{
+    if (c->loop == NULL)
+        return;
+    tenants_set_source(c->tenants, NULL);
+    claims_drop_lookups(c);
+    if (c->account == NULL)
+        return;
+    net_disarm(c->loop, &c->sync);
+    net_disarm(c->loop, &c->expiry);
+    for (size_t i = 0; i <= CLAIMS_SUBS; i++) {
+        if (c->subs[i] != NULL)
+            letterbox_unsubscribe(&c->box, c->account, c->subs[i]);
+    }
+    letterbox_close(&c->box, box_gone);
+    account_unref(c->account, &c->loop->reader);
+    c->account = NULL;
+}
+
+void claims_free(struct claims *c)
+{
+    free(c);
+}

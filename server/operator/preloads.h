@@ -1,0 +1,14 @@
+/* preloads.h: accounts that are loaded before anybody logs in to them.
+ *
+ * A clustered JetStream server starts loading the accounts of `resolver_preload` at once, so that monitoring
+ * lists them and their first requests do not wait. */
+#ifndef SERVER_PRELOADS_H
+#define SERVER_PRELOADS_H
+
+#include "client/host.h"
+#include "server/config/options.h"
+
+/* [first loop] The options need not live on. */
+void preloads_begin(struct client_host *h, const struct options *o);
+
+#endif

@@ -1,0 +1,437 @@
+/* An index of what is kept, sorted by account, and for a folder the files behind it. */
+#include "server/operator/resolver.h"
+
+#include "base/errtext.h"
+#include "server/process/spread.h"
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80 };
+
+struct kept {
+    char account[CODEC_NKEY_PUBLIC];
+    uint8_t hash[TOKEN_HASH];
+    int64_t expires; /* of the token; 0: never */
+    int64_t issued, used;
+    struct token_text *text; /* in memory only */
+};
+
+struct resolver {
+    struct opt_resolver o;
+    struct disk *disk;
+    char dir[DISK_PATH_MAX - NAME_MAX_FILE];
+    struct kept *list;
+    size_t count, room;
+};
+
+static bool is_folder(const struct resolver *r)
+{
+    return r->o.kind == OPT_RESOLVER_FULL || r->o.kind == OPT_RESOLVER_CACHE;
+}
+
+/* ---- the index ---- */
+
+/* Where it is, or belongs. */
+static size_t place_of(const struct resolver *r, slice account, bool *found)
+{
+    size_t low = 0, high = r->count;
+    *found = false;
+    while (low < high && !*found) {
+        size_t mid = (low + high) / 2;
+        int c = memcmp(r->list[mid].account, account.ptr, CODEC_NKEY_PUBLIC);
+        *found = c == 0;
+        if (c < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return *found ? high : low;
+}
+
+static struct kept *find(const struct resolver *r, slice account)
+{
+    bool found = false;
+    size_t at = account.len == CODEC_NKEY_PUBLIC ? place_of(r, account, &found) : 0;
+    return found ? &r->list[at] : NULL;
+}
+
+static bool reserve(struct resolver *r, size_t count)
+{
+    if (count <= r->room)
+        return true;
+    size_t room = count > r->room * 2 ? count : r->room * 2;
+    struct kept *list = realloc(r->list, room * sizeof *list);
+    if (list == NULL)
+        return false;
+    r->list = list;
+    r->room = room;
+    return true;
+}
+
+static struct kept *add(struct resolver *r, slice account)
+{
+    bool found;
+    size_t at = place_of(r, account, &found);
+    if (found)
+        return &r->list[at];
+    if (!reserve(r, r->count + 1))
+        return NULL;
+    memmove(&r->list[at + 1], &r->list[at], (r->count - at) * sizeof *r->list);
+    r->count++;
+    r->list[at] = (struct kept){.expires = 0};
+    memcpy(r->list[at].account, account.ptr, CODEC_NKEY_PUBLIC);
+    return &r->list[at];
+}
+
+static void forget(struct resolver *r, struct kept *k)
+{
+    size_t at = (size_t)(k - r->list);
+    token_text_unref(k->text);
+    memmove(k, k + 1, (r->count - at - 1) * sizeof *k);
+    r->count--;
+}
+
+static void describe(struct kept *k, const struct token *t)
+{
+    memcpy(k->hash, t->hash, sizeof k->hash);
+    k->expires = t->expires;
+    k->issued = t->issued;
+}
+
+/* Takes the reference to the text; NULL: it is in a file. */
+static bool note(struct resolver *r, const struct token *t, struct token_text *text, int64_t now)
+{
+    struct kept *k = add(r, t->subject);
+    if (k == NULL) {
+        token_text_unref(text);
+        return false;
+    }
+    token_text_unref(k->text);
+    k->text = text;
+    describe(k, t);
+    k->used = now;
+    return true;
+}
+
+/* ---- files ---- */
+
+static void path_of(const struct resolver *r, slice account, const char *end, char path[DISK_PATH_MAX])
+{
+    snprintf(path, DISK_PATH_MAX, "%s/%.*s%s", r->dir, CODEC_NKEY_PUBLIC, (const char *)account.ptr, end);
+}
+
+static uint8_t *read_file(struct disk *disk, const char *path, size_t *len)
+{
+    struct disk_file *f;
+    struct disk_stat st;
+    if (disk_open(disk, path, DISK_READ, &f) < 0)
+        return NULL;
+    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= TOKEN_MAX ? malloc((size_t)st.size + 1) : NULL;
+    ssize_t n = text == NULL ? -1 : disk_pread(f, text, (size_t)st.size, 0);
+    disk_close(f);
+    if (n < 0) {
+        free(text);
+        return NULL;
+    }
+    *len = (size_t)n;
+    return text;
+}
+
+/* Whole or not at all: under another name first. */
+static int write_file(struct resolver *r, slice account, slice text)
+{
+    char path[DISK_PATH_MAX], made[DISK_PATH_MAX];
+    struct disk_file *f;
+    path_of(r, account, ".jwt", path);
+    path_of(r, account, ".new", made);
+    int rc = disk_open(r->disk, made, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &f);
+    if (rc < 0)
+        return rc;
+    ssize_t n = disk_pwrite(f, text.ptr, text.len, 0);
+    rc = n < 0 ? (int)n : disk_sync(f);
+    int closed = disk_close(f);
+    if (rc == 0)
+        rc = closed;
+    if (rc == 0)
+        rc = disk_rename(r->disk, made, path);
+    if (rc < 0) {
+        disk_unlink(r->disk, made);
+        return rc;
+    }
+    return disk_sync_dir(r->disk, r->dir);
+}
+
+/* ---- keeping ---- */
+
+/* A cache makes room, others are full. */
+static bool has_room(struct resolver *r)
+{
+    if (r->o.limit <= 0 || r->count < (uint64_t)r->o.limit)
+        return true;
+    if (r->o.kind != OPT_RESOLVER_CACHE || r->count == 0)
+        return false;
+    struct kept *oldest = &r->list[0];
+    for (size_t i = 1; i < r->count; i++)
+        oldest = r->list[i].used < oldest->used ? &r->list[i] : oldest;
+    return resolver_remove(r, slice_make(oldest->account, sizeof oldest->account));
+}
+
+/* Of two tokens of one second all servers must choose the same. */
+static bool is_newer(const struct kept *k, const struct token *t)
+{
+    return k->issued != t->issued ? k->issued > t->issued : memcmp(k->hash, t->hash, sizeof k->hash) > 0;
+}
+
+bool resolver_keeps(const struct resolver *r, const struct token *t)
+{
+    const struct kept *k = find(r, t->subject);
+    return k != NULL && memcmp(k->hash, t->hash, sizeof k->hash) == 0;
+}
+
+/* `kept` is the text where somebody has it already; or NULL. */
+static const char *save(struct resolver *r, slice text, struct token_text *kept, const struct token *t,
+                        bool merge, int64_t now)
+{
+    if (t->subject.len != CODEC_NKEY_PUBLIC || !codec_nkey_is(t->subject, CODEC_NKEY_ACCOUNT))
+        return "invalid public key";
+    const struct kept *k = find(r, t->subject);
+    if (resolver_keeps(r, t) || (merge && k != NULL && is_newer(k, t)))
+        return NULL;
+    if (k == NULL && !has_room(r))
+        return "jwt store is full";
+    if (is_folder(r) && write_file(r, t->subject, text) < 0)
+        return "the file could not be written";
+    if (is_folder(r))
+        return note(r, t, NULL, now) ? NULL : "out of memory";
+    kept = kept != NULL ? token_text_ref(kept) : token_text_new(text);
+    return kept != NULL && note(r, t, kept, now) ? NULL : "out of memory";
+}
+
+const char *resolver_save(struct resolver *r, slice text, const struct token *t, bool merge, int64_t now)
+{
+    return save(r, text, NULL, t, merge, now);
+}
+
+bool resolver_remove(struct resolver *r, slice account)
+{
+    char path[DISK_PATH_MAX], kept[DISK_PATH_MAX];
+    struct kept *k = find(r, account);
+    int rc = 0;
+    if (k == NULL)
+        return true;
+    if (is_folder(r)) {
+        path_of(r, account, ".jwt", path);
+        path_of(r, account, ".jwt.deleted", kept);
+        bool hard = r->o.kind == OPT_RESOLVER_CACHE || r->o.hard_delete;
+        rc = hard ? disk_unlink(r->disk, path) : disk_rename(r->disk, path, kept);
+    }
+    if (rc < 0 && rc != -ENOENT)
+        return false;
+    forget(r, k);
+    return true;
+}
+
+/* ---- opening ---- */
+
+static int by_account(const void *a, const void *b)
+{
+    return memcmp(((const struct kept *)a)->account, ((const struct kept *)b)->account, CODEC_NKEY_PUBLIC);
+}
+
+struct scan {
+    struct resolver *r;
+    bool is_short; /* of memory */
+};
+
+/* A name of the folder's, not looked into yet. */
+static int on_file(void *ctx, const char *name, bool is_dir)
+{
+    struct scan *s = ctx;
+    struct resolver *r = s->r;
+    if (is_dir || strlen(name) != CODEC_NKEY_PUBLIC + 4 || strcmp(name + CODEC_NKEY_PUBLIC, ".jwt") != 0)
+        return 0;
+    s->is_short = !reserve(r, r->count + 1);
+    if (s->is_short)
+        return 1;
+    struct kept *k = &r->list[r->count++];
+    *k = (struct kept){.expires = 0};
+    memcpy(k->account, name, CODEC_NKEY_PUBLIC);
+    return 0;
+}
+
+/* [any thread] What is no token of the account that names it loses its name. */
+static void look_into(void *ctx, size_t i)
+{
+    struct resolver *r = ctx;
+    struct kept *k = &r->list[i];
+    slice account = slice_make(k->account, CODEC_NKEY_PUBLIC);
+    char path[DISK_PATH_MAX], err[TOKEN_ERROR_MAX];
+    size_t len = 0;
+    path_of(r, account, ".jwt", path);
+    uint8_t *text = read_file(r->disk, path, &len);
+    struct token *t = text == NULL ? NULL : token_read_generic(slice_make(text, len), err);
+    if (t != NULL && slice_eq(t->subject, account))
+        describe(k, t);
+    else
+        k->account[0] = '\0';
+    token_unref(t);
+    free(text);
+}
+
+static int read_folder(struct resolver *r, int64_t now)
+{
+    struct scan s = {.r = r};
+    int rc = disk_list(r->disk, r->dir, on_file, &s);
+    size_t all = r->count;
+    if (rc < 0 || s.is_short)
+        return rc < 0 ? rc : -ENOMEM;
+    spread(all, look_into, r);
+    r->count = 0;
+    for (size_t i = 0; i < all; i++) {
+        if (r->list[i].account[0] == '\0')
+            continue;
+        r->list[r->count] = r->list[i];
+        r->list[r->count++].used = now;
+    }
+    if (r->count > 0)
+        qsort(r->list, r->count, sizeof *r->list, by_account);
+    return 0;
+}
+
+static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR_MAX])
+{
+    char why[ERRTEXT_MAX];
+    if (r->o.dir.len >= sizeof r->dir) {
+        snprintf(err, RESOLVER_ERROR_MAX, "the path of the resolver's directory is too long");
+        return false;
+    }
+    memcpy(r->dir, r->o.dir.ptr, r->o.dir.len);
+    int rc = disk_mkdir(r->disk, r->dir);
+    if (rc == 0 || rc == -EEXIST)
+        rc = read_folder(r, now);
+    if (rc < 0)
+        snprintf(err, RESOLVER_ERROR_MAX, "resolver directory %.500s: %s", r->dir, errtext(rc, why));
+    return rc >= 0;
+}
+
+static const char *save_preload(struct resolver *r, const struct opt_preload *p, int64_t now)
+{
+    struct token t = {
+        .subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
+    memcpy(t.hash, p->hash, sizeof t.hash);
+    return p->is_its_own ? save(r, slice_make(p->text->bytes, p->text->len), p->text, &t, true, now)
+                         : "jwt subject nkey and provided nkey do not match";
+}
+
+struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
+                               char err[RESOLVER_ERROR_MAX])
+{
+    struct resolver *r = calloc(1, sizeof *r);
+    if (r == NULL) {
+        snprintf(err, RESOLVER_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    r->o = o->resolver;
+    r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
+    r->disk = disk;
+    bool ok = !is_folder(r) || open_folder(r, now, err);
+    if (ok)
+        reserve(r, r->count + o->preload_count); /* without it they find out themselves */
+    for (size_t i = 0; ok && i < o->preload_count; i++) {
+        const char *why = save_preload(r, &o->preloads[i], now);
+        ok = why == NULL;
+        if (!ok)
+            snprintf(err, RESOLVER_ERROR_MAX, "%s", why);
+    }
+    if (ok)
+        return r;
+    resolver_close(r);
+    return NULL;
+}
+
+void resolver_close(struct resolver *r)
+{
+    if (r == NULL)
+        return;
+    for (size_t i = 0; i < r->count; i++)
+        token_text_unref(r->list[i].text);
+    free(r->list);
+    free(r);
+}
+
+/* ---- asking ---- */
+
+enum opt_resolver_kind resolver_kind(const struct resolver *r)
+{
+    return r->o.kind;
+}
+
+uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
+{
+    char path[DISK_PATH_MAX];
+    if (!is_folder(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || account.len != CODEC_NKEY_PUBLIC)
+        return NULL;
+    path_of(r, account, ".jwt", path);
+    return read_file(r->disk, path, len);
+}
+
+struct token *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
+{
+    struct kept *k = find(r, account);
+    size_t len = 0;
+    snprintf(err, RESOLVER_ERROR_MAX, "account missing");
+    if (k != NULL)
+        k->used = now;
+    if (!is_folder(r)) {
+        struct token *t = k == NULL ? NULL : token_text_read(k->text);
+        if (k != NULL && t == NULL)
+            snprintf(err, RESOLVER_ERROR_MAX, "out of memory");
+        return t;
+    }
+    uint8_t *text = resolver_text(r, account, &len); /* it may have been put there by hand */
+    struct token *t = text == NULL ? NULL : token_read_kind(slice_make(text, len), TOKEN_ACCOUNT, err);
+    free(text);
+    return t;
+}
+
+/* ---- what runs out ---- */
+
+static bool has_expired(const struct resolver *r, const struct kept *k, int64_t now)
+{
+    if (r->o.kind == OPT_RESOLVER_CACHE && r->o.ttl_ns > 0)
+        return k->used + r->o.ttl_ns / INT64_C(1000000000) <= now;
+    return k->expires > 0 && k->expires < now;
+}
+
+void resolver_expire(struct resolver *r, int64_t now)
+{
+    char path[DISK_PATH_MAX];
+    for (size_t i = r->count; is_folder(r) && i-- > 0;) {
+        struct kept *k = &r->list[i];
+        if (!has_expired(r, k, now))
+            continue;
+        path_of(r, slice_make(k->account, sizeof k->account), ".jwt", path);
+        disk_unlink(r->disk, path);
+        forget(r, k);
+    }
+}
+
+size_t resolver_count(const struct resolver *r)
+{
+    return r->count;
+}
+
+slice resolver_at(const struct resolver *r, size_t i)
+{
+    return slice_make(r->list[i].account, CODEC_NKEY_PUBLIC);
+}
+
+void resolver_hash(const struct resolver *r, uint8_t hash[TOKEN_HASH])
+{
+    memset(hash, 0, TOKEN_HASH);
+    for (size_t i = 0; i < r->count; i++) {
+        for (size_t b = 0; b < TOKEN_HASH; b++)
+            hash[b] ^= r->list[i].hash[b];
+    }
+}

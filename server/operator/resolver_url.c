@@ -1,0 +1,83 @@
+#include "server/operator/resolver_url.h"
+
+#include "server/http/http_client.h"
+#include <midge/quote.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TIMEOUT_NS INT64_C(2000000000)
+
+enum { SHOWN_MAX = 300 }; /* bytes of a URL in an error text */
+
+struct url_resolver {
+    atomic_uint refs;
+    struct env *env;
+    struct net_tls_context *tls; /* NULL without resolver_tls */
+    char url[];
+};
+
+struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver *options,
+                                      char err[SETTINGS_ERROR_MAX])
+{
+    struct url_resolver *r = calloc(1, sizeof *r + options->url.len + 1);
+    if (r == NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    atomic_init(&r->refs, 1);
+    r->env = env;
+    memcpy(r->url, slice_ptr(options->url), options->url.len);
+    if (options->tls != NULL && (r->tls = settings_tls(NULL, TLS_OF_HUBS, options->tls, err)) == NULL) {
+        free(r);
+        return NULL;
+    }
+    return r;
+}
+
+struct url_resolver *url_resolver_ref(struct url_resolver *r)
+{
+    if (r != NULL)
+        atomic_fetch_add(&r->refs, 1);
+    return r;
+}
+
+void url_resolver_drop(struct url_resolver *r)
+{
+    if (r == NULL || atomic_fetch_sub(&r->refs, 1) != 1)
+        return;
+    net_tls_context_drop(r->tls);
+    free(r);
+}
+
+/* Removes "user:password@" from a URL, in place. The URL need not be valid. */
+static void remove_credentials(char *url)
+{
+    char *scheme_end = strstr(url, "://"), *host = scheme_end != NULL ? scheme_end + 3 : url;
+    const char *at = memrchr(host, '@', strcspn(host, "/"));
+    if (at != NULL)
+        memmove(host, at + 1, strlen(at + 1) + 1);
+}
+
+uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
+                          char err[TOKEN_ERROR_MAX])
+{
+    char *url, reason[HTTP_ERROR_MAX];
+    if (asprintf(&url, "%s%s", r->url, account) < 0) {
+        snprintf(err, TOKEN_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    const struct http_request request = {
+        .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = TOKEN_MAX};
+    uint8_t *body = http_fetch(&request, len, reason);
+    if (body == NULL) {
+        uint8_t quoted[4 * SHOWN_MAX + 3];
+        struct codec_out out = codec_out_on(quoted, sizeof quoted);
+        remove_credentials(url);
+        codec_quote(&out, slice_first(slice_str(url), SHOWN_MAX));
+        snprintf(err, TOKEN_ERROR_MAX, "could not fetch <%.*s>: %s", (int)out.len, (const char *)quoted,
+                 reason);
+    }
+    free(url);
+    return body;
+}

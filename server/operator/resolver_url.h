@@ -1,0 +1,28 @@
+/* resolver_url.h: fetches account JWTs from an account server by HTTP GET (docs/spec/accounts-auth.md, 14.3).
+ *
+ * A url_resolver is an immutable, reference-counted copy of the `resolver` and `resolver_tls` options, so a
+ * fetch may outlive the configuration that started it. Any thread may take and drop references. Creating one
+ * reads certificate files and a fetch blocks for up to two seconds, so neither runs on a connection loop. As
+ * in the Go server, no proxy is used. */
+#ifndef SERVER_RESOLVER_URL_H
+#define SERVER_RESOLVER_URL_H
+
+#include "server/wiring/settings.h"
+
+struct url_resolver;
+
+/* Returns a resolver with one reference, or NULL with a reason. */
+struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver *options,
+                                      char err[SETTINGS_ERROR_MAX]);
+
+/* Both accept NULL. */
+struct url_resolver *url_resolver_ref(struct url_resolver *r);
+void url_resolver_drop(struct url_resolver *r);
+
+/* Returns the body at the resolver's URL followed by `account`, which may be empty. The body has at most
+ * TOKEN_MAX bytes, and the caller frees it. Returns NULL with the Go server's error text, which leaves out
+ * the URL's credentials. */
+uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
+                          char err[TOKEN_ERROR_MAX]);
+
+#endif

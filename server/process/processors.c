@@ -1,0 +1,172 @@
+#include "server/process/processors.h"
+
+#include <sched.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATH_SIZE  4096
+#define NO_LIMIT   1e18
+#define CGROUPS    "/proc/self/cgroup"
+#define CGROUP_DIR "/sys/fs/cgroup"
+
+/* One line or its beginning, without LF; "" when the file cannot be read. */
+static void read_line(const char *path, char *line, int size)
+{
+    FILE *f = fopen(path, "re");
+    if (f == NULL || fgets(line, size, f) == NULL)
+        line[0] = '\0';
+    line[strcspn(line, "\n")] = '\0';
+    if (f != NULL)
+        fclose(f);
+}
+
+/* Version 2: "max 100000" or "150000 100000", microseconds of processor time in so many of the clock. */
+static double quota_of(const char *folder)
+{
+    char path[PATH_SIZE], line[64];
+    double quota, period;
+    if (snprintf(path, sizeof path, "%s/cpu.max", folder) >= PATH_SIZE)
+        return NO_LIMIT;
+    read_line(path, line, sizeof line);
+    return sscanf(line, "%lf %lf", &quota, &period) == 2 && quota > 0 && period > 0 ? quota / period
+                                                                                    : NO_LIMIT;
+}
+
+/* Version 1 has a file for each. */
+static double old_quota_of(const char *folder)
+{
+    char path[PATH_SIZE], quota_text[32], period_text[32];
+    double quota, period;
+    if (snprintf(path, sizeof path, "%s/cpu.cfs_quota_us", folder) >= PATH_SIZE)
+        return NO_LIMIT;
+    read_line(path, quota_text, sizeof quota_text);
+    if (snprintf(path, sizeof path, "%s/cpu.cfs_period_us", folder) >= PATH_SIZE)
+        return NO_LIMIT;
+    read_line(path, period_text, sizeof period_text);
+    bool known = sscanf(quota_text, "%lf", &quota) == 1 && sscanf(period_text, "%lf", &period) == 1;
+    return known && quota > 0 && period > 0 ? quota / period : NO_LIMIT;
+}
+
+/* The least of a group and those above it. A container sees its own group as the top, and its path may not
+ * exist there: what is missing limits nothing. */
+static double least_quota(const char *mount, const char *group, double (*quota)(const char *folder))
+{
+    char folder[PATH_SIZE];
+    double least = NO_LIMIT;
+    size_t top = strlen(mount);
+    if (snprintf(folder, sizeof folder, "%s%s", mount, group) >= PATH_SIZE)
+        return least;
+    for (;;) {
+        double q = quota(folder);
+        least = q < least ? q : least;
+        char *slash = strrchr(folder + top, '/');
+        if (slash == NULL)
+            return least;
+        *slash = '\0';
+    }
+}
+
+/* Returns true if the comma-separated list names the controller. */
+static bool controls(const char *list, const char *controller)
+{
+    for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
+        len = strcspn(list, ",");
+        if (len == strlen(controller) && memcmp(list, controller, len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Lines are "0::/group" (version 2) and "4:cpu,cpuacct:/group". */
+static double cgroup_limit(const char *root, const char *controller, double (*version_1)(const char *),
+                           double (*version_2)(const char *))
+{
+    char path[PATH_SIZE], line[PATH_SIZE], mount[PATH_SIZE];
+    double least = NO_LIMIT;
+    snprintf(path, sizeof path, "%s" CGROUPS, root);
+    FILE *f = fopen(path, "re");
+    while (f != NULL && fgets(line, sizeof line, f) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        char *controllers = strchr(line, ':'),
+             *group = controllers == NULL ? NULL : strchr(controllers + 1, ':');
+        if (group == NULL)
+            continue;
+        *group++ = '\0';
+        bool old = controllers[1] != '\0';
+        if (old && !controls(controllers + 1, controller))
+            continue;
+        snprintf(mount, sizeof mount, "%s" CGROUP_DIR "%s%s", root, old ? "/" : "", old ? controller : "");
+        double q = least_quota(mount, group, old ? version_1 : version_2);
+        least = q < least ? q : least;
+    }
+    if (f != NULL)
+        fclose(f);
+    return least;
+}
+
+unsigned processors_allowed(void)
+{
+    cpu_set_t set;
+    return sched_getaffinity(0, sizeof set, &set) == 0 ? (unsigned)CPU_COUNT(&set) : 1;
+}
+
+unsigned processors_usable(const char *root)
+{
+    double limit = cgroup_limit(root, "cpu", old_quota_of, quota_of);
+    unsigned count = processors_allowed();
+    unsigned granted = limit >= count ? count : (unsigned)limit + (limit > (unsigned)limit);
+    return granted == 0 ? 1 : granted;
+}
+
+/* ---- memory ---- */
+
+static double bytes_in(const char *folder, const char *file)
+{
+    char path[PATH_SIZE], line[64];
+    if (snprintf(path, sizeof path, "%s/%s", folder, file) >= PATH_SIZE)
+        return NO_LIMIT;
+    read_line(path, line, sizeof line);
+    double bytes = strtod(line, NULL); /* 0 for "max" */
+    return bytes > 0 ? bytes : NO_LIMIT;
+}
+
+static double memory_of(const char *folder)
+{
+    return bytes_in(folder, "memory.max");
+}
+
+static double old_memory_of(const char *folder)
+{
+    return bytes_in(folder, "memory.limit_in_bytes");
+}
+
+int64_t memory_limit_of_environment(void)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    const char *text = getenv("GOMEMLIMIT");
+    char *unit;
+    if (text == NULL || text[0] < '0' || text[0] > '9')
+        return 0;
+    long long n = strtoll(text, &unit, 10);
+    for (unsigned i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (*unit == '\0' || strcmp(unit, units[i]) == 0)
+            return n < INT64_MAX >> (10 * i) ? n << (10 * i) : 0;
+    }
+    return 0;
+}
+
+int64_t memory_usable(const char *root)
+{
+    long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
+    double granted = cgroup_limit(root, "memory", old_memory_of, memory_of);
+    const int64_t limits[] = {pages > 0 && size > 0 ? (int64_t)pages * size : 0,
+                              granted < NO_LIMIT ? (int64_t)granted : 0, memory_limit_of_environment(),
+                              PTRDIFF_MAX < INT64_MAX ? PTRDIFF_MAX : 0 /* a 32-bit address space */};
+    int64_t least = 0;
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
+        least = limits[i] > 0 && (least == 0 || limits[i] < least) ? limits[i] : least;
+    return least;
+}

@@ -1,0 +1,117 @@
+#include "server/system/advisories.h"
+
+#include "delivery/client_info.h"
+#include "delivery/event.h"
+#include "server/wiring/settings.h"
+#include "server/system/system.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CAME "io.nats.server.advisory.v1.client_connect"
+#define LEFT "io.nats.server.advisory.v1.client_disconnect"
+
+static void put_traffic(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
+{
+    codec_json_key(w, slice_str(key));
+    codec_json_object(w);
+    codec_json_put_uint(w, "msgs", msgs);
+    codec_json_put_uint(w, "bytes", bytes);
+    codec_json_object_end(w);
+}
+
+static void put_event(struct server_info *s, struct delivery *d, const struct client_report *r,
+                      struct codec_out *out)
+{
+    char stop[TIME_TEXT_MAX];
+    int64_t now = env_wall_ns(d->host->env);
+    struct event_head head;
+    struct client_info *info = r->info;
+    struct codec_json_writer w = codec_json_writer_on(out);
+    info->name_tag = accounts_tag(accounts_now(&s->host->accounts), r->account);
+    event_head_make(d, &head);
+    if (r->news == CLIENT_CAME)
+        info->rtt = 0; /* not said */
+    else
+        info->stop = time_text(now, stop);
+    if (r->news == CLIENT_LEFT) /* the only one in the zone of the server */
+        info->stop = head.time = time_text_local(now, stop);
+    codec_json_object(&w);
+    event_put_this_head(&head, &w, r->news == CLIENT_CAME ? CAME : LEFT);
+    server_info_put(s, &w);
+    codec_json_key(&w, SLICE_LIT("client"));
+    codec_json_write(&w, &client_info_table, info);
+    if (r->news != CLIENT_CAME) { /* seen from the client */
+        put_traffic(&w, "sent", r->in_msgs, r->in_bytes);
+        put_traffic(&w, "received", r->out_msgs, r->out_bytes);
+        codec_json_put_string(&w, "reason", slice_str(r->reason));
+    }
+    codec_json_object_end(&w);
+}
+
+static void tell(struct server_info *s, struct delivery *d, struct account *to, const char *before,
+                 slice name, const char *after, const struct client_report *r)
+{
+    struct codec_out subject = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
+    codec_out_put(&subject, slice_str(before));
+    codec_out_put(&subject, name);
+    codec_out_put(&subject, slice_str(after));
+    if (codec_out_ok(&subject) && event_is_wanted(d, to, codec_out_slice(&subject))) {
+        put_event(s, d, r, &json);
+        event_send(d, to, codec_out_slice(&subject), &json);
+    }
+    free(subject.ptr);
+    free(json.ptr);
+}
+
+/* For the servers of other clusters: they tell each other what the account wants from here on. */
+static void tell_of_leaf(struct server_info *s, struct delivery *d, struct account *to, slice account)
+{
+    struct codec_out subject = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    const struct options *o = settings_options(client_settings(s->host));
+    codec_out_put(&subject, SLICE_LIT("$SYS.ACCOUNT."));
+    codec_out_put(&subject, account);
+    codec_out_put(&subject, SLICE_LIT(".LEAFNODE.CONNECT"));
+    if (o->gateway.name.len > 0 && codec_out_ok(&subject) &&
+        event_is_wanted(d, to, codec_out_slice(&subject))) {
+        codec_json_object(&w);
+        server_info_put(s, &w);
+        codec_json_put_string(&w, "acc", account);
+        codec_json_object_end(&w);
+        event_send(d, to, codec_out_slice(&subject), &json);
+    }
+    free(subject.ptr);
+    free(json.ptr);
+}
+
+static void report(void *ctx, struct delivery *d, const struct client_report *r)
+{
+    struct server_info *s = ctx;
+    struct account *system = accounts_system(accounts_now(&s->host->accounts));
+    if (system == NULL)
+        return;
+    if (r->news != CLIENT_REFUSED && r->joined)
+        system_tell_connections(s, d, r->account);
+    switch (r->news) {
+    case CLIENT_CAME:
+        tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);
+        break;
+    case CLIENT_REFUSED:
+        if (!r->silent)
+            tell(s, d, r->account, "$SYS.ACCOUNT.CLIENT.AUTH.ERR", SLICE_EMPTY, "", r);
+        tell(s, d, system, "$SYS.SERVER.", slice_str(s->identity->id), ".CLIENT.AUTH.ERR", r);
+        break;
+    case CLIENT_LEFT:
+        tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".DISCONNECT", r);
+        break;
+    case CLIENT_LEAF:
+        tell_of_leaf(s, d, system, r->account->name);
+        break;
+    }
+}
+
+void advisories_open(struct server_info *server)
+{
+    server->host->report = report;
+    server->host->report_ctx = server;
+}

@@ -1,0 +1,41 @@
+#include "server/system/server_info.h"
+
+#include "base/time_text.h"
+#include "client/urls.h"
+#include "jetstream/cluster/groups/peers.h"
+#include "server/config/options.h"
+
+enum { WITH_JETSTREAM = 7 }; /* flags: it has JetStream, and can do what came later */
+
+void server_info_write(struct server_info *s, struct codec_json_writer *w)
+{
+    char time[TIME_TEXT_MAX];
+    const struct client_settings *settings = client_settings(s->host);
+    const struct options *o = settings->owner;
+    bool jetstream = o->jetstream.enabled;
+    struct codec_info cluster = {0};
+    codec_json_object(w);
+    codec_json_put_string(w, "name", settings->info.server_name);
+    codec_json_put_string(w, "host", o->host);
+    codec_json_put_string(w, "id", slice_str(s->identity->id));
+    client_urls_fill(s->host, false, &cluster);
+    if (cluster.cluster.len > 0)
+        codec_json_put_string(w, "cluster", cluster.cluster);
+    if (o->jetstream.domain.len > 0)
+        codec_json_put_string(w, "domain", o->jetstream.domain);
+    codec_json_put_string(w, "ver", SLICE_LIT(OPTIONS_VERSION));
+    options_put_labels(o, w);
+    codec_json_put_bool(w, "jetstream", jetstream);
+    bool has_peers = cluster.cluster.len > 0 || o->leafnodes.remote_count > 0;
+    codec_json_put_uint(w, "flags",
+                        jetstream ? WITH_JETSTREAM | (has_peers ? JS_PEER_CONSUMER_SETTINGS : 0) : 0);
+    codec_json_put_uint(w, "seq", atomic_fetch_add(&s->seq, 1) + 1);
+    codec_json_put_string(w, "time", time_text(env_wall_ns(s->host->env), time));
+    codec_json_object_end(w);
+}
+
+void server_info_put(struct server_info *s, struct codec_json_writer *w)
+{
+    codec_json_key(w, SLICE_LIT("server"));
+    server_info_write(s, w);
+}

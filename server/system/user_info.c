@@ -1,0 +1,77 @@
+#include "server/system/user_info.h"
+
+#include "delivery/client_info.h"
+#include "delivery/event.h"
+#include <stdlib.h>
+
+static void put_if(struct codec_json_writer *w, const char *key, slice value)
+{
+    if (value.len > 0)
+        codec_json_put_string(w, key, value);
+}
+
+/* `asks` is who the request says it comes from, `publisher` who sent it here: the same but in the system
+ * account itself, where anybody may be named. */
+static void put_user(struct codec_json_writer *w, const struct accounts *t, const struct client_info *asks,
+                     const struct client_info *publisher)
+{
+    codec_json_key(w, SLICE_LIT("data"));
+    codec_json_object(w);
+    codec_json_put_string(w, "user", asks->user);
+    codec_json_put_string(w, "account", asks->account);
+    const struct account *account = accounts_find(t, asks->account);
+    put_if(w, "account_name", account == NULL ? asks->account : accounts_tag(t, account));
+    put_if(w, "user_name", asks->name_tag);
+    if (publisher->permissions.len > 0) {
+        codec_json_key(w, SLICE_LIT("permissions"));
+        codec_json_raw(w, publisher->permissions);
+    }
+    if (publisher->stays > 0)
+        codec_json_put_int(w, "expires", publisher->stays);
+    codec_json_object_end(w);
+}
+
+static void put_answer(struct user_info *u, const struct origin *from, const struct message *m,
+                       struct codec_out *out)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info asks, publisher = {.rtt = 0};
+    client_info_read(m->hdr, &asks, room); /* without one it names nobody */
+    if (from->client != NULL)
+        from->client->tell(from->client, &publisher);
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    server_info_put(u->server, &w);
+    put_user(&w, accounts_now(&u->server->host->accounts), &asks, &publisher);
+    codec_json_object_end(&w);
+}
+
+static enum delivery_verdict answer(struct delivery_service *s, struct delivery *d, struct origin *from,
+                                    struct message *m)
+{
+    struct codec_out json = {.grow = delivery_text_grow};
+    struct account *system = accounts_system(accounts_now(&((struct user_info *)s)->server->host->accounts));
+    if (m->reply.len == 0 || system == NULL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
+        return DELIVERY_YES;
+    put_answer((struct user_info *)s, from, m, &json);
+    event_send(d, system, m->reply, &json);
+    free(json.ptr);
+    return DELIVERY_YES;
+}
+
+bool user_info_open(struct user_info *u, struct server_info *server, struct epoch_reader *r)
+{
+    struct account *system = accounts_system(accounts_now(&server->host->accounts));
+    *u = (struct user_info){.service = {.take = answer}, .server = server};
+    if (system == NULL)
+        return true;
+    struct sub *s =
+        sub_new(SLICE_LIT("$SYS.REQ.USER.*.INFO"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)u);
+    if (s == NULL)
+        return false;
+    delivery_set_kind(s, DELIVERY_SERVICE);
+    if (sublist_insert(system->sublist, r, s) == 0)
+        return true;
+    sub_free(s);
+    return false;
+}

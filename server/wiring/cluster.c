@@ -1,0 +1,336 @@
+#include "server/wiring/cluster.h"
+
+#include "base/arena.h"
+#include "client/host.h"
+#include "jetstream/node/node.h"
+#include "net/addr.h"
+#include "net/tls.h"
+#include "server/config/options_compression.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <stdio.h>
+
+#define SECOND    INT64_C(1000000000)
+#define POOL_SIZE 3 /* when the configuration says nothing */
+
+/* Peers that are called by their address are asked for the first name that the configuration has. */
+static slice first_name(const struct opt_cluster *c)
+{
+    for (size_t i = 0; i < c->route_count; i++) {
+        if (!net_addr_is((const char *)c->routes[i].host.ptr))
+            return c->routes[i].host;
+    }
+    return SLICE_EMPTY;
+}
+
+/* ---- where clients find this server ---- */
+
+static bool is_any(slice host)
+{
+    return slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
+}
+
+/* Can others reach it? Not a loopback address, nor one of the link alone. */
+static bool is_reachable(const struct sockaddr *a)
+{
+    if (a != NULL && a->sa_family == AF_INET) {
+        uint32_t ip = ntohl(((const struct sockaddr_in *)a)->sin_addr.s_addr);
+        return ip >> 24 != 127 && ip >> 16 != 0xa9fe;
+    }
+    if (a == NULL || a->sa_family != AF_INET6)
+        return false;
+    const struct in6_addr *ip = &((const struct sockaddr_in6 *)a)->sin6_addr;
+    return !IN6_IS_ADDR_LOOPBACK(ip) && !IN6_IS_ADDR_LINKLOCAL(ip);
+}
+
+static slice url_text(struct arena *a, slice host, int64_t port)
+{
+    bool v6 = memchr(host.ptr, ':', host.len) != NULL;
+    return arena_printf(a, v6 ? "[%.*s]:%d" : "%.*s:%d", LOG_SLICE(host), (int)port);
+}
+
+static void addr_text(const struct sockaddr *a, char text[NET_ADDR_TEXT])
+{
+    struct env_addr addr = {.len = 0};
+    memcpy(&addr.sa, a, a->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6));
+    net_addr_text(&addr, text);
+}
+
+/* On every address of the machine. */
+static struct codec_json_strings all_addresses(uint16_t port, struct arena *a)
+{
+    struct codec_json_strings urls = {0};
+    struct ifaddrs *list = NULL;
+    size_t most = 0;
+    if (getifaddrs(&list) != 0)
+        return urls;
+    for (struct ifaddrs *i = list; i != NULL; i = i->ifa_next)
+        most += is_reachable(i->ifa_addr);
+    urls.items = arena_array(a, most + 1, sizeof *urls.items);
+    for (struct ifaddrs *i = list; urls.items != NULL && i != NULL; i = i->ifa_next) {
+        char text[NET_ADDR_TEXT];
+        if (!is_reachable(i->ifa_addr))
+            continue;
+        addr_text(i->ifa_addr, text);
+        urls.items[urls.count++] = url_text(a, slice_str(text), port);
+    }
+    freeifaddrs(list);
+    return urls;
+}
+
+struct codec_json_strings server_client_urls(const struct options *o, uint16_t port, struct arena *a)
+{
+    struct codec_json_strings urls = {.items = arena_array(a, 1, sizeof *urls.items), .count = 1};
+    slice host = o->host;
+    int64_t at = port;
+    if (urls.items == NULL || port == 0) /* An embedded server may have no port for clients. */
+        return (struct codec_json_strings){0};
+    if (o->client_advertise.len > 0)
+        options_advertise(o, port, &host, &at);
+    else if (is_any(host))
+        return all_addresses(port, a);
+    urls.items[0] = url_text(a, host, at);
+    return urls;
+}
+
+struct codec_json_strings server_websocket_urls(const struct options *o, uint16_t port)
+{
+    struct options its = *o;
+    if (port == 0)
+        return (struct codec_json_strings){0};
+    its.host = o->websocket.l.host;
+    its.client_advertise = o->websocket.advertise;
+    return server_client_urls(&its, port, o->arena);
+}
+
+slice server_reachable_host(slice host, struct arena *a)
+{
+    struct ifaddrs *list = NULL;
+    char text[NET_ADDR_TEXT] = "";
+    if (!is_any(host))
+        return host;
+    if (getifaddrs(&list) != 0)
+        return SLICE_EMPTY;
+    for (const struct ifaddrs *i = list; text[0] == '\0' && i != NULL; i = i->ifa_next) {
+        if (is_reachable(i->ifa_addr))
+            addr_text(i->ifa_addr, text);
+    }
+    freeifaddrs(list);
+    return text[0] == '\0' ? SLICE_EMPTY : arena_copy(a, slice_str(text));
+}
+
+/* ---- the fabric ---- */
+
+/* Leaf nodes need a name that stays, so one that belongs to no cluster is a cluster of its own. */
+static slice cluster_name(const struct options *o)
+{
+    bool own = o->cluster.name.len == 0 && !server_cluster_wanted(o) && o->leafnodes.remote_count > 0;
+    return own ? o->server_name : o->cluster.name;
+}
+
+bool server_cluster_wanted(const struct options *o)
+{
+    return o->cluster.port != 0; /* routes alone are nothing, as in Go */
+}
+
+static struct codec_json_strings subjects_of(const struct permission_list *l, struct arena *a)
+{
+    struct codec_json_strings s = {.items = arena_array(a, l->count + 1, sizeof *s.items)};
+    for (; s.items != NULL && s.count < l->count; s.count++)
+        s.items[s.count] = l->items[s.count].subject;
+    return s;
+}
+
+/* NULL: all subjects. */
+static const struct codec_permission *rights_of(const struct permission_rules *from, struct arena *a)
+{
+    struct codec_permission *p = arena_array(a, 1, sizeof *p);
+    if (p == NULL || from->allow.count + from->deny.count == 0)
+        return NULL;
+    *p =
+        (struct codec_permission){.allow = subjects_of(&from->allow, a), .deny = subjects_of(&from->deny, a)};
+    return p;
+}
+
+static struct peer_login login_of(const struct options *o, struct arena *a)
+{
+    const struct opt_cluster *c = &o->cluster;
+    struct peer_login login = {.user = c->user,
+                               .password = c->password,
+                               .check_hosts = c->tls != NULL && c->tls->known_urls,
+                               .map_user = c->tls != NULL && c->tls->verify_and_map};
+    slice *hosts = a == NULL ? NULL : arena_array(a, c->route_count + 1, sizeof *hosts);
+    for (; hosts != NULL && login.host_count < c->route_count; login.host_count++)
+        hosts[login.host_count] = c->routes[login.host_count].host;
+    login.hosts = hosts;
+    return login;
+}
+
+static unsigned pool_size(const struct opt_cluster *c)
+{
+    return c->pool_size == 0 ? POOL_SIZE : c->pool_size > 0 ? (unsigned)c->pool_size : 0;
+}
+
+/* Who connects by TLS has its handshake's time, too. */
+static int64_t auth_timeout(const struct opt_cluster *c)
+{
+    if (c->auth_timeout_s > 0)
+        return (int64_t)(c->auth_timeout_s * 1e9);
+    return c->tls == NULL ? 2 * SECOND
+                          : (int64_t)((c->tls->timeout_s > 0 ? c->tls->timeout_s : 2) * 1e9) + SECOND;
+}
+
+/* `tls`: a new context, or NULL when there is one already. */
+static bool turn_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
+{
+    struct link_terms terms = {.tls = tls, .auth_timeout = auth_timeout(c)};
+    if (c->tls == NULL) { /* the next reload was faster */
+        net_tls_context_drop(tls);
+        terms.tls = tls = NULL;
+    }
+    if (tls == NULL && (c->tls != NULL || fabric_tls(f) == NULL))
+        return true;
+    if (tls != NULL)
+        terms.tls_name = first_name(c);
+    return fabric_set_tls(f, &terms);
+}
+
+/* Where other servers find this one: what `advertise` says takes the place of the address that it listens on.
+ * NULL, or what is wrong. */
+static const char *find_address(const struct options *o, struct arena *a, slice *host, int64_t *port)
+{
+    const struct opt_cluster *c = &o->cluster;
+    const struct options as = {.arena = a, .client_advertise = c->advertise};
+    *host = c->host;
+    *port = 0;
+    return c->advertise.len == 0 ? NULL : options_advertise(&as, c->port < 0 ? 0 : c->port, host, port);
+}
+
+static bool move(struct fabric *f, const struct options *o, struct arena *a)
+{
+    slice host;
+    int64_t port;
+    return find_address(o, a, &host, &port) == NULL &&
+           fabric_set_address(f, host, port, o->cluster.advertise.len > 0);
+}
+
+static unsigned retries(const struct opt_cluster *c)
+{
+    return c->connect_retries > 0 ? (unsigned)c->connect_retries : 0;
+}
+
+void server_cluster_reload(struct fabric *f, const struct options *o, struct net_tls_context *tls,
+                           struct log *log)
+{
+    const struct opt_cluster *c = &o->cluster;
+    const struct permissions_config *p = c->permissions;
+    struct arena *a = arena_new(0);
+    struct compression packs = {0};
+    const struct peer_login login = login_of(o, a);
+    bool ok = a != NULL && opt_route_compression(&c->compression, &packs, a) == NULL;
+    const struct codec_permission *import = ok && p != NULL ? rights_of(&p->publish, a) : NULL;
+    const struct codec_permission *export = ok && p != NULL ? rights_of(&p->subscribe, a) : NULL;
+    ok = ok && !arena_failed(a) && fabric_set_rights(f, import, export) && fabric_set_login(f, &login) &&
+         move(f, o, a);
+    if (ok)
+        fabric_set_compression(f, &packs);
+    else
+        log_err(log, "out of memory: routes do not follow the new configuration");
+    arena_free(a);
+    fabric_set_cluster(f, c->name);
+    if (!fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count))
+        log_err(log, "out of memory: routes keep their old pool and accounts");
+    if (!turn_tls(f, c, tls))
+        log_err(log, "out of memory: routes keep their old TLS settings");
+    fabric_set_advertise(f, !c->no_advertise);
+    fabric_set_dialling(f, c->connect_backoff, retries(c));
+    fabric_renew_routes(f); /* other keys may be pinned */
+    fabric_set_urls(f, c->routes, c->route_count);
+}
+
+/* What others are told instead of the address that it listens on. */
+static bool advertise(const struct options *o, struct fabric_options *fo, char err[SETTINGS_ERROR_MAX])
+{
+    const char *wrong = find_address(o, o->arena, &fo->info.host, &fo->info.port);
+    fo->advertised = o->cluster.advertise.len > 0;
+    if (wrong != NULL)
+        log_ftl(fo->terms.log, "Error setting route INFO with Cluster.Advertise value of %.*s, err=%s",
+                LOG_SLICE(o->cluster.advertise), wrong);
+    err[0] = '\0'; /* it has been said */
+    return wrong == NULL;
+}
+
+/* Groups of streams need not wait for the silence of who is gone. */
+static void on_linked(void *ctx, slice server_name, bool there)
+{
+    if (ctx != NULL)
+        js_node_linked(ctx, server_name, there);
+}
+
+struct fabric *server_cluster_open(const struct options *o, struct client_host *h,
+                                   const struct server_identity *id, struct js_node *js,
+                                   char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_cluster *c = &o->cluster;
+    const struct client_settings *settings = client_settings(h);
+    struct fabric_options fo = {
+        .terms = {.env = h->env,
+                  .log = h->log,
+                  .loops = h->loops,
+                  .delivery = h->delivery,
+                  .accounts = &h->accounts,
+                  .dial_reports = h->dial_reports,
+                  .watch = &h->peer_watch[PEER_ROUTES],
+                  .auth_timeout = auth_timeout(c)},
+        .host = c->port != 0 ? (const char *)c->host.ptr : NULL,
+        .port = c->port < 0 ? 0 : (uint16_t)c->port,
+        .urls = c->routes,
+        .url_count = c->route_count,
+        .cluster = cluster_name(o),
+        .login = login_of(o, o->arena),
+        .clients = h,
+        .linked = on_linked,
+        .linked_ctx = js,
+        .pool_size = pool_size(c),
+        .accounts = c->accounts.items,
+        .account_count = c->accounts.count,
+        .no_advertise = c->no_advertise,
+        .backoff = c->connect_backoff,
+        .retries = retries(c),
+        .info = {.server_id = slice_str(id->id),
+                 .server_name = settings->info.server_name,
+                 .version = settings->info.version,
+                 .proto = 3,
+                 .go = settings->info.go,
+                 .host = c->host,
+                 .headers = true,
+                 .max_payload = o->max_payload,
+                 .jetstream = o->jetstream.enabled,
+                 .domain = o->jetstream.domain,
+                 .lnoc = true,
+                 .lnocu = true,
+                 .ln = true},
+    };
+    if (c->permissions != NULL) {
+        fo.import = rights_of(&c->permissions->publish, o->arena);
+        fo.export = rights_of(&c->permissions->subscribe, o->arena);
+    }
+    if (!advertise(o, &fo, err))
+        return NULL;
+    const char *wrong = opt_route_compression(&c->compression, &fo.terms.compression, o->arena);
+    if (wrong != NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
+        return NULL;
+    }
+    if (c->tls != NULL) {
+        fo.terms.tls = settings_tls(h->ocsp, TLS_OF_ROUTES, c->tls, err);
+        if (fo.terms.tls == NULL)
+            return NULL;
+        fo.terms.tls_name = first_name(c);
+    }
+    struct fabric *f = fabric_new(&fo);
+    if (f == NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    return f;
+}

@@ -1,0 +1,240 @@
+#include "server/wiring/jetstream.h"
+
+#include "fabric/gateway/gateways.h"
+#include "fabric/leaf/leaf_nodes.h"
+#include "jetstream/node/view.h"
+#include "server/process/processors.h"
+#include "base/size.h"
+
+#include <midge/subject.h>
+
+#include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define MEMORY_UNKNOWN (INT64_C(256) << 20)
+#define BUFFERED_MSGS  100000
+#define BUFFERED_SIZE  ((size_t)128 << 20)
+#define SYNC_INTERVAL  (INT64_C(120) * 1000000000)
+
+/* Three quarters of what the process may use. */
+static int64_t memory_for_streams(void)
+{
+    int64_t usable = memory_usable("");
+    return usable == 0 ? MEMORY_UNKNOWN : usable / 4 * 3;
+}
+
+static _Thread_local int64_t taken; /* nftw has no place for it */
+
+static int add_size(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)path;
+    (void)at;
+    taken += type == FTW_F ? (int64_t)st->st_blocks * 512 : 0;
+    return 0;
+}
+
+/* Three quarters of the disk's free space and of what the streams occupy already, so that a restart does not
+ * lower the limit. The nearest directory that exists counts. */
+static int64_t storage_for_streams(const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct statvfs fs;
+    snprintf(path, sizeof path, "%s", dir);
+    while (statvfs(path, &fs) != 0) {
+        char *slash = strrchr(path, '/');
+        if (strcmp(path, ".") == 0 || strcmp(path, "/") == 0)
+            return INT64_MAX;
+        if (slash == NULL)
+            snprintf(path, sizeof path, ".");
+        else
+            slash[slash == path] = '\0';
+    }
+    taken = 0;
+    if (strcmp(path, dir) == 0)
+        nftw(dir, add_size, 16, FTW_PHYS);
+    return ((int64_t)(fs.f_bavail * fs.f_frsize) + taken) / 4 * 3;
+}
+
+/* Go's rule for those who name none. */
+static const char *store_dir(const struct options *o, struct log *log, char temporary[DISK_PATH_MAX])
+{
+    const struct opt_jetstream *js = &o->jetstream;
+    const char *tmp = getenv("TMPDIR");
+    if (js->store_dir.len > 0)
+        return (const char *)js->store_dir.ptr;
+    log_wrn(log, "Temporary storage directory used, data could be lost on system reboot");
+    bool sized = js->has_max_memory && js->max_memory > 0 && js->has_max_storage && js->max_storage > 0;
+    snprintf(temporary, DISK_PATH_MAX, "%s%s", tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp",
+             sized ? "" : "/nats");
+    return temporary;
+}
+
+static struct js_server_limits limits_of(const struct opt_jetstream *js)
+{
+    return (struct js_server_limits){.max_ack_pending = js->limits.max_ack_pending,
+                                     .max_request_batch = js->limits.max_request_batch,
+                                     .duplicate_window = js->limits.duplicate_window_ns,
+                                     .default_max_consumers = js->limits.default_max_consumers};
+}
+
+static struct js_batch_limits batches_of(const struct opt_jetstream_limits *l)
+{
+    return (struct js_batch_limits){.per_stream = size_clamp(l->batch_per_stream),
+                                    .total = l->batch_total > 0 ? l->batch_total : 0,
+                                    .max_msgs = size_clamp(l->batch_msgs),
+                                    .timeout_ns = l->batch_timeout_ns > 0 ? l->batch_timeout_ns : 0};
+}
+
+/* A route that is listed twice leads to one server. */
+static bool is_listed_before(const struct options *o, size_t route)
+{
+    const struct fabric_url *all = o->cluster.routes, *r = &all[route];
+    size_t i = 0;
+    while (i < route && !(slice_eq(all[i].host, r->host) && all[i].port == r->port))
+        i++;
+    return i < route;
+}
+
+/* Each configured address of a route, or of another cluster, may be a server's. */
+static unsigned servers_expected(const struct options *o)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < o->cluster.route_count; i++)
+        count += !is_listed_before(o, i);
+    for (size_t i = 0; i < o->gateway.remote_count; i++) {
+        const struct gateway_remote *remote = &o->gateway.remotes[i];
+        count += slice_eq(remote->name, o->cluster.name) ? 0 : remote->url_count;
+    }
+    return (unsigned)count;
+}
+
+static bool can_have_key(const struct opt_jetstream *js, char why[256])
+{
+    if (js->tpm.keys_file.len == 0)
+        return true;
+    snprintf(why, 256, "%s",
+             js->key.len > 0 ? "JetStream encryption key may not be used with TPM options"
+                             : "TPM functionality is not supported on this platform");
+    return false;
+}
+
+static bool denies_raft(const struct leaf_remote *r)
+{
+    for (size_t i = 0; i < r->deny_imports.count; i++) {
+        if (codec_subject_subset(SLICE_LIT("$NRG.>"), r->deny_imports.items[i]))
+            return true;
+    }
+    return false;
+}
+
+bool jetstream_has_hub(const struct options *o)
+{
+    slice system = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM);
+    for (size_t i = 0; i < o->leafnodes.remote_count; i++) {
+        if (slice_eq(o->leafnodes.remotes[i].account, system))
+            return !denies_raft(&o->leafnodes.remotes[i]);
+    }
+    return false;
+}
+
+bool jetstream_is_shared(const struct options *o)
+{
+    return o->cluster.port != 0 || o->gateway.port != 0 ||
+           (o->jetstream.enabled && slice_eq_str(o->jetstream.extension_hint, "will_extend") &&
+            jetstream_has_hub(o));
+}
+
+struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
+                               void *ctx, char err[JETSTREAM_ERROR_MAX])
+{
+    const struct opt_jetstream *js = &o->jetstream;
+    bool hub = jetstream_has_hub(o), shared = jetstream_is_shared(o);
+    if (shared && o->cluster.route_count == 0 && !hub) {
+        snprintf(err, JETSTREAM_ERROR_MAX,
+                 "Can't start JetStream: JetStream cluster requires configured routes or solicited leafnode "
+                 "for the system account");
+        return NULL;
+    }
+    if (hub && !shared)
+        log_inf(h->log, "Standalone server started in clustered mode do not support extending domains");
+    char temporary[DISK_PATH_MAX];
+    const char *dir = store_dir(o, h->log, temporary);
+    const struct js_node_options no = {
+        .env = h->env,
+        .log = h->log,
+        .loops = net_workers(h->loops),
+        .delivery = h->delivery,
+        .accounts = &h->accounts,
+        .dir = dir,
+        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : memory_for_streams(),
+        .max_storage =
+            js->has_max_storage && js->max_storage >= 0 ? js->max_storage : storage_for_streams(dir),
+        .sync = js->sync == OPT_SYNC_INTERVAL ? STORE_SYNC_INTERVAL : STORE_SYNC_ALWAYS,
+        .sync_interval_ns = js->sync == OPT_SYNC_INTERVAL ? js->sync_interval_ns : SYNC_INTERVAL,
+        .keys = {.key = js->key,
+                 .prev_key = js->prev_key,
+                 .cipher = js->aes ? STORE_CIPHER_AES : STORE_CIPHER_CHACHA},
+        .limits = limits_of(js),
+        .batches = batches_of(&js->limits),
+        .max_payload = o->max_payload,
+        .max_pending = o->max_pending,
+        .max_buffered_msgs = js->max_buffered_msgs > 0 ? size_clamp(js->max_buffered_msgs) : BUFFERED_MSGS,
+        .max_buffered_size = js->max_buffered_size > 0 ? size_clamp(js->max_buffered_size) : BUFFERED_SIZE,
+        .server = client_settings(h)->info.server_name,
+        .version = SLICE_LIT(OPTIONS_VERSION),
+        .domain = js->domain,
+        .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
+        .lenient = !js->strict,
+        .max_requests = size_clamp(js->request_queue),
+        .max_infos = size_clamp(js->info_queue),
+        .ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
+        .clustering = {.on = shared,
+                       .name = o->cluster.name.len > 0         ? o->cluster.name
+                               : shared                        ? client_settings(h)->info.server_name
+                               : o->leafnodes.remote_count > 0 ? o->server_name
+                                                               : SLICE_EMPTY,
+                       .has_hub = hub && !slice_eq_str(js->extension_hint, "no_extend"),
+                       .expected = servers_expected(o),
+                       .max_ha_assets = js->limits.max_ha_assets,
+                       .unique_tag = js->unique_tag,
+                       .no_stale_reads = !js->stale_reads,
+                       .meta_entries = js->meta_compact,
+                       .meta_bytes = js->meta_compact_size,
+                       .tells_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
+                       .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE),
+                       .connected = connected,
+                       .ctx = ctx},
+    };
+    char why[256];
+    log_inf(h->log, "Starting JetStream");
+    struct js_node *n = can_have_key(js, why) ? js_node_new(&no, why) : NULL;
+    if (n == NULL)
+        snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", why);
+    return n;
+}
+
+void jetstream_reload(struct js_node *n, const struct options *o, struct log *log)
+{
+    const struct opt_jetstream *js = &o->jetstream;
+    const struct js_node_options *now = js_view_options(n);
+    const struct js_node_limits limits = {
+        .on = js->enabled,
+        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : now->max_memory,
+        .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage : now->max_storage,
+        .server = limits_of(js),
+        .batches = batches_of(&js->limits),
+        .max_ha_assets = js->limits.max_ha_assets,
+        .meta_entries = js->meta_compact,
+        .meta_bytes = js->meta_compact_size,
+        .no_stale_reads = !js->stale_reads,
+    };
+    if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
+        log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);
+    if (!js_node_limit(n, &limits))
+        log_err(log, "out of memory: JetStream keeps its old limits");
+}

@@ -1,0 +1,184 @@
+/* JetStream by the names of its domains: what accounts map for that, docs/spec/fabric.md 5.12. */
+#include "server/wiring/jetstream.h"
+
+#include <midge/nkeys.h>
+#include <midge/subject.h>
+#include <string.h>
+
+struct mappings {
+    const struct mapping_config *list;
+    size_t count;
+};
+
+static bool is_mapped(const struct mappings *m, slice source)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        if (slice_eq(m->list[i].source, source))
+            return true;
+    }
+    return false;
+}
+
+/* What stands behind the prefix of the domain, and what is meant; or the other way round: a request without a
+ * prefix is for that domain. */
+static bool add_domain(struct mappings *m, slice domain, bool other, struct arena *arena)
+{
+    static const char *const views[][2] = {{"INFO", "$JS.API.INFO"},
+                                           {"STREAM.>", "$JS.API.STREAM.>"},
+                                           {"CONSUMER.>", "$JS.API.CONSUMER.>"},
+                                           {"DIRECT.>", "$JS.API.DIRECT.>"},
+                                           {"META.>", "$JS.API.META.>"},
+                                           {"SERVER.>", "$JS.API.SERVER.>"},
+                                           {"ACCOUNT.>", "$JS.API.ACCOUNT.>"},
+                                           {"$KV.>", "$KV.>"},
+                                           {"$OBJ.>", "$OBJ.>"}};
+    enum { VIEWS = sizeof views / sizeof views[0] };
+    struct mapping_config *all = arena_array(arena, m->count + VIEWS, sizeof *all);
+    struct mapping_destination *to = arena_array(arena, VIEWS, sizeof *to);
+    size_t count = m->count;
+    if (all == NULL || to == NULL)
+        return false;
+    if (count > 0)
+        memcpy(all, m->list, count * sizeof *all);
+    for (size_t i = 0; i < VIEWS; i++) {
+        slice far = arena_printf(arena, "$JS.%.*s.API.%s", LOG_SLICE(domain), views[i][0]);
+        slice near = slice_str(views[i][1]);
+        to[i] = (struct mapping_destination){.subject = other ? far : near, .weight = 100};
+        if (!is_mapped(m, other ? near : far))
+            all[count++] = (struct mapping_config){other ? near : far, &to[i], 1};
+    }
+    *m = (struct mappings){all, count};
+    return !arena_failed(arena);
+}
+
+static slice system_account(const struct options *o)
+{
+    return o->system_account.len > 0 ? o->system_account : SLICE_LIT(OPTIONS_SYSTEM_ACCOUNT);
+}
+
+/* Without other accounts in the file than the system's $G has JetStream. */
+static bool global_has_it(const struct options *o)
+{
+    for (size_t i = 0; i < o->account_count; i++) {
+        if (!slice_eq(o->accounts[i].name, system_account(o)))
+            return false;
+    }
+    return true;
+}
+
+/* The domain that default_js_domain gives an account; empty: none. */
+static slice default_domain(const struct options *o, slice account)
+{
+    for (size_t i = 0; i < o->default_domains.count; i++) {
+        if (slice_eq(o->default_domains.items[i].key, account))
+            return o->default_domains.items[i].value;
+    }
+    return SLICE_EMPTY;
+}
+
+/* What it asks of JetStream goes to another account. */
+static bool uses_another(const struct account_config *a)
+{
+    for (size_t i = 0; a != NULL && i < a->import_count; i++) {
+        const struct import_config *im = &a->imports[i];
+        if (im->service &&
+            codec_subject_matches(im->to.len > 0 ? im->to : im->subject, SLICE_LIT("$JS.API.INFO")))
+            return true;
+    }
+    return false;
+}
+
+/* The server's own domain; but of an account without JetStream the default, if it has one. `a`: NULL for $G.
+ */
+static bool map_account(const struct options *o, const struct account_config *a, bool has_it,
+                        struct mappings *m, struct arena *arena)
+{
+    slice account = a == NULL ? SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT) : a->name;
+    slice system = system_account(o);
+    slice own = o->jetstream.domain, other = has_it ? SLICE_EMPTY : default_domain(o, account);
+    if (other.len > 0)
+        return add_domain(m, other, true, arena);
+    bool mapped = has_it || slice_eq(account, system) || !uses_another(a); /* operators ask there */
+    return !mapped || !o->jetstream.enabled || own.len == 0 || add_domain(m, own, false, arena);
+}
+
+bool jetstream_map_domain(const struct options *o, struct accounts_config *config, struct arena *arena)
+{
+    struct mappings m = {config->mappings, config->mapping_count};
+    if ((!o->jetstream.enabled || o->jetstream.domain.len == 0) && o->default_domains.count == 0)
+        return true;
+    if (!map_account(o, NULL, o->jetstream.enabled && global_has_it(o), &m, arena))
+        return false;
+    config->mappings = m.list;
+    config->mapping_count = m.count;
+    struct account_config *accounts = arena_array(arena, config->account_count + 1, sizeof *accounts);
+    if (accounts == NULL)
+        return false;
+    for (size_t i = 0; i < config->account_count; i++) {
+        accounts[i] = config->accounts[i];
+        m = (struct mappings){accounts[i].mappings, accounts[i].mapping_count};
+        if (!map_account(o, &accounts[i], accounts[i].jetstream.enabled, &m, arena))
+            return false;
+        accounts[i].mappings = m.list;
+        accounts[i].mapping_count = m.count;
+    }
+    config->accounts = accounts;
+    return true;
+}
+
+/* ---- what is said of default_js_domain at the start ---- */
+
+static const char *keep(slice text)
+{
+    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+}
+
+static const char *check_owner(const struct options *o, const struct opt_pair *p)
+{
+    if (opt_operator_mode(&o->operator))
+        return codec_nkey_is(p->key, CODEC_NKEY_ACCOUNT)
+                   ? NULL
+                   : keep(arena_printf(
+                         o->arena,
+                         "default_js_domain contains account name \"%.*s\", which is not a valid "
+                         "public account nkey",
+                         LOG_SLICE(p->key)));
+    bool known = slice_eq_str(p->key, OPTIONS_GLOBAL_ACCOUNT) || slice_eq_str(p->key, OPTIONS_SYSTEM_ACCOUNT);
+    for (size_t i = 0; i < o->account_count; i++) {
+        if (!slice_eq(o->accounts[i].name, p->key))
+            continue;
+        known = true;
+        if (o->accounts[i].jetstream.enabled && p->value.len > 0)
+            return keep(arena_printf(
+                o->arena, "default_js_domain contains account name \"%.*s\" with enabled JetStream",
+                LOG_SLICE(p->key)));
+    }
+    return known ? NULL
+                 : keep(arena_printf(
+                       o->arena,
+                       "in non operator mode, `default_js_domain` references non existing account "
+                       "\"%.*s\"",
+                       LOG_SLICE(p->key)));
+}
+
+const char *opt_check_default_domains(const struct options *o)
+{
+    const struct opt_pairs *d = &o->default_domains;
+    slice system = system_account(o);
+    const char *wrong = NULL;
+    for (size_t i = 0; wrong == NULL && i < d->count; i++)
+        wrong = check_owner(o, &d->items[i]);
+    for (size_t i = 0; wrong == NULL && i < d->count; i++) {
+        const struct opt_pair *p = &d->items[i];
+        slice api = arena_printf(o->arena, "$JS.%.*s.API.>", LOG_SLICE(p->value));
+        if (slice_eq(p->key, system))
+            wrong = keep(arena_printf(o->arena, "system account \"%.*s\" can not be in default_js_domain",
+                                      LOG_SLICE(p->key)));
+        else if (p->value.len > 0 &&
+                 (!codec_subject_is_subscription(api) || memchr(p->value.ptr, ' ', p->value.len) != NULL))
+            wrong = keep(arena_printf(
+                o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
+                LOG_SLICE(p->key), LOG_SLICE(p->value)));
+    }
+    return wrong;
+}

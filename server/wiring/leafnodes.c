@@ -1,0 +1,188 @@
+#include "server/wiring/leafnodes.h"
+
+#include "client/host.h"
+#include "jetstream/node/node.h"
+#include "server/wiring/cluster.h"
+#include "server/config/options_compression.h"
+
+#include <stdio.h>
+
+#define SECOND INT64_C(1000000000)
+
+bool server_leafnodes_wanted(const struct options *o)
+{
+    return o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
+}
+
+/* What others are told instead of the address that it listens on. */
+static bool advertise(const struct options *o, struct leaf_options *lo, char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_leafnodes *b = &o->leafnodes;
+    struct options as = {.arena = o->arena, .client_advertise = b->advertise};
+    const char *wrong =
+        b->advertise.len == 0 ? NULL : options_advertise(&as, b->port, &lo->info.host, &lo->info.port);
+    lo->advertised = b->advertise.len > 0;
+    if (wrong != NULL)
+        log_ftl(lo->terms.log, "Error setting leafnode INFO with LeafNode.Advertise value of %.*s, err=%s",
+                LOG_SLICE(b->advertise), wrong);
+    err[0] = '\0'; /* it has been said */
+    return wrong == NULL;
+}
+
+/* NULL: there is no such block. */
+static bool make_tls(struct ocsp *ocsp, enum tls_purpose user, const struct opt_tls *t,
+                     struct net_tls_context **out, char err[SETTINGS_ERROR_MAX])
+{
+    *out = t == NULL ? NULL : settings_tls(ocsp, user, t, err);
+    return t == NULL || *out != NULL;
+}
+
+/* What a remote needs that is made of its options. */
+static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena *a,
+                         char err[SETTINGS_ERROR_MAX])
+{
+    static const struct opt_compression usual;
+    static const struct opt_tls any = {.min_version = 0x0303};
+    bool https = slice_eq_str(r->proxy.scheme, "https");
+    const char *wrong =
+        opt_leaf_compression(r->compression != NULL ? r->compression : &usual, &r->packing, a);
+    r->tls = r->proxy_tls = NULL;
+    if (wrong != NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
+    return wrong == NULL && make_tls(ocsp, TLS_OF_HUBS, r->tls_block, &r->tls, err) &&
+           (!https || make_tls(ocsp, TLS_OF_HUBS, r->proxy_tls_block != NULL ? r->proxy_tls_block : &any,
+                               &r->proxy_tls, err));
+}
+
+static void drop_remotes(const struct opt_leafnodes *b, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        net_tls_context_drop(b->remotes[i].tls);
+        net_tls_context_drop(b->remotes[i].proxy_tls);
+    }
+}
+
+static bool ready_remotes(const struct opt_leafnodes *b, struct ocsp *ocsp, struct arena *a,
+                          char err[SETTINGS_ERROR_MAX])
+{
+    for (size_t i = 0; i < b->remote_count; i++) {
+        if (!ready_remote(&b->remotes[i], ocsp, a, err)) {
+            drop_remotes(b, i + 1);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool server_leafnodes_ready(const struct options *o, struct ocsp *ocsp, struct leaf_door *door,
+                            char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_leafnodes *b = &o->leafnodes;
+    *door = (struct leaf_door){.tls = NULL};
+    const char *wrong = opt_leaf_compression(&b->compression, &door->compression, o->arena);
+    if (wrong != NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
+    if (wrong != NULL || !make_tls(ocsp, TLS_OF_LEAFS, b->tls, &door->tls, err))
+        return false;
+    door->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
+    door->tls_timeout = b->tls == NULL ? 0 : (int64_t)(b->tls->timeout_s * 1e9);
+    door->tls_map = b->tls != NULL && b->tls->verify_and_map;
+    door->tls_wait = door->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
+    if (ready_remotes(b, ocsp, o->arena, err))
+        return true;
+    net_tls_context_drop(door->tls);
+    return false;
+}
+
+static bool take_tls(const struct opt_leafnodes *b, struct ocsp *ocsp, struct leaf_options *lo,
+                     char err[SETTINGS_ERROR_MAX])
+{
+    static const struct opt_tls any = {.min_version = 0x0303};
+    if (b->tls != NULL && b->auth_timeout_s <= 0)
+        lo->terms.auth_timeout = (int64_t)((b->tls->timeout_s > 0 ? b->tls->timeout_s : 2) * 1e9) + SECOND;
+    return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
+}
+
+/* Accounts that default_js_domain gives no domain. */
+static void take_open_accounts(const struct options *o, struct leaf_options *lo)
+{
+    const struct opt_pairs *d = &o->default_domains;
+    slice *names = arena_array(o->arena, d->count + 1, sizeof *names);
+    for (size_t i = 0; names != NULL && i < d->count; i++) {
+        if (d->items[i].value.len == 0)
+            names[lo->open_account_count++] = d->items[i].key;
+    }
+    lo->open_accounts = names;
+}
+
+static bool joins(void *js, bool same_domain)
+{
+    return js_node_joins(js, same_domain);
+}
+
+static void reached(void *js, slice account, bool there)
+{
+    js_node_let_lead(js, account, there);
+}
+
+struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_host *h,
+                                         const struct server_identity *id, struct fabric *fabric,
+                                         struct js_node *js, char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_leafnodes *b = &o->leafnodes;
+    const struct client_settings *settings = client_settings(h);
+    struct leaf_options lo = {
+        .terms = {.env = h->env,
+                  .log = h->log,
+                  .loops = h->loops,
+                  .delivery = h->delivery,
+                  .accounts = &h->accounts,
+                  .dial_reports = h->dial_reports,
+                  .max_payload = o->max_payload,
+                  .watch = &h->peer_watch[PEER_LEAFS],
+                  .auth_timeout = b->auth_timeout_s > 0 ? (int64_t)(b->auth_timeout_s * 1e9) : 2 * SECOND},
+        .host = b->port != 0 ? (const char *)b->host.ptr : NULL,
+        .port = b->port < 0 ? 0 : (uint16_t)b->port,
+        .remotes = b->remotes,
+        .remote_count = b->remote_count,
+        .logins = b->logins,
+        .login_count = b->login_count,
+        .account = b->account,
+        .min_version = b->min_version,
+        .isolate = b->isolate,
+        .no_advertise = b->no_advertise,
+        .client_host = h,
+        .reconnect = b->reconnect_ns > 0 ? b->reconnect_ns : SECOND,
+        .dial_timeout = b->dial_timeout_ns > 0 ? b->dial_timeout_ns : SECOND,
+        .cluster = o->cluster.name.len > 0 ? o->cluster.name : o->server_name,
+        .info = {.server_id = slice_str(id->id),
+                 .server_name = settings->info.server_name,
+                 .version = settings->info.version,
+                 .proto = 3,
+                 .go = settings->info.go,
+                 .host = server_reachable_host(b->host, o->arena),
+                 .headers = !o->no_header_support,
+                 .max_payload = o->max_payload,
+                 .jetstream = o->jetstream.enabled,
+                 .cluster = o->cluster.name,
+                 .domain = o->jetstream.domain,
+                 .api_lvl = settings->info.api_lvl},
+    };
+    take_open_accounts(o, &lo);
+    lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
+                      !slice_eq_str(o->jetstream.extension_hint, "will_extend");
+    lo.joins = js == NULL ? NULL : joins;
+    lo.reached = js == NULL ? NULL : reached;
+    lo.joins_ctx = lo.reached_ctx = js;
+    if (!advertise(o, &lo, err) || !server_leafnodes_ready(o, h->ocsp, &lo.door, err))
+        return NULL;
+    if (!take_tls(b, h->ocsp, &lo, err)) {
+        drop_remotes(b, b->remote_count);
+        net_tls_context_drop(lo.door.tls);
+        return NULL;
+    }
+    struct leaf_nodes *n = leaf_nodes_new(&lo, fabric);
+    if (n == NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    return n;
+}

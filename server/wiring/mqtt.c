@@ -1,0 +1,152 @@
+#include "server/wiring/mqtt.h"
+
+#include "base/errtext.h"
+#include "net/addr.h"
+#include "net/listener.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND       INT64_C(1000000000)
+#define REPLICAS_MAX 3
+
+struct mqtt_server {
+    struct client_host *clients;
+    struct mqtt_host *host;
+    bool alone;
+    struct net_listener *listener; /* NULL: it does not listen */
+};
+
+/* As many as there are servers to take them, as far as the configuration tells. */
+static int64_t replicas_of(const struct options *o)
+{
+    size_t routes = o->jetstream.enabled ? o->cluster.route_count : 0;
+    if (o->mqtt.stream_replicas > 0)
+        return o->mqtt.stream_replicas;
+    return routes < 1 ? 1 : routes > REPLICAS_MAX ? REPLICAS_MAX : (int64_t)routes;
+}
+
+static bool default_domain(const void *ctx, slice account, slice *domain)
+{
+    const struct opt_pairs *all = &((const struct options *)ctx)->default_domains;
+    for (size_t i = 0; i < all->count; i++) {
+        if (slice_eq(all->items[i].key, account)) {
+            *domain = all->items[i].value;
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct mqtt_settings settings_of(const struct options *o)
+{
+    const struct opt_mqtt *m = &o->mqtt;
+    return (struct mqtt_settings){
+        .no_v5 = m->version == 3,
+        .reject_qos2_publish = m->reject_qos2_publish,
+        .downgrade_qos2_subscribe = m->downgrade_qos2_subscribe,
+        .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * SECOND,
+        .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 5 * SECOND,
+        .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
+        .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
+        .alone = o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
+                 o->leafnodes.remote_count == 0,
+        .replicas = replicas_of(o),
+        .replicas_are_given = m->stream_replicas > 0,
+        .domain = m->js_domain,
+        .default_domain = default_domain,
+        .ctx = o,
+        .consumers_in_memory = m->consumer_memory_storage,
+        .consumer_inactive = m->consumer_inactive_ns,
+        .server_reference = m->server_reference,
+    };
+}
+
+struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o)
+{
+    const struct mqtt_settings settings = settings_of(o);
+    struct mqtt_server *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        return NULL;
+    s->clients = h;
+    s->alone = settings.alone;
+    s->host = mqtt_host_new(h, &settings);
+    if (s->host != NULL)
+        return s;
+    free(s);
+    return NULL;
+}
+
+struct mqtt_host *mqtt_server_host(struct mqtt_server *s)
+{
+    return s->host;
+}
+
+static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
+{
+    mqtt_accept(((struct mqtt_server *)ctx)->host, l, pipe);
+}
+
+static void on_trouble(int err, int sleep_ms, void *ctx)
+{
+    const struct mqtt_server *s = ctx;
+    char reason[ERRTEXT_MAX];
+    if (sleep_ms <= NET_LISTENER_PAUSE_MS)
+        log_limited_key(s->clients->log, LOG_ERR, SLICE_LIT("mqtt accept"),
+                        "Temporary MQTT Accept Error (%s), sleeping %dms", errtext(err, reason), sleep_ms);
+}
+
+int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
+{
+    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_trouble};
+    const struct opt_listener *l = &o->mqtt.l;
+    struct env_addr addr, bound;
+    char reason[ERRTEXT_MAX];
+    uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
+    s->listener = net_listener_new(s->clients->loops, &handler, s);
+    int err = s->listener == NULL
+                  ? -ENOMEM
+                  : net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
+    if (err == 0)
+        err = net_listener_open(s->listener, &addr, &bound);
+    if (err < 0) {
+        log_ftl(s->clients->log, "Unable to listen for MQTT connections: listen tcp %.*s:%u: bind: %s",
+                LOG_SLICE(l->host), port, errtext(err, reason));
+        return -1;
+    }
+    log_inf(s->clients->log, "Listening for MQTT clients on %s://%.*s:%d", l->tls != NULL ? "tls" : "mqtt",
+            LOG_SLICE(l->host), net_addr_port(&bound));
+    if (o->mqtt.by_flag && o->jetstream.enabled && s->alone)
+        mqtt_host_prepare(s->host);
+    return net_addr_port(&bound);
+}
+
+void mqtt_server_rest(struct mqtt_server *s)
+{
+    if (s != NULL && s->listener != NULL)
+        net_listener_rest(s->listener);
+}
+
+void mqtt_server_close(struct mqtt_server *s)
+{
+    if (s != NULL && s->listener != NULL)
+        net_listener_close(s->listener);
+}
+
+void mqtt_server_reloaded(struct mqtt_server *s, const struct options *o)
+{
+    const struct mqtt_settings settings = settings_of(o);
+    if (s != NULL)
+        mqtt_host_reloaded(s->host, &settings);
+}
+
+void mqtt_server_free(struct mqtt_server *s, struct epoch_reader *r)
+{
+    if (s == NULL)
+        return;
+    if (s->listener != NULL)
+        net_listener_free(s->listener);
+    mqtt_host_free(s->host, r);
+    free(s);
+}

@@ -1,0 +1,69 @@
+#include "server/wiring/peer_tls.h"
+
+#include "server/config/options_diff.h"
+#include "server/wiring/settings.h"
+
+static void renew(const struct peer_tls *p, enum tls_purpose purpose, const struct opt_tls *block,
+                  struct net_tls_context *of)
+{
+    char err[SETTINGS_ERROR_MAX];
+    struct net_tls_context *newer =
+        of == NULL || block == NULL ? NULL : settings_tls(p->ocsp, purpose, block, err);
+    if (newer != NULL)
+        net_tls_context_renew(of, newer);
+    else if (of != NULL && block != NULL)
+        log_err(p->log, "%s connections keep their certificate: %s", ocsp_kind(purpose), err);
+}
+
+static bool differ(const struct opt_tls *a, const struct opt_tls *b)
+{
+    return a != NULL && b != NULL && !options_same_context(a, b);
+}
+
+/* Of the first remote of that name, which counts. */
+static const struct opt_tls *block_of(const struct opt_gateway *g, slice remote)
+{
+    size_t i = 0;
+    while (i < g->remote_count && !slice_eq(g->remotes[i].name, remote))
+        i++;
+    return i < g->remote_count ? g->remotes[i].tls_block : NULL;
+}
+
+static bool changed(const struct opt_tls *a, const struct opt_tls *b)
+{
+    return (a == NULL) != (b == NULL) || differ(a, b);
+}
+
+static void renew_gateway(const struct peer_tls *p, const struct opt_tls *block, slice remote)
+{
+    char err[SETTINGS_ERROR_MAX];
+    struct net_tls_context *tls = block == NULL ? NULL : settings_tls(p->ocsp, TLS_OF_GATEWAYS, block, err);
+    if (block == NULL || tls != NULL)
+        gateways_set_tls(p->gateways, remote, tls);
+    else
+        log_err(p->log, "%s connections keep their old TLS settings: %s", ocsp_kind(TLS_OF_GATEWAYS), err);
+}
+
+/* All of them together: they are watched together. */
+static void renew_gateways(const struct peer_tls *p, const struct opt_gateway *was,
+                           const struct opt_gateway *is)
+{
+    bool other = changed(was->tls, is->tls);
+    for (size_t i = 0; i < is->remote_count; i++)
+        other = other || changed(block_of(was, is->remotes[i].name), block_of(is, is->remotes[i].name));
+    if (p->gateways == NULL || !other)
+        return;
+    renew_gateway(p, is->tls, SLICE_EMPTY);
+    for (size_t i = 0; i < is->remote_count; i++)
+        renew_gateway(p, block_of(is, is->remotes[i].name), is->remotes[i].name);
+    ocsp_replaced(p->ocsp, TLS_OF_GATEWAYS);
+}
+
+void peer_tls_renew(const struct peer_tls *p, const struct options *was, const struct options *is)
+{
+    if (p->fabric != NULL && differ(was->cluster.tls, is->cluster.tls)) {
+        renew(p, TLS_OF_ROUTES, is->cluster.tls, fabric_tls(p->fabric));
+        ocsp_replaced(p->ocsp, TLS_OF_ROUTES);
+    }
+    renew_gateways(p, &was->gateway, &is->gateway);
+}

@@ -1,0 +1,334 @@
+#include "server/wiring/settings.h"
+#include "server/wiring/websocket.h"
+
+#include "base/arena.h"
+#include "server/wiring/jetstream.h"
+#include "server/operator/tenants.h"
+#include "base/size.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NS_PER_S  1e9
+#define API_LEVEL 5
+
+/* What holds instead of a number below 0, which would refuse everybody, let everybody do everything before he
+ * has logged in, or keep the server busy: options_advice says so. */
+#define DEFAULT_CONTROL_LINE 4096
+#define DEFAULT_PING_NS      INT64_C(120000000000)
+#define DEFAULT_PING_MAX     2
+#define DEFAULT_WRITE_NS     INT64_C(10000000000)
+#define DEFAULT_TIMEOUT_NS   INT64_C(2000000000)
+
+static int64_t above_0(int64_t n, int64_t otherwise)
+{
+    return n > 0 ? n : otherwise;
+}
+
+/* ---- TLS ---- */
+
+static const char *text(slice s)
+{
+    return s.len == 0 ? NULL : (const char *)s.ptr; /* options end their strings by NUL */
+}
+
+static bool take_pins(const char ***to, const struct opt_tls *t)
+{
+    if (t->pinned.count == 0)
+        return true;
+    *to = calloc(t->pinned.count + 1, sizeof **to);
+    if (*to == NULL)
+        return false;
+    for (size_t i = 0; i < t->pinned.count; i++)
+        (*to)[i] = text(t->pinned.items[i]);
+    return true;
+}
+
+struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose, const struct opt_tls *t,
+                                     char err[SETTINGS_ERROR_MAX])
+{
+    struct net_tls_judge judge;
+    struct net_tls_pair *pairs = calloc(t->cert_count + 1, sizeof *pairs);
+    if (pairs == NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return NULL;
+    }
+    for (size_t i = 0; i < t->cert_count; i++)
+        pairs[i] = (struct net_tls_pair){text(t->certs[i].cert_file), text(t->certs[i].key_file)};
+    struct net_tls_config config = {
+        .pairs = pairs,
+        .pair_count = t->cert_count,
+        .ca_file = text(t->ca_file),
+        .verify = t->verify,
+        .dials = purpose == TLS_OF_ROUTES || purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS,
+        .insecure = t->insecure,
+        .min_version = t->min_version == 0x0304 ? 13 : 12,
+        .ciphers = text(t->ciphers),
+        .ciphersuites = text(t->ciphers13),
+        .curves = text(t->curves),
+    };
+    struct net_tls_context *tls = NULL;
+    if (ocsp_equip(ocsp, purpose, t, &config, &judge, err, SETTINGS_ERROR_MAX))
+        tls = net_tls_context_new(&config, err, SETTINGS_ERROR_MAX);
+    net_staple_drop(config.staple);
+    free(pairs);
+    return tls;
+}
+
+const char *settings_check(const struct options *o, char err[SETTINGS_ERROR_MAX])
+{
+    const char *wrong = options_check(o);
+    if (wrong == NULL && (o->port < -1 || o->port > UINT16_MAX)) {
+        snprintf(err, SETTINGS_ERROR_MAX, "port %d: a port is at most 65535, or -1 for any free one",
+                 o->port);
+        return err;
+    }
+    if (wrong != NULL || o->tls == NULL)
+        return wrong;
+    struct net_tls_context *tls = settings_tls(NULL, TLS_OF_CLIENTS, o->tls, err);
+    net_tls_context_drop(tls);
+    return tls == NULL ? err : NULL;
+}
+
+static bool take_tls(struct client_settings *s, const struct options *o, struct ocsp *ocsp,
+                     char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_tls *t = o->tls;
+    if (t == NULL)
+        return true;
+    s->tls = settings_tls(ocsp, TLS_OF_CLIENTS, t, err);
+    if (s->tls == NULL)
+        return false;
+    s->tls_mode =
+        o->allow_non_tls && t->first != OPT_TLS_FIRST_ON ? CLIENT_TLS_AVAILABLE : CLIENT_TLS_REQUIRED;
+    s->tls_timeout = above_0((int64_t)(t->timeout_s * NS_PER_S), DEFAULT_TIMEOUT_NS);
+    s->tls_verify = t->verify;
+    s->tls_map = t->verify_and_map;
+    s->tls_first = t->first != OPT_TLS_FIRST_OFF;
+    s->tls_first_fallback = t->first == OPT_TLS_FIRST_AUTO ? t->first_delay_ns : 0;
+    s->tls_rate_limit = (uint32_t)t->rate_limit;
+    if (!take_pins(&s->tls_pins, t)) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return false;
+    }
+    return true;
+}
+
+/* ---- listeners of their own ---- */
+
+static bool take_listener(struct client_listener *to, const struct opt_listener *l, int port)
+{
+    *to = (struct client_listener){
+        .host = l->host,
+        .port = port,
+        .tls = l->tls != NULL,
+        .tls_verify = l->tls != NULL && l->tls->verify,
+        .tls_map = l->tls != NULL && l->tls->verify_and_map,
+        .auth_timeout = (int64_t)(l->auth_timeout_s * NS_PER_S),
+        .auth = {.on = l->user.len > 0 || l->token.len > 0 || l->no_auth_user.len > 0,
+                 .user = l->user,
+                 .password = l->password,
+                 .token = l->token,
+                 .no_auth_user = l->no_auth_user},
+    };
+    return l->tls == NULL || take_pins(&to->tls_pins, l->tls);
+}
+
+static bool take_websocket(struct client_settings *s, const struct options *o,
+                           const struct settings_context *ctx, char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_listener *l = &o->websocket.l;
+    if (l->port == 0)
+        return true;
+    struct net_tls_context *tls =
+        l->tls == NULL ? NULL : settings_tls(ctx->ocsp, TLS_OF_CLIENTS, l->tls, err);
+    if (l->tls != NULL && tls == NULL)
+        return false;
+    s->door = websocket_config_new(o, tls);
+    bool ok = s->door != NULL && take_listener(&s->websocket, l, ctx->websocket_port);
+    s->websocket.ping_interval = o->websocket.ping_interval_ns;
+    if (s->door == NULL)
+        net_tls_context_drop(tls);
+    if (!ok)
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    return ok;
+}
+
+static bool take_mqtt(struct client_settings *s, const struct options *o, const struct settings_context *ctx,
+                      char err[SETTINGS_ERROR_MAX])
+{
+    const struct opt_listener *l = &o->mqtt.l;
+    if (l->port == 0)
+        return true;
+    struct opt_tls t = {.verify = false};
+    if (l->tls != NULL)
+        t = *l->tls;
+    if (t.verify && !t.ocsp_peer.verify && o->tls != NULL)
+        t.ocsp_peer = o->tls->ocsp_peer; /* Go knows no others */
+    struct net_tls_context *tls = l->tls == NULL ? NULL : settings_tls(ctx->ocsp, TLS_OF_CLIENTS, &t, err);
+    if (l->tls != NULL && tls == NULL)
+        return false;
+    bool ok = take_listener(&s->mqtt, l, ctx->mqtt_port);
+    s->mqtt.tls_context = tls;
+    s->mqtt.tls_optional = o->allow_non_tls;
+    s->mqtt.tls_timeout = tls == NULL ? 0 : (int64_t)(l->tls->timeout_s * NS_PER_S);
+    if (!ok)
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    return ok;
+}
+
+/* ---- INFO ---- */
+
+static void take_info(struct client_settings *s, const struct options *o, const struct settings_context *ctx)
+{
+    struct codec_info *info = &s->info;
+    info->server_id = slice_str(ctx->identity->id);
+    info->server_name = o->server_name.len > 0 ? o->server_name : info->server_id;
+    info->version = slice_str(OPTIONS_VERSION);
+    info->go = SLICE_LIT("midge");
+    info->proto = 1;
+    info->host = o->host;
+    info->port = ctx->port;
+    if (o->client_advertise.len > 0) /* whether it is right is judged at the start and at a reload */
+        options_advertise(o, ctx->port, &info->host, &info->port);
+    info->headers = !o->no_header_support;
+    info->jetstream = o->jetstream.enabled;
+    info->domain = o->jetstream.enabled ? o->jetstream.domain : SLICE_EMPTY;
+    info->api_lvl = API_LEVEL;
+    info->xkey = slice_str(ctx->identity->xkey);
+    s->tags = (struct codec_json_strings){o->tags.items, o->tags.count};
+}
+
+/* ---- the whole ---- */
+
+struct client_settings *settings_new(struct options *o, const struct settings_context *ctx,
+                                     char err[SETTINGS_ERROR_MAX])
+{
+    struct client_settings *s = calloc(1, sizeof *s);
+    if (s == NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        options_free(o);
+        return NULL;
+    }
+    s->owner = o;
+    s->max_payload = o->max_payload;
+    s->max_pending = size_clamp(o->max_pending);
+    s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
+    s->max_subs = o->max_subscriptions > 0 ? (uint32_t)o->max_subscriptions : 0;
+    s->max_sub_tokens = (uint32_t)o->max_sub_tokens;
+    s->ping_interval = above_0(o->ping_interval_ns, DEFAULT_PING_NS);
+    s->ping_max = (uint32_t)above_0(o->ping_max, DEFAULT_PING_MAX);
+    s->write_deadline = above_0(o->write_deadline_ns, DEFAULT_WRITE_NS);
+    s->write_retry = o->write_timeout == OPT_WRITE_RETRY;
+    s->no_stall = o->no_fast_producer_stall;
+    s->headers = !o->no_header_support;
+    s->auth_timeout = above_0((int64_t)(o->auth_timeout_s * NS_PER_S), DEFAULT_TIMEOUT_NS);
+    s->proxy_protocol = o->proxy_protocol;
+    s->trace_headers = o->trace_headers;
+    s->max_traced_msg_len = o->max_traced_msg_len > 0 ? (uint32_t)o->max_traced_msg_len : 0;
+    if (!take_tls(s, o, ctx->ocsp, err) || !take_websocket(s, o, ctx, err) || !take_mqtt(s, o, ctx, err)) {
+        settings_free(s);
+        return NULL;
+    }
+    take_info(s, o, ctx);
+    return s;
+}
+
+void settings_free(struct client_settings *s)
+{
+    if (s == NULL)
+        return;
+    net_tls_context_drop(s->tls);
+    websocket_config_free(s->door);
+    free(s->websocket.tls_pins);
+    net_tls_context_drop(s->mqtt.tls_context);
+    free(s->mqtt.tls_pins);
+    free(s->tls_pins);
+    options_free(s->owner);
+    free(s);
+}
+
+static void free_retired(struct epoch_node *node)
+{
+    settings_free((struct client_settings *)(void *)((char *)node - offsetof(struct client_settings, dead)));
+}
+
+void settings_retire(struct client_settings *s, struct epoch_reader *r)
+{
+    epoch_retire(r, &s->dead, free_retired);
+}
+
+/* ---- accounts ---- */
+
+static void random_bytes(void *ctx, void *buf, size_t len)
+{
+    env_random(ctx, buf, len);
+}
+
+static bool asks_for_certificate(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->verify;
+}
+
+static bool maps(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->verify_and_map;
+}
+
+/* The kinds of connections whose certificate names one of the users. Over WebSocket one is shown only to a
+ * listener that asks for it. */
+static unsigned mapped_types(const struct options *o)
+{
+    const struct opt_leafnodes *leafs = &o->leafnodes;
+    bool shown = asks_for_certificate(o->websocket.l.tls);
+    unsigned types = (maps(o->tls) ? ACCOUNT_CONN_STANDARD : 0u) |
+                     (maps(o->websocket.l.tls) && o->websocket.l.port != 0 ? ACCOUNT_CONN_WEBSOCKET : 0u);
+    if (maps(o->mqtt.l.tls) && o->mqtt.l.port != 0)
+        types |= ACCOUNT_CONN_MQTT | (shown ? ACCOUNT_CONN_MQTT_WS : 0u);
+    if (maps(leafs->tls) && leafs->port != 0 &&
+        leafs->login_count == 0) /* else they have users of their own */
+        types |= ACCOUNT_CONN_LEAFNODE | (shown ? ACCOUNT_CONN_LEAFNODE_WS : 0u);
+    return types;
+}
+
+struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
+                                   uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
+                                   struct tenant_set *tenants, char err[SETTINGS_ERROR_MAX])
+{
+    struct accounts_config config = {
+        .accounts = o->accounts,
+        .account_count = o->account_count,
+        .mappings = o->mappings,
+        .mapping_count = o->mapping_count,
+        .users = o->users,
+        .user_count = o->user_count,
+        .user = o->user,
+        .password = o->password,
+        .token = o->token,
+        .proxy_required = o->proxy_required,
+        .proxies = o->proxies.items,
+        .proxy_count = o->proxies.count,
+        .no_auth_user = o->no_auth_user,
+        .system_account = o->system_account,
+        .cluster = o->cluster.name,
+        .jetstream_elsewhere = jetstream_is_shared(o),
+        .no_system_account = o->no_system_account,
+        .authorization_block = o->authorization,
+        .callout = o->callout,
+        .tls_map_types = mapped_types(o),
+        .slots = slots,
+        .random = random_bytes,
+        .random_ctx = h->env,
+        .last_id = last_id,
+    };
+    struct arena *arena = arena_new(0);
+    struct accounts *t = NULL;
+    if (arena != NULL &&
+        (tenants == NULL ||
+         tenant_set_describe(tenants, env_wall_ns(h->env) / INT64_C(1000000000), arena, &config)) &&
+        jetstream_map_domain(o, &config, arena))
+        t = accounts_new(&config, old, r, err, SETTINGS_ERROR_MAX);
+    else
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    arena_free(arena);
+    return t;
+}

@@ -1,0 +1,184 @@
+#include "server/wiring/websocket.h"
+
+#include "base/arena.h"
+#include "base/errtext.h"
+#include "client/client.h"
+#include "fabric/leaf/leaf_nodes.h"
+#include "net/addr.h"
+#include "mqtt/mqtt.h"
+#include "net/listener.h"
+#include "websocket/door.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct websocket_server {
+    struct client_host *clients;
+    struct mqtt_host *mqtt;
+    _Atomic(struct leaf_nodes *) leafs; /* NULL: none may come */
+    struct websocket_door_host door;
+    struct net_listener *listener; /* NULL: it does not listen */
+    struct websocket_loop *loops[NET_LOOPS_MAX];
+};
+
+/* ---- what the door is told ---- */
+
+/* The configured headers as lines. */
+static slice header_lines(const struct options *o)
+{
+    const struct opt_pairs *h = &o->websocket.headers;
+    slice text = SLICE_EMPTY;
+    for (size_t i = 0; i < h->count; i++)
+        text = arena_printf(o->arena, "%.*s%.*s: %.*s\r\n", LOG_SLICE(text), LOG_SLICE(h->items[i].key),
+                            LOG_SLICE(h->items[i].value));
+    return text;
+}
+
+struct websocket_door_config *websocket_config_new(const struct options *o, struct net_tls_context *tls)
+{
+    const struct opt_websocket *w = &o->websocket;
+    struct websocket_door_config *c = calloc(1, sizeof *c);
+    struct websocket_origin *origins = calloc(w->origins.count + 1, sizeof *origins);
+    if (c == NULL || origins == NULL) {
+        free(c);
+        free(origins);
+        return NULL;
+    }
+    for (size_t i = 0; i < w->origins.count; i++)
+        websocket_origin_read(w->origins.items[i], &origins[i]); /* they were checked */
+    c->tls = tls;
+    c->timeout = w->handshake_timeout_ns;
+    c->s = (struct websocket_settings){
+        .same_origin = w->same_origin,
+        .origins = origins,
+        .origin_count = w->origins.count,
+        .compress = w->compress,
+        .mqtt = o->mqtt.l.port != 0,
+        .cookies = {[WEBSOCKET_COOKIE_JWT] = w->jwt_cookie,
+                    [WEBSOCKET_COOKIE_USER] = w->user_cookie,
+                    [WEBSOCKET_COOKIE_PASSWORD] = w->pass_cookie,
+                    [WEBSOCKET_COOKIE_TOKEN] = w->token_cookie},
+        .headers = header_lines(o),
+        .max_payload = o->max_payload > 0 ? (uint32_t)o->max_payload : UINT32_C(1) << 30,
+    };
+    return c;
+}
+
+void websocket_config_free(struct websocket_door_config *c)
+{
+    if (c == NULL)
+        return;
+    net_tls_context_drop(c->tls);
+    free((void *)(uintptr_t)c->s.origins);
+    free(c);
+}
+
+static const struct websocket_door_config *config_now(void *ctx)
+{
+    const struct websocket_server *s = ctx;
+    return client_settings(s->clients)->door;
+}
+
+/* ---- connections ---- */
+
+static void on_open(void *ctx, struct websocket_door *d, const struct websocket_request *r)
+{
+    struct websocket_server *s = ctx;
+    if (r->path == WEBSOCKET_CLIENT)
+        client_accept_websocket(s->clients, d, r);
+    else if (r->path == WEBSOCKET_MQTT)
+        mqtt_accept_websocket(s->mqtt, d, r);
+    else if (!leaf_nodes_accept_websocket(atomic_load(&s->leafs), d, r))
+        log_err(s->clients->log, "Not configured to accept leaf node connections");
+}
+
+static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
+{
+    websocket_accept(&((struct websocket_server *)ctx)->door, l, pipe);
+}
+
+static void on_trouble(int err, int sleep_ms, void *ctx)
+{
+    const struct websocket_server *s = ctx;
+    char reason[ERRTEXT_MAX];
+    if (sleep_ms <= NET_LISTENER_PAUSE_MS)
+        log_limited_key(s->clients->log, LOG_ERR, SLICE_LIT("websocket accept"),
+                        "websocket: Accept error: %s; retrying in %dms", errtext(err, reason), sleep_ms);
+}
+
+/* ---- the listener ---- */
+
+/* `advertise` is what others are told; it must be an address. */
+static bool check_advertise(const struct websocket_server *s, const struct options *o)
+{
+    struct options its = *o;
+    slice host;
+    int64_t port;
+    its.client_advertise = o->websocket.advertise;
+    const char *wrong = its.client_advertise.len == 0 ? NULL : options_advertise(&its, 0, &host, &port);
+    if (wrong != NULL)
+        log_ftl(s->clients->log, "Unable to get websocket connect URLs: %s", wrong);
+    return wrong == NULL;
+}
+
+struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt_host *mqtt)
+{
+    struct websocket_server *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        return NULL;
+    s->clients = h;
+    s->mqtt = mqtt;
+    s->door = (struct websocket_door_host){
+        .log = h->log, .config = config_now, .open = on_open, .ctx = s, .loops = s->loops};
+    return s;
+}
+
+int websocket_server_listen(struct websocket_server *s, const struct options *o)
+{
+    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_trouble};
+    const struct opt_listener *l = &o->websocket.l;
+    struct env_addr addr, bound;
+    char reason[ERRTEXT_MAX];
+    if (l->port == 0)
+        return 0;
+    uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
+    s->listener = net_listener_new(s->clients->loops, &handler, s);
+    int err = s->listener == NULL
+                  ? -ENOMEM
+                  : net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
+    if (err == 0)
+        err = net_listener_open(s->listener, &addr, &bound);
+    if (err < 0) {
+        log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",
+                LOG_SLICE(l->host), port, errtext(err, reason));
+        return -1;
+    }
+    log_inf(s->clients->log, "Listening for websocket clients on %s://%.*s:%d", l->tls != NULL ? "wss" : "ws",
+            LOG_SLICE(l->host), net_addr_port(&bound));
+    if (l->tls == NULL)
+        log_wrn(s->clients->log, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
+    return check_advertise(s, o) ? net_addr_port(&bound) : -1;
+}
+
+void websocket_server_leafs(struct websocket_server *s, struct leaf_nodes *leafs)
+{
+    atomic_store(&s->leafs, leafs);
+}
+
+void websocket_server_close(struct websocket_server *s)
+{
+    if (s->listener != NULL)
+        net_listener_close(s->listener);
+}
+
+void websocket_server_free(struct websocket_server *s)
+{
+    if (s == NULL)
+        return;
+    if (s->listener != NULL)
+        net_listener_free(s->listener);
+    for (size_t i = 0; i < NET_LOOPS_MAX; i++)
+        websocket_loop_free(s->loops[i]);
+    free(s);
+}
