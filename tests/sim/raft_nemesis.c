@@ -62,9 +62,7 @@ static bool may_damage(struct world *w, const struct sim_node *n, size_t fewer)
         struct sim_node *x = &w->nodes[i];
         if (x->life == NODE_ABSENT)
             continue;
-        /* A server that joins a meta group is added without a log. Until it has caught up it looks like a
-         * member that has lost its disk, and counts against the same minority. */
-        damaged += (x->damaged || (x->newcomer && !w->plan->managed)) && x != n;
+        damaged += x->damaged && x != n;
         uint32_t known = x->life == NODE_UP ? node_status(x).peers.count : x->fewest;
         if (known < least)
             least = known;
@@ -406,7 +404,6 @@ static void add_member(struct world *w)
         w->spare_turn = n->number + 1;
         TRACE(w, n, "joins");
         n->learner_start = w->plan->managed;
-        n->newcomer = true;
         n->removed = false;
         n->damaged = false;
         node_wipe(n);
@@ -627,8 +624,6 @@ static void look_at_damage(struct world *w, struct sim_node *n)
 static void look_at_membership(struct world *w, struct sim_node *leader, struct sim_node *n)
 {
     bool member = node_is_member(w, n);
-    if (member && n->life == NODE_UP && !node_status(n).forgot)
-        n->newcomer = false;
     if (member && n->learner_start && leader->machine.index >= node_status(leader).commit) {
         n->learner_start = false;
         if (n->life == NODE_UP)
@@ -644,7 +639,7 @@ static void look_at_membership(struct world *w, struct sim_node *leader, struct 
         node_stop(n, false);
         node_wipe(n);
         n->life = NODE_ABSENT;
-        n->damaged = n->newcomer = n->removed = false;
+        n->damaged = n->removed = false;
     }
     n->strange = 0;
     if (n->life != NODE_UP || !n->learner_start || member)

@@ -50,7 +50,6 @@ struct sim_node {
     int64_t wall_off; /* of its calendar */
 
     bool learner_start;   /* it was made as a learner */
-    bool newcomer;        /* it joined, and is no member yet whose vote counts */
     bool removed;         /* its removal was committed: the upper layer deletes it */
     bool paused;          /* the process is stopped */
     struct packet *stuck; /* messages that came meanwhile, in order */
