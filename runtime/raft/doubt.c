@@ -42,6 +42,8 @@ void raft_doubt_begin(struct raft *r)
         r->forgot_log = r->forgot_vote = false;
     if (raft_forgot(r) || raft_behind_promise(r))
         raft_note(r, RAFT_NOTE_FORGOT);
+    else
+        r->intact_end = r->log.last;
 }
 
 /* All others have told their terms: whoever we may have voted for is at most in ours. That vote is spent. */
@@ -103,7 +105,7 @@ void raft_doubt_live_append(struct raft *r, const struct raft_append *ae)
 
 bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index)
 {
-    if (r->role == RAFT_LEADER && term == r->term)
+    if ((r->role == RAFT_LEADER && term == r->term) || (r->intact_end > 0 && index > r->intact_end))
         return true;
     return term == r->first_live.term && index >= r->first_live.index;
 }

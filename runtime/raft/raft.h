@@ -394,7 +394,7 @@ bool raft_peer_at(const struct raft *r, size_t i, struct raft_peer_status *out);
 
 /* Term of an entry in the log or of the snapshot; 0 when unknown. */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
-/* Returns true only if the entry was certainly made after this member started. */
+/* Returns true only if this member cannot have applied the entry before it started. */
 bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index);
 
 const char *raft_role_name(enum raft_role role);

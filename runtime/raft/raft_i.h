@@ -142,6 +142,7 @@ struct raft {
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */
     uint64_t matched_term;         /* of the last leader whose log ours has matched */
+    uint64_t intact_end;           /* the last index at a start without any loss; 0 after any other start */
     struct raft_pos first_live;    /* the present leader made entries from here on after we started */
     bool forgot_log_saved, promise_known;
     bool peers_saved;       /* peers.idx is there */
