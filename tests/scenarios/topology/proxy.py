@@ -176,6 +176,8 @@ class Proxy:
     def turn(self, timeout):
         sockets = [self.listener, *(sock for link in self.links for sock in (link.client, link.server))]
         readable = select.select(sockets, [], [], timeout)[0]
+        if any(link.server in readable for link in self.links):
+            self.settle()  # A timer has caused this output, and its other effects may still be in flight.
         for link in list(self.links):
             if link.client in readable:
                 self.serve_client(link)
