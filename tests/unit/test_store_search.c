@@ -184,10 +184,11 @@ static void test_long_search_yields(void)
     struct rig r;
     start(&r, 1, STORE_BLOCK_MAX, false);
     put(&r, "a.b", 0);
+    put(&r, "a.b", 0); /* of a subject with only two messages, the index would know both */
     for (int i = 0; i < 25000; i++)
         put(&r, i % 2 == 0 ? "a.x" : "x.b", 0);
     uint64_t last = put(&r, "a.b", 0), before = bytes_read(&r); /* all is in memory still */
-    CU_ASSERT_EQUAL(search(&r, NEXT, "a.b", 2), last);
+    CU_ASSERT_EQUAL(search(&r, NEXT, "a.b", 3), last);
     CU_ASSERT(r.repeats > 1 && bytes_read(&r) == before); /* nothing was fetched */
     stop(&r);
 }

@@ -1,8 +1,9 @@
 /* Finds the next or previous message that matches a filter.
  *
- * A search reads only the windows whose signatures allow a match. For a set of subjects it also consults the
- * subject index, once, as soon as it has spent as much on reading as the index would cost. With a loop it
- * yields after PIECE_WORK, and keeps its position across STORE_AGAIN in a gap (gaps.c). */
+ * A search reads only the windows whose signatures allow a match. It also consults the subject index, once:
+ * for a literal subject at the start, for a set as soon as it has spent as much on reading as the index would
+ * cost. With a loop it yields after PIECE_WORK, and keeps its position across STORE_AGAIN in a gap (gaps.c).
+ */
 #include "store/file/match.h"
 
 #define PIECE_WORK    49152 /* a unit is one message examined, */
@@ -67,6 +68,8 @@ static bool index_is_cheaper(struct search *s, const struct block *b)
 {
     const struct matcher *m = s->sieve.matcher;
     uint64_t work = s->work + (b->places.known ? 0 : OPEN_WORK + 2 * b->msgs);
+    if (m->kind == MATCH_LITERAL)
+        return !s->index_used;
     if (m->kind != MATCH_SET || s->index_used || work < m->set.count)
         return false;
     if (s->index_cost == 0)
@@ -76,9 +79,16 @@ static bool index_is_cheaper(struct search *s, const struct block *b)
 
 static void use_index(struct search *s)
 {
-    const struct store_filter *set = &s->sieve.matcher->set;
+    const struct matcher *m = s->sieve.matcher;
+    subject_index_fn note = s->up ? note_above : note_below;
     struct nearest n = {s, s->up ? s->end + 1 : s->end - 1};
-    subject_index_match(s->fs->subjects, set->subjects, set->count, s->up ? note_above : note_below, &n);
+    if (m->kind == MATCH_LITERAL) { /* not as a filter: a stored subject may have a token "*" */
+        struct subject_entry *e = subject_index_find(s->fs->subjects, m->literal);
+        if (e != NULL)
+            (void)note(&n, m->literal, e);
+    } else {
+        subject_index_match(s->fs->subjects, m->set.subjects, m->set.count, note, &n);
+    }
     s->at = n.seq;
     s->index_used = true;
 }
