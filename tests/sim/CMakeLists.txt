@@ -64,7 +64,7 @@ set_target_properties(history-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 midge_test(test_history_sim test_history_sim.c)
 target_link_libraries(test_history_sim PRIVATE midge-history)
 target_compile_definitions(test_history_sim PRIVATE HISTORY_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,32,160>)
-foreach(function consumer_purged consumer_removed consumer_state_decode)
+foreach(function consumer_purged_listed consumer_removed consumer_state_decode)
     target_link_options(test_history_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 

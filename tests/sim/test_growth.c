@@ -200,6 +200,51 @@ static uint64_t a_search_past_n_messages(unsigned loops, unsigned n)
     return count();
 }
 
+/* With 100 subjects the signatures of many windows allow a match that is not there. */
+static uint64_t a_literal_search_past_n_messages(unsigned loops, unsigned n)
+{
+    start_stream(loops, "");
+    sim_client_send(client, "PUB s.rare.x 1\r\nx\r\n");
+    publish(n, 100, NULL);
+    sim_client_send(client, "PUB s.rare.x reply 5\r\nfound\r\n");
+    sim_client_expect(client, "\"seq\":");
+    count();
+    write_text("{\"seq\":2,\"next_by_subj\":\"s.rare.x\"}");
+    request("STREAM.MSG.GET.S", "Zm91bmQ="); /* "found" */
+    return count();
+}
+
+/* The consumer stands in the middle of its subjects, where counting again would take a walk. */
+static uint64_t small_purge(unsigned loops, unsigned n, const char *members)
+{
+    char wanted[32];
+    start_stream(loops, members);
+    publish(n, 2, NULL);
+    sim_client_send(client, "PUB s.0.gone 1\r\nx\r\nPUB s.0.gone reply 1\r\nx\r\n");
+    sim_client_expect(client, "\"seq\":");
+    write_text(
+        "{\"stream_name\":\"S\",\"config\":{\"name\":\"C\",\"mem_storage\":true,\"filter_subject\":\"s.0.*\","
+        "\"deliver_policy\":\"by_start_sequence\",\"opt_start_seq\":%u",
+        n / 2 + 1);
+    end_consumer();
+    snprintf(wanted, sizeof wanted, "\"num_pending\":%u,", n / 4);
+    count();
+    write_text("{\"filter\":\"s.0.gone\"}");
+    request("STREAM.PURGE.S", "\"purged\":2");
+    request("CONSUMER.INFO.S.C", wanted);
+    return count();
+}
+
+static uint64_t a_small_purge_among_n_messages(unsigned loops, unsigned n)
+{
+    return small_purge(loops, n, "");
+}
+
+static uint64_t a_small_purge_among_n_in_memory(unsigned loops, unsigned n)
+{
+    return small_purge(loops, n, ",\"storage\":\"memory\"");
+}
+
 static uint64_t overwrites_among_n_keys(unsigned loops, unsigned n)
 {
     start_stream(loops, ",\"max_msgs_per_subject\":1");
@@ -343,6 +388,9 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(deliveries_through_n_filters, 100, 1)       \
     X(deliveries_among_n_consumers, 20, 1)        \
     X(a_search_past_n_messages, 500, 1)           \
+    X(a_literal_search_past_n_messages, 500, 1)   \
+    X(a_small_purge_among_n_messages, 500, 1)     \
+    X(a_small_purge_among_n_in_memory, 500, 1)    \
     X(overwrites_among_n_keys, 300, 1)            \
     X(the_last_page_of_n_subjects, 300, 1)        \
     X(a_list_of_n_last_messages, 300, 10)         \

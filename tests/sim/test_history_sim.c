@@ -2,6 +2,7 @@
  * disagree. The linker puts the __wrap_ functions in the place of the server's own (--wrap in
  * CMakeLists.txt). */
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/purge_list.h"
 #include "sim/history/history.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
@@ -15,12 +16,15 @@ static enum fault {
     LIST_BOUND_NOT_STORED, /* of a last_per_subject consumer */
 } fault;
 
-void __real_consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now);
-void __wrap_consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now);
-void __wrap_consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now)
+void __real_consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, uint64_t last,
+                                   const struct purge_list *list, int64_t now);
+void __wrap_consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, uint64_t last,
+                                   const struct purge_list *list, int64_t now);
+void __wrap_consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, uint64_t last,
+                                   const struct purge_list *list, int64_t now)
 {
     /* One message too many is the smallest form of the fault. */
-    __real_consumer_purged(c, filter, first, last + (fault == PURGE_AS_REQUESTED), now);
+    __real_consumer_purged_listed(c, filter, first, last + (fault == PURGE_AS_REQUESTED), list, now);
 }
 
 void __real_consumer_removed(struct consumer *c, uint64_t seq, int64_t now);

@@ -1,7 +1,8 @@
 /* num_pending: how many messages that match are still to be delivered (semantics 13.11).
  *
- * `ahead` counts those from count_from through `counted`. It follows each delivery and each single removal,
- * and is counted again, in steps, after a bulk removal. Messages that are stored and not yet visible count.
+ * `ahead` counts those from count_from through `counted`. It follows each delivery, each single removal
+ * and each small purge, and is counted again, in steps, after a bulk removal. Messages that are stored and
+ * not yet visible count.
  * The count must only advance after catch_up: a queued removal would be subtracted from a count that never
  * included the message. */
 #include "jetstream/consumer/consumer_i.h"

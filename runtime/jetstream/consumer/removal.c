@@ -1,6 +1,7 @@
 /* Messages that went away without this consumer (semantics 12.6, 12.7). */
 #include "jetstream/consumer/consumer_i.h"
 
+#include "jetstream/consumer/purge_list.h"
 #include "store/repair.h"
 
 #include <midge/subject.h>
@@ -89,11 +90,17 @@ static void forget_missing(struct consumer *c, uint64_t last, slice reason, int6
         forget_gap(c, (struct gap){st.first, last < st.last ? last : st.last, false}, SLICE_EMPTY, now);
 }
 
+/* Returns true if `ahead` includes the sequence, provided that its subject matches. */
+static bool is_counted(const struct consumer *c, uint64_t seq)
+{
+    return !c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0;
+}
+
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (seq <= state_of(c)->lasts_through)
         lasts_remove(c, seq);
-    else if (!c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0)
+    else if (is_counted(c, seq))
         c->ahead--;
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     if (c->order != NULL) /* the look-ahead may have stopped at this message */
@@ -109,8 +116,7 @@ void check_floor(struct consumer *c, int64_t now)
     c->pending_checked = true;
 }
 
-/* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver, and counts
- * again. */
+/* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. */
 static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
 {
     uint64_t first = store_trusted_first(c->stream->store);
@@ -124,7 +130,21 @@ static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
         lasts_check(c);
     else
         lasts_free(c);
-    count_anew(c);
+}
+
+/* Subtracts the listed messages from the count. Returns false if the consumer has to count again instead. */
+static bool subtract_listed(struct consumer *c, const struct purge_list *list)
+{
+    if (list == NULL || c->counting || in_lasts(c))
+        return false;
+    struct byte_reader r = byte_reader_of(buf_view(&list->entries));
+    for (size_t i = 0; i < list->count; i++) {
+        uint64_t seq = take_u64(&r);
+        slice subject = take_bytes(&r, take_u32(&r));
+        if (is_counted(c, seq) && consumer_matches(c, subject))
+            c->ahead--;
+    }
+    return true;
 }
 
 /* How the messages of a purge and those of this consumer lie to each other. */
@@ -143,21 +163,34 @@ static enum overlap overlap_of(const struct consumer *c, slice purged)
     return all ? OVERLAP_ALL : some ? OVERLAP_SOME : OVERLAP_NONE;
 }
 
-void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now)
+void consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, uint64_t last,
+                            const struct purge_list *list, int64_t now)
 {
     enum overlap overlap = overlap_of(c, filter);
     if (overlap == OVERLAP_NONE && state_of(c)->pending.count + state_of(c)->redelivered.count == 0)
         return;
     /* Messages that were delivered under an earlier filter may have any subject. */
     forget_missing(c, last, SLICE_EMPTY, now);
-    if (overlap != OVERLAP_NONE && first <= last)
-        skip_removed(c, overlap == OVERLAP_ALL && first <= c->next ? last + 1 : 0, now);
+    if (overlap == OVERLAP_NONE || first > last)
+        return;
+    bool subtracted = subtract_listed(c, list);
+    skip_removed(c, overlap == OVERLAP_ALL && first <= c->next ? last + 1 : 0, now);
+    if (subtracted)
+        make_ready(c);
+    else
+        count_anew(c);
+}
+
+void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now)
+{
+    consumer_purged_listed(c, filter, first, last, NULL, now);
 }
 
 void consumer_thinned(struct consumer *c, int64_t now)
 {
     forget_missing(c, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, now);
+    count_anew(c);
 }
 
 void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)

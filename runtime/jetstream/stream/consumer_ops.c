@@ -1,6 +1,8 @@
 /* A consumer (consumer.h) as the stream's interface to consumers has it. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "jetstream/stream/purge_report.h"
+
 static void stored(void *c)
 {
     consumer_stored(c);
@@ -33,10 +35,11 @@ static void removed(void *c, uint64_t seq, int64_t now)
 
 static void purged(void *c, const struct stream_purged *p, int64_t now)
 {
+    const struct purge_report *report = (const struct purge_report *)p; /* its first member */
     if (p->some)
         consumer_thinned(c, now);
     else
-        consumer_purged(c, p->filter, p->first, p->last, now);
+        consumer_purged_listed(c, p->filter, p->first, p->last, report->list, now);
 }
 
 static void rewound(void *c, uint64_t last, int64_t now)

@@ -1,6 +1,8 @@
 /* Who consumes a stream, and what they are told. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "jetstream/stream/purge_report.h"
+
 #include <stdlib.h>
 
 #define GONE_MAX (1u << 20) /* bytes of what has gone, beyond which consumers count anew */
@@ -305,13 +307,21 @@ static void tell_gone(struct stream *s, int64_t now)
         members_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
 }
 
-/* They count anew what is left: what has gone before must not be taken off that again. */
-void members_purged(struct stream *s, const struct stream_purged *p, int64_t now)
+/* Queued removals come first: they must not be subtracted from a new count. They may cause a new count
+ * themselves, from which the listed messages must not be subtracted either. */
+void members_report_purge(struct stream *s, struct purge_report report, int64_t now)
 {
     const struct members *m = &s->members;
+    if (m->gone.len > 0 || m->many_gone)
+        report.list = NULL;
     stream_tell_removals(s, now);
     for (size_t i = 0; i < m->count; i++)
-        m->list[i]->ops->purged(m->list[i]->consumer, p, now);
+        m->list[i]->ops->purged(m->list[i]->consumer, &report.range, now);
+}
+
+void members_purged(struct stream *s, const struct stream_purged *p, int64_t now)
+{
+    members_report_purge(s, (struct purge_report){.range = *p}, now);
 }
 
 void stream_tell_removals(struct stream *s, int64_t now)

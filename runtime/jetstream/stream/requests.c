@@ -1,6 +1,8 @@
 /* What is asked of a stream by its API: purge, delete, read, change. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "jetstream/stream/purge_report.h"
+
 #include <inttypes.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -11,6 +13,8 @@ struct purge {
     struct store_cursor cursor;
     uint64_t below;
     uint64_t keep;
+    struct purge_list list; /* what the present step has removed */
+    bool unlisted;          /* the store has changed in a way that the list does not show */
     stream_done_fn done;
     void *ctx;
     size_t filter_len;
@@ -36,12 +40,25 @@ static struct stream_purged purge_result(struct stream *s, slice filter)
     return (struct stream_purged){.first = 1, .last = st.last, .some = true};
 }
 
+void purge_note_change(struct stream *s, int64_t msgs, uint64_t seq, slice subject)
+{
+    struct purge *p = s->purges;
+    p->unlisted = p->unlisted || msgs != -1 || seq == 0 || !purge_list_add(&p->list, seq, subject);
+}
+
+static void purge_free(struct purge *p)
+{
+    buf_free(&p->list.entries);
+    free(p);
+}
+
 static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
 {
     struct js_failure why = {0};
     if (s->members.count > 0) {
         const struct stream_purged gone = purge_result(s, slice_make(p->filter, p->filter_len));
-        members_purged(s, &gone, now);
+        bool listed = rc == STORE_OK && !p->unlisted && p->list.count == p->cursor.count;
+        members_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);
     }
     if (rc == STORE_OK) {
         stream_after(s, p->done, p->ctx, p->cursor.count);
@@ -49,7 +66,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(rc));
         p->done(p->ctx, &why, 0);
     }
-    free(p);
+    purge_free(p);
 }
 
 bool purge_piece(struct stream *s, size_t budget, int64_t now)
@@ -57,12 +74,15 @@ bool purge_piece(struct stream *s, size_t budget, int64_t now)
     struct purge *p = s->purges;
     if (p == NULL)
         return false;
+    stream_tell_removals(s, now); /* queued removals would make the list useless */
     s->purging = true;
     enum store_rc rc = store_purge_piece(s->store, slice_make(p->filter, p->filter_len), p->below, p->keep,
                                          budget, &p->cursor);
     s->purging = false;
-    if (rc == STORE_MORE || rc == STORE_AGAIN)
+    if (rc == STORE_MORE || rc == STORE_AGAIN) {
+        p->unlisted |= p->list.count > 0; /* consumers count and deliver between the steps */
         return rc == STORE_MORE;
+    }
     s->purges = p->next;
     end_purge(s, p, rc, now);
     return s->purges != NULL;
@@ -73,7 +93,7 @@ void purges_free(struct stream *s)
     for (struct purge *p = s->purges, *next; p != NULL; p = next) {
         next = p->next;
         store_abandon(s->store, &p->cursor);
-        free(p);
+        purge_free(p);
     }
 }
 

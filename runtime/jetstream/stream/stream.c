@@ -1,6 +1,8 @@
 /* A stream's life, and what time does to it. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "jetstream/stream/purge_report.h"
+
 #include <assert.h>
 #include <midge/quote.h>
 #include <stdarg.h>
@@ -44,7 +46,9 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (msgs < 0 && s->schedules != NULL && seq != 0)
         schedule_table_removed(s->schedules, subject, seq);
     s->schedules_stale |= msgs < 0 && s->schedules != NULL && seq == 0;
-    if (msgs < 0 && !s->purging)
+    if (s->purging)
+        purge_note_change(s, msgs, seq, subject);
+    else if (msgs < 0)
         members_gone(&s->members, seq, subject);
     if (msgs > 0) {
         bytes -= s->reserved;

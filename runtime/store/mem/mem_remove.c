@@ -57,16 +57,25 @@ enum store_rc mem_remove(struct store *s, uint64_t seq, enum store_remove_how ho
 
 /* ---- many ---- */
 
+/* A purge in steps reports its first messages by name, so that the owner can follow a small purge exactly. */
+#define NAMED_MAX 256
+
 /* Counts what goes, to report it at once; a single message is reported by name. */
 struct tally {
     struct mem_store *ms;
     uint64_t msgs, bytes;
-    uint64_t seq;          /* of the first that went */
-    struct mem_msg *first; /* ... until another one does */
+    uint64_t seq;            /* of the first that went */
+    struct mem_msg *first;   /* ... until another one does */
+    size_t named, named_max; /* reported one by one, and not part of `msgs` */
 };
 
 static void drop(struct tally *t, uint64_t seq)
 {
+    if (t->named < t->named_max) {
+        t->named++;
+        mem_remove_message(t->ms, seq, false);
+        return;
+    }
     struct mem_msg *m = take_out(t->ms, seq);
     t->bytes += mem_size(m);
     if (t->msgs++ == 0) {
@@ -210,11 +219,11 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
     if (rc != STORE_OK)
         return rc == STORE_EOF ? STORE_OK : rc;
     struct store_work *w = c->work;
-    struct tally t = {.ms = ms};
+    struct tally t = {.ms = ms, .named_max = budget != STORE_AT_ONCE && c->count == 0 ? NAMED_MAX : 0};
     bool one = w->filter.count > 0 && !store_subject_has_wildcard(subject);
     rc = one ? drop_subject(&t, w, budget) : drop_matches(&t, w, budget);
     report_drops(&t);
-    c->count += t.msgs;
+    c->count += t.named + t.msgs;
     if (rc != STORE_MORE)
         work_end(&ms->works, c);
     return rc;

@@ -1,0 +1,21 @@
+/* purge_report.h: how a purge gets from the store's hook to the consumers.
+ *
+ * For the files of the stream only, on the stream's thread. */
+#ifndef JETSTREAM_STREAM_PURGE_REPORT_H
+#define JETSTREAM_STREAM_PURGE_REPORT_H
+
+#include "jetstream/consumer/purge_list.h"
+#include "jetstream/stream/stream.h"
+
+/* The argument of stream_consumer_ops.purged is always the `range` of a report, valid during that call. */
+struct purge_report {
+    struct stream_purged range;
+    const struct purge_list *list; /* NULL: the removed messages are not known one by one */
+};
+
+/* Takes what store_hooks.changed reports during a step of a purge. */
+void purge_note_change(struct stream *, int64_t msgs, uint64_t seq, slice subject);
+/* As members_purged. */
+void members_report_purge(struct stream *, struct purge_report, int64_t now);
+
+#endif
