@@ -28,7 +28,6 @@
 #include "store/listing.h"
 #include "base/due_heap.h"
 #include "jetstream/consumer/seq_queue.h"
-#include "store/listing.h"
 
 #define MS  INT64_C(1000000)
 #define SEC INT64_C(1000000000)
