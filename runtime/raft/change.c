@@ -100,8 +100,21 @@ void raft_note_stranger(struct raft *r, struct raft_peer *p)
         p->mark = r->log.last;
         raft_note(r, RAFT_NOTE_OBSERVED)->peer = id;
     } else if (!raft_recently_removed(r, id)) {
-        p->waits = raft_add_peer(r, id) == RAFT_CHANGE_IN_PROGRESS;
+        bool booted = raft_members_now(&r->members)->boot == 0;
+        /* A step has room for one new membership, and repeat_members may have used it. */
+        enum raft_rc rc = r->own_count > 0 ? RAFT_CHANGE_IN_PROGRESS : raft_add_peer(r, id);
+        p->waits = rc == RAFT_CHANGE_IN_PROGRESS;
+        r->peer_state_owed |= booted && rc == RAFT_OK;
     }
+}
+
+/* A server that joins may have founded a meta group of its own, whose entries have the same terms and indexes
+ * as ours. Its log then seems to match, so it never gets the entries that name our members, and would keep a
+ * quorum of its own. The leader therefore lists all members after it has added one. */
+static void repeat_members(struct raft *r)
+{
+    r->peer_state_owed = false;
+    raft_append_peer_state(r, raft_membership_whole(raft_members_now(&r->members)).size);
 }
 
 /* Strangers have answered while another change was under way. A group that boots counts on them already, so
@@ -138,7 +151,9 @@ static bool was_member(const struct raft *r)
  * it only brought its log to the others, and may be added yet. */
 void raft_changes_committed(struct raft *r)
 {
-    if (r->role == RAFT_LEADER)
+    if (r->role == RAFT_LEADER && r->peer_state_owed && !raft_change_in_progress(r))
+        repeat_members(r);
+    else if (r->role == RAFT_LEADER)
         settle_waiting(r);
     if (r->role != RAFT_LEADER || raft_is_member(r, r->cfg.id) || raft_is_member_settled(r, r->cfg.id) ||
         r->commit < r->noop)

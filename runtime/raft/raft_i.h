@@ -161,7 +161,8 @@ struct raft {
     /* As leader. */
     uint64_t noop; /* our first entry of the term */
     int64_t leader_since;
-    bool leading; /* the upper layer knows */
+    bool leading;         /* the upper layer knows */
+    bool peer_state_owed; /* see repeat_members in change.c */
     int64_t sent_at;
     uint64_t overruns;
 

@@ -119,6 +119,7 @@ void raft_become_leader(struct raft *r)
     r->resend_vote_at = r->election_at = RAFT_NEVER;
     raft_set_leader(r, r->cfg.id);
     r->leading = false;
+    r->peer_state_owed = false;
     r->leader_since = r->now;
     for (size_t i = 0; i < r->peer_count; i++) {
         r->peers[i].match = r->peers[i].reported = 0;

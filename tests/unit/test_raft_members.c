@@ -76,6 +76,41 @@ static void newcomers_follow_one_another(void)
     probe_free(p);
 }
 
+/* Gives a follower the entry that the leader's last step has sent, if there is one. */
+static void relay(const struct probe *leader, struct probe *follower)
+{
+    const struct raft_effect *sent = probe_sent(leader, RAFT_MSG_APPEND);
+    if (sent == NULL || sent->msg.append.count == 0)
+        return;
+    const struct raft_append *ae = &sent->msg.append;
+    probe_append_one(follower, 'B', ae->term, ae->pterm, ae->pindex, ae->entries[0]);
+}
+
+/* The follower comes from a group of C and D, whose log has the same terms and indexes as the leader's. Every
+ * probe is called A, so the follower is told that B leads. */
+static void a_server_from_another_meta_group_learns_all_members(void)
+{
+    static const uint64_t same_terms[] = {1, 1, 2, 3, 0};
+    struct probe *p = leader_of("AB", false);
+    struct probe *other =
+        probe_new(&(struct probe_setup){.members = "CD", .stored = {.term = 3}, .terms = same_terms});
+    for (const char *who = "CD"; *who != 0; who++) {
+        ack(p, *who);
+        relay(p, other);
+        ack(p, 'B');
+        relay(p, other);
+        ack(p, 'C');
+        relay(p, other);
+    }
+    CU_ASSERT(probe_status(p).size == 4 && probe_status(other).pindex == probe_status(p).pindex);
+    CU_ASSERT(probe_status(other).size == 4 && probe_status(other).quorum == 3 && is_member(other, 'B'));
+    uint64_t last = probe_status(p).pindex;
+    probe_commit_all(p);
+    CU_ASSERT(probe_status(p).commit == last && probe_status(p).pindex == last);
+    probe_free(other);
+    probe_free(p);
+}
+
 /* The second server answers before the first leader's own disk has: it is a member as soon as that leads. */
 static void a_first_leader_has_all_who_elected_it(void)
 {
@@ -631,6 +666,7 @@ static void after_a_write_error_a_member_is_silent(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_meta_leader_adds_who_answers),
     UNIT_TEST(newcomers_follow_one_another),
+    UNIT_TEST(a_server_from_another_meta_group_learns_all_members),
     UNIT_TEST(a_first_leader_has_all_who_elected_it),
     UNIT_TEST(a_stream_leader_only_tells_of_strangers),
     UNIT_TEST(the_size_follows_the_known_members),
