@@ -37,7 +37,8 @@ def grammars() -> list[str]:
 @cache
 def symbols(program: Path) -> set[str]:
     listing = subprocess.run(["nm", "--defined-only", program], check=True, capture_output=True, text=True).stdout
-    return {line.split()[-1] for line in listing.splitlines()}
+    names = {line.split()[-1] for line in listing.splitlines()}
+    return names | {name.removeprefix("codec_") for name in names}  # Macros add this prefix to private names.
 
 
 def problems(table: Table, all_grammars: list[str], build: Path) -> Iterator[str]:

@@ -1,4 +1,4 @@
-/* ocsp_i.h: what the files of server/ocsp*.c share; nobody else includes it. */
+/* ocsp_i.h: what the files of server/ocsp share; nobody else includes it. */
 #ifndef SERVER_OCSP_I_H
 #define SERVER_OCSP_I_H
 

@@ -73,7 +73,8 @@ static void expect(struct mock *m, const char *body, const char *error)
     m->request.env = env_uv_new();
     m->request.timeout_ns = m->request.timeout_ns != 0 ? m->request.timeout_ns : INT64_C(60000000000);
     m->request.max_body = m->request.max_body != 0 ? m->request.max_body : 1000;
-    CU_ASSERT_FATAL(m->request.env != NULL && pthread_create(&thread, NULL, serve, m) == 0);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m->request.env);
+    CU_ASSERT_FATAL(pthread_create(&thread, NULL, serve, m) == 0);
     char *got = (char *)http_fetch(&m->request, &len, m->error);
     shutdown(m->fd, SHUT_RDWR);
     pthread_join(thread, NULL);
