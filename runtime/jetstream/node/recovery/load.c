@@ -453,9 +453,10 @@ int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
     struct disk_stat st;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
     snprintf(own, sizeof own, "%.*s", LOG_SLICE(consumer));
+    /* A consumer that is being created has a directory before it has meta.inf. */
     struct found_consumer *c = js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
-                                       files_path(path, obs, own) &&
-                                       disk_stat(a->node->options.env->disk, path, &st) == 0
+                                       files_path(path, obs, own) && files_path(dir, path, "meta.inf") &&
+                                       disk_stat(a->node->options.env->disk, dir, &st) == 0
                                    ? load_consumer(a, obs, name, own)
                                    : NULL;
     if (c != NULL)
