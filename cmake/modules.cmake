@@ -22,6 +22,11 @@ elseif(MIDGE_SANITIZE STREQUAL "coverage")
     add_compile_options(-fprofile-instr-generate -fcoverage-mapping -g -O1)
     add_link_options(-fprofile-instr-generate)
 endif()
+# The default linker takes minutes for the hundreds of instrumented test programs.
+find_program(MIDGE_MOLD ld.mold)
+if(MIDGE_MOLD AND MIDGE_SANITIZE MATCHES "^(address|thread)$" AND NOT MIDGE_FUZZ)
+    string(APPEND CMAKE_EXE_LINKER_FLAGS " -fuse-ld=mold")
+endif()
 if(MIDGE_FUZZ)
     # The harnesses steer by the coverage of everything they reach.
     add_compile_options(-fsanitize=fuzzer-no-link)
