@@ -22,7 +22,7 @@ void log_queue_free(struct log_queue *q);
 
 /* Copies the line. Never waits for the sink. */
 void log_queue_line(struct log_queue *q, const struct log_line *line);
-/* Later lines go to `sink`, which the queue takes over. Returns false without memory. */
+/* Later lines go to `sink`, which the queue takes over. Returns false on allocation failure. */
 bool log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
 /* The thread calls log_sink_reopen. */
 void log_queue_reopen(struct log_queue *q, const struct log_line *now);
