@@ -69,7 +69,7 @@ async function anAccountServerIsAsked() {
         await (await peer.connect(operator.creds('red'))).close();
     assert.equal(asked.filter((key) => key === operator.key('red')).length, 1);
     await refused(peer, operator.creds('blue'));
-    assert.match(peer.output, /could not fetch <.*>: 404 Not Found/);
+    await peer.logs(/could not fetch <.*>: 404 Not Found/);
     await peer.close();
     server.close();
     operator.close();
@@ -94,11 +94,6 @@ async function httpsAccountServer(operator, names, options = {}, hold = null) {
         resolver: URL("https://me:secret@127.0.0.1:${server.address().port}/${path}")
         resolver_tls { ${tls} }`;
     return server;
-}
-
-async function logs(peer, pattern) {
-    for (const until = Date.now() + WAIT_MS; !pattern.test(peer.output); await sleep(10))
-        assert(Date.now() < until, `the log lacks ${pattern}:\n${peer.output}`);
 }
 
 async function resolverTlsIsAnOrdinaryTlsBlock() {
@@ -133,9 +128,9 @@ async function aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt() {
     await red.flush();
     writeFileSync(peer.config, readFileSync(peer.config, 'utf8').replace(first.config(), second.config()));
     peer.child.kill('SIGHUP'); // while the fetch is waiting
-    await logs(peer, /Reloaded server configuration/);
+    await peer.logs(/Reloaded server configuration/);
     await blue;
-    await logs(peer, /could not fetch <.*>: .*timeout/i);
+    await peer.logs(/could not fetch <.*>: .*timeout/i);
     await (await peer.connect(operator.creds('green'))).close();
     await red.close();
     await peer.close();

@@ -117,7 +117,7 @@ const tests = {
         const site = await Site.open();
         const peer = await startThings({ websocket: 'allowed_origins: ["http://elsewhere:80"], ' });
         assert.match(await site.visit(both(peer), peer.folder), /^failed: /);
-        assert.match(peer.output, /origin not allowed/);
+        await peer.logs(/origin not allowed/);
         return peer;
     },
 };

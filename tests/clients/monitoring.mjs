@@ -267,7 +267,7 @@ const tests = {
         assert.deepEqual([await status('ops:hashed secret'), await status('other:hashed secret')], [401, 200]);
         await reload(peer, /http_user.*\nhttp_password.*/, '');
         assert.equal(await status(), 200);
-        assert.match(peer.output, /Monitoring refused a request with a wrong user or password/);
+        await peer.logs(/Monitoring refused a request with a wrong user or password/);
         assert(!/secret|\$2b\$/.test(peer.output), peer.output);
 
         for (const [config, error] of [['http_user: a', /together/], ['http_user: a, http_password: ""', /1 to 256 bytes/],

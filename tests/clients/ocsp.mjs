@@ -60,6 +60,7 @@ const itShowsWhatItsCertificateAsksFor = () => withAuthority(async (a) => {
     for (const [c, config, shown] of cases) {
         const peer = await Peer.start(`${block(c)}\n${config}`);
         assert.equal(await stapled(peer, c.ca), shown, `${config} ${c.cert}`);
+        await peer.logs(/Server is ready/);
         assert.equal(/OCSP Stapling enabled for Client connections/.test(peer.output), shown);
         await peer.close();
     }
@@ -84,7 +85,7 @@ const anAnswerMayHoldForEver = () => withAuthority(async (a) => {
     a.minutes = (Date.UTC(9999, 0) - Date.now()) / 60000;
     const peer = await Peer.start(block(c));
     assert(await stapled(peer, c.ca));
-    assert.match(peer.output, /good, next update .*, checking again in \d+h/);
+    await peer.logs(/good, next update .*, checking again in \d+h/);
     assert.deepEqual(a.asked, ['POST']);
     return peer;
 });
@@ -115,7 +116,7 @@ const aRevokedServerEnds = () => withAuthority(async (a) => {
     const peer = await Peer.start(`${block(c)}\nocsp { mode: must }`);
     a.revoked.add(c.serial);
     await within(peer.ended, 'its end', 3 * WAIT_MS);
-    assert.match(peer.output, /\[ERR\] Received OCSP status for Client certificate '.*must.pem': revoked/);
+    await peer.logs(/\[ERR\] Received OCSP status for Client certificate '.*must.pem': revoked/);
 });
 
 // ---- those of others ----
@@ -207,7 +208,7 @@ const answersAreKept = () => withAuthority(async (a) => {
     await peer.stop();
     writeFileSync(peer.config, `${block(server, 'verify: true, ocsp_peer: true')}\nocsp_cache { local_store: "${store}" }`);
     await peer.restart();
-    assert.match(peer.output, /OCSP peer cache online, type \[local\]/);
+    await peer.logs(/OCSP peer cache online, type \[local\]/);
     assert(await tries(peer, good));
     assert(await tries(peer, good));
     assert.equal(a.asked.length, 1);

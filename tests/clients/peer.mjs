@@ -108,7 +108,7 @@ export class Peer {
         this.child = spawn(resolve(this.program), args, { env, stdio: ['ignore', 'ignore', 'pipe'] });
         Peer.alive.add(this.child);
         this.child.stderr.on('data', (bytes) => (this.output += bytes));
-        this.ended = once(this.child, 'exit').then(([code]) => code);
+        this.ended = once(this.child, 'close').then(([code]) => code);
         for (const until = Date.now() + WAIT_MS; !(await accepts(this.port)); await sleep(10))
             assert(Date.now() < until && this.child.exitCode === null, `the server does not start:\n${this.output}`);
     }
@@ -132,6 +132,12 @@ export class Peer {
         for (const until = Date.now() + WAIT_MS; !line.test(this.output); await sleep(10))
             assert(Date.now() < until, `it does not listen for ${what}:\n${this.output}`);
         return line.exec(this.output)[1];
+    }
+
+    // Waits for a line of the log, which a thread of its own writes after the event.
+    async logs(pattern) {
+        for (const until = Date.now() + WAIT_MS; !pattern.test(this.output); await sleep(10))
+            assert(Date.now() < until, `the log lacks ${pattern}:\n${this.output}`);
     }
 
     connect(options = {}) {

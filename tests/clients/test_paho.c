@@ -17,17 +17,21 @@ static struct peer peer;
 
 /* ---- the server ---- */
 
-/* The port after this text in its log; 0: it is not there. */
+/* Waits for this text in the log, and returns the port after it; 0 if it does not come. */
 static int port_after(const char *text)
 {
     static char log[1 << 16];
-    FILE *f = fopen(peer.log, "r");
-    if (f == NULL)
-        return 0;
-    log[fread(log, 1, sizeof log - 1, f)] = '\0';
-    fclose(f);
-    const char *at = strstr(log, text);
-    return at == NULL ? 0 : atoi(at + strlen(text));
+    for (int i = 0; i < 1000; i++, usleep(10000)) {
+        FILE *f = fopen(peer.log, "r");
+        if (f == NULL)
+            return 0;
+        log[fread(log, 1, sizeof log - 1, f)] = '\0';
+        fclose(f);
+        const char *at = strstr(log, text);
+        if (at != NULL && strchr(at, '\n') != NULL)
+            return atoi(at + strlen(text));
+    }
+    return 0;
 }
 
 static bool start(bool tls)

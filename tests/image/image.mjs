@@ -124,7 +124,7 @@ async function replace(pod, others) {
     pod.ready = false;
     pod.exec('nats-server', `-sl=ldm=${PID_FILE}`);
     assert.equal(await pod.terminate(), 0);
-    assert.match(pod.output, /Entering lame duck mode/);
+    await until(`${pod.name} logs its lame duck mode`, async () => /Entering lame duck mode/.test(pod.output) || pod.output);
     for (const other of others)
         assert.ok((await other.get(PROBES.liveness)).ok && (await other.get(PROBES.readiness)).ok, other.name);
     await becomeReady(await pod.start());

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -64,6 +65,33 @@ static void note_end(struct process *p, int status)
 {
     p->running = false;
     p->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static bool has_running_thread(pid_t pid)
+{
+    char pattern[64];
+    glob_t threads = {0};
+    bool runs = false;
+    snprintf(pattern, sizeof pattern, "/proc/%d/task/*/stat", (int)pid);
+    size_t count = glob(pattern, GLOB_NOSORT, NULL, &threads) == 0 ? threads.gl_pathc : 0;
+    for (size_t i = 0; i < count && !runs; i++) {
+        struct bytes stat = {0};
+        const char *state = file_read(threads.gl_pathv[i], &stat) ? strrchr(bytes_str(&stat), ')') : NULL;
+        runs = state != NULL && (state[2] == 'R' || state[2] == 'D');
+        bytes_free(&stat);
+    }
+    globfree(&threads);
+    return runs;
+}
+
+void process_settle(const struct process *p)
+{
+    /* Two looks in a row, because one thread may wake another while the list is read. */
+    for (int pauses = 0; p->running && pauses < 1000; pauses++) {
+        if (!has_running_thread(p->pid) && !has_running_thread(p->pid))
+            return;
+        usleep(1000);
+    }
 }
 
 bool process_ended(struct process *p)

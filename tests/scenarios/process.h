@@ -31,6 +31,10 @@ bool process_start(struct process *p, char *const argv[], const struct process_o
 /* Looks whether it ended; true when it did. */
 bool process_ended(struct process *p);
 
+/* Waits until no thread of the process runs, for about a second at most. A log that has a thread of its own
+ * then holds the lines about everything that the process has done. */
+void process_settle(const struct process *p);
+
 /* SIGKILL and wait. */
 void process_kill(struct process *p);
 

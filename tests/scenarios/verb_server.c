@@ -422,6 +422,8 @@ bool verb_log(struct play *p)
     if (server == NULL)
         return false;
     struct bytes log = {0};
+    if (play_is(p, 2, "mark") || play_is(p, 2, "not") || play_is(p, 2, "count"))
+        process_settle(&server->process);
     if (play_is(p, 2, "mark")) {
         file_read(server->log_path, &log);
         server->log_from = log.len;
