@@ -168,8 +168,7 @@ static bool start_cluster(struct server *s, uint16_t port)
 static void run_monitor(struct net_task *task, struct net_loop *l)
 {
     struct server *s = ((struct control_task *)task)->server;
-    (void)l;
-    if (!monitor_listen(s->monitor))
+    if (!l->stopping && !monitor_listen(s->monitor))
         cannot_start(s);
 }
 
@@ -225,7 +224,7 @@ static uint16_t listen_for_clients(struct server *s)
 static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct server *s = ((struct control_task *)task)->server;
-    if (atomic_load(&s->failed))
+    if (l->stopping || atomic_load(&s->failed)) /* A stop can come while streams are being loaded. */
         return;
     system_start(s->system);
     ocsp_start(s->host.ocsp, l);
