@@ -104,9 +104,10 @@ async function eachServerOfAClusterSpeaksForItself() {
         for (const end = Date.now() + 3 * WAIT_MS; !(await look().catch(() => false)); await sleep(100))
             assert(Date.now() < end, `timed out waiting for ${what}:\n${a.output}`);
     };
-    await until('the route', async () => (await ask(ports[1], '/routez')).num_routes === 1);
+    let others; // Both servers dial, so the route that was seen first may close as a duplicate.
+    await until('the route', async () => (others = await ask(ports[1], '/routez')).num_routes === 1);
     const rights = { import: { allow: ['>'] }, export: { allow: ['>'], deny: ['bar'] } };
-    const own = await ask(ports[0], '/routez'), others = await ask(ports[1], '/routez');
+    const own = await ask(ports[0], '/routez');
     assert.deepEqual({ import: own.import, export: own.export }, rights);
     assert.equal(others.import, undefined);
     assert.deepEqual({ import: others.routes[0].import, export: others.routes[0].export }, rights);

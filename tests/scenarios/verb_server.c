@@ -415,9 +415,29 @@ static unsigned long count_lines(const struct line_match *m, slice text)
     return n;
 }
 
+/* log any OP text */
+static bool any_server_logs(struct play *p)
+{
+    struct line_match match;
+    struct bytes log = {0};
+    uint64_t deadline = play_deadline(p);
+    bool found = false;
+    if (!line_match_make(p, &match, false))
+        return false;
+    do {
+        for (size_t i = 0; i < p->server_count && !found; i++)
+            found = count_lines(&match, fresh_log(p->servers[i], &log)) > 0;
+    } while (!found && play_wait(p, deadline, "a log line"));
+    line_match_free(&match);
+    bytes_free(&log);
+    return found;
+}
+
 /* log NAME [not | count N] OP text; log NAME mark */
 bool verb_log(struct play *p)
 {
+    if (p->step->word_count == 2 && play_is(p, 1, "any"))
+        return any_server_logs(p);
     struct server *server = p->step->word_count < 2 ? NULL : play_server(p, p->step->words[1]);
     if (server == NULL)
         return false;
