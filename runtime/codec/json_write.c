@@ -104,7 +104,7 @@ static void put_unicode(struct codec_json_writer *w, uint32_t rune)
 static void put_escape(struct codec_json_writer *w, uint8_t c)
 {
     static const char from[] = "\"\\\b\f\n\r\t", to[] = "\"\\bfnrt";
-    const char *at = memchr(from, c, strlen(from));
+    const char *at = memchr(from, c, sizeof from - 1);
     if (at == NULL) {
         put_unicode(w, c);
         return;

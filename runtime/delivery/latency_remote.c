@@ -94,7 +94,7 @@ static void tell(struct delivery *d, const struct origin *from, const struct acc
 void latency_remote_answered(struct delivery *d, const struct origin *from, const struct account *a,
                              slice subject)
 {
-    int64_t asked;
+    int64_t asked = 0;
     struct codec_out value = codec_out_on(&asked, sizeof asked);
     const struct reply_key key = {.who = from->self, .account = a->id, .reply = subject};
     if (from->from == FROM_CLIENT && from->client != NULL && is_measured_elsewhere(d, subject) &&
