@@ -75,8 +75,8 @@ def main() -> int:
     PASSED.mkdir(parents=True, exist_ok=True)
     flags = flags_by_file(folder)
     commands = clang_commands(folder)
-    # The examples are built against the installed libraries.
-    other = ["-std=c17", "-Iruntime/include", "-Iserver/embed/include"]
+    # Flags for the files that this configuration does not compile.
+    other = ["-std=c17", "-D_GNU_SOURCE", "-I.", "-Iruntime", "-Iruntime/include", "-Iserver/embed/include"]
     bad = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         # The largest first: no long one is left for the end.

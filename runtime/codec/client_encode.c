@@ -10,7 +10,7 @@ static bool has_any(slice s, const char *bytes)
 {
     for (size_t i = 0; i < s.len; i++) {
         /* all that is ever asked for is a blank or a line end */
-        if (s.ptr[i] <= ' ' && memchr(bytes, s.ptr[i], strlen(bytes)) != NULL)
+        if (s.ptr[i] <= ' ' && s.ptr[i] != 0 && memchr(bytes, s.ptr[i], strlen(bytes) + 1) != NULL)
             return true;
     }
     return false;
