@@ -55,4 +55,7 @@ slice json_text(slice text); /* as a JSON string */
 /* show.c */
 void show_token(slice text);
 
+/* Returns the time of the first call in Unix seconds, so that one command uses one time throughout. */
+int64_t command_time(void);
+
 #endif

@@ -56,8 +56,7 @@ slice sign(const struct key *by, slice about, slice name, int64_t expires, slice
     size_t room = 2 * nats.len + 8192;
     void *text = kept(malloc(room));
     struct codec_out out = codec_out_on(text, room);
-    struct token_head head = {
-        .subject = about, .name = name, .issued = (int64_t)time(NULL), .expires = expires};
+    struct token_head head = {.subject = about, .name = name, .issued = command_time(), .expires = expires};
     if (text == NULL || !token_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
         die("the JWT could not be signed");
     if (out.len > TOKEN_MAX)
@@ -82,4 +81,12 @@ struct token *read_token_file(const char *path)
 struct token *read_claims(const char *path)
 {
     return read_by(path, token_read_generic);
+}
+
+int64_t command_time(void)
+{
+    static int64_t now;
+    if (now == 0)
+        now = (int64_t)time(NULL);
+    return now;
 }

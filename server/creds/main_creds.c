@@ -199,7 +199,7 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
     case OPT_BEARER:
         return json_with(nats, "bearer_token", SLICE_LIT("true"));
     default:
-        *expires = (int64_t)time(NULL) + lifetime(g->value);
+        *expires = command_time() + lifetime(g->value);
         return nats;
     }
 }
