@@ -192,6 +192,12 @@ enum store_remove_how {
 
 enum store_expire_why { STORE_EXPIRED_AGE, STORE_EXPIRED_TTL };
 
+/* The sequences to which store_expire_range applies max_age. */
+struct store_age_range {
+    uint64_t from;  /* 0 at first; the store advances it past messages that are too young */
+    uint64_t below; /* from store_age_bound, usually that of another replica */
+};
+
 /* What the owner is told. All optional; called on the owner thread, inside the call that causes them
  * (progress: also from storage_poll). A hook must not call the store but where it says so. */
 struct store_hooks {
@@ -243,7 +249,9 @@ struct store_ops {
     void (*enforce_limits)(struct store *, slice subject);
     enum store_rc (*update)(struct store *, const struct store_limits *, slice meta, int64_t now,
                             size_t budget, struct store_cursor *);
-    enum store_rc (*expire)(struct store *, int64_t now, size_t max, int64_t *next_due);
+    enum store_rc (*expire)(struct store *, int64_t now, struct store_age_range *, size_t max,
+                            int64_t *next_due);
+    uint64_t (*age_bound)(struct store *, int64_t cutoff);
     enum store_rc (*repair)(struct store *, const struct store_msg *);
 
     enum store_rc (*load)(struct store *, uint64_t seq, struct store_msg *);
@@ -371,7 +379,22 @@ static inline void store_enforce_limits(struct store *s, slice subject)
  * `now` if more messages are due, STORE_TIME_NONE if none will be before the next append. */
 static inline enum store_rc store_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
 {
-    return s->ops->expire(s, now, max, next_due);
+    return s->ops->expire(s, now, NULL, max, next_due);
+}
+/* Like store_expire, which stops at the first message that is too young for max_age. This call instead judges
+ * each message of the range by its own timestamp, so its result does not depend on which other messages the
+ * store holds. Pass the same range again while *next_due is `now`. A NULL range means store_expire. */
+static inline enum store_rc store_expire_range(struct store *s, int64_t now, struct store_age_range *range,
+                                               size_t max, int64_t *next_due)
+{
+    return s->ops->expire(s, now, range, max, next_due);
+}
+/* Returns the sequence of a message whose timestamp is after `cutoff`, or last + 1. It is the first such
+ * message unless timestamps are out of order. Reads at most the older messages of one block, synchronously.
+ */
+static inline uint64_t store_age_bound(struct store *s, int64_t cutoff)
+{
+    return s->ops->age_bound(s, cutoff);
 }
 /* Bring back a message that damage took. STORE_INVALID when that sequence is not lost. */
 static inline enum store_rc store_repair(struct store *s, const struct store_msg *m)

@@ -247,7 +247,8 @@ static inline struct store *rig_file_store(struct stream_rig *r, const struct st
                                    .dir = "/js/S",
                                    .name = c->name,
                                    .meta = SLICE_LIT("{}"),
-                                   .limits = stream_store_limits(c),
+                                   .limits = r->log_of.replays ? stream_replica_store_limits(c)
+                                                               : stream_store_limits(c),
                                    .hooks = stream_store_hooks(r->stream),
                                    .block_size = 4096,
                                    .first_seq = c->first_seq,

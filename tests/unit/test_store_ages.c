@@ -190,9 +190,69 @@ static void test_age_at_start(void)
     fixture_stop(&f);
 }
 
+/* Expires in calls of 7 messages, and returns when the next call is due. */
+static int64_t expire_below(struct store *s, int64_t now, uint64_t below)
+{
+    struct store_age_range range = {.below = below};
+    int64_t due = now;
+    for (int calls = 0; due == now; calls++) {
+        CU_ASSERT_FATAL(calls < 100);
+        CU_ASSERT_EQUAL_FATAL(store_expire_range(s, now, &range, 7, &due), STORE_OK);
+    }
+    return due;
+}
+
+/* Messages 1 to 10 and 31 to 50 have expired, except that 5 and 35 never do. 11 to 30 are young. */
+static void check_age_range(struct store *s)
+{
+    const int64_t now = FIXTURE_NOW + 10 * SECOND, cutoff = FIXTURE_NOW;
+    int64_t due;
+    for (int seq = 1; seq <= 50; seq++) {
+        bool lasts = seq == 5 || seq == 35, young = seq > 10 && seq <= 30;
+        const struct store_append a = {.ts = young ? cutoff + 5 * SECOND : cutoff,
+                                       .ttl_s = lasts ? STORE_TTL_NEVER : 0,
+                                       .subject = SLICE_LIT("a"),
+                                       .hdr = slice_str(lasts ? "NATS/1.0\r\nNats-TTL: never\r\n\r\n" : "")};
+        uint64_t stored;
+        CU_ASSERT_EQUAL_FATAL(store_append(s, &a, a.ts, &stored), STORE_OK);
+        if (seq == 30)
+            CU_ASSERT_EQUAL(store_age_bound(s, cutoff), 11);
+    }
+    CU_ASSERT_EQUAL(store_age_bound(s, cutoff - 1), 1);
+    CU_ASSERT_EQUAL(store_age_bound(s, now), 51);
+    CU_ASSERT(expire_below(s, now, 3) != STORE_TIME_NONE);
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 48);
+    CU_ASSERT_EQUAL(store_expire(s, now, 100, &due), STORE_OK); /* stops at message 11 */
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 41);
+    expire_below(s, now, 41);
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 32);
+    due = expire_below(s, now, 51);
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 22);
+    CU_ASSERT(due > now && due <= now + 5 * SECOND); /* the skipped messages are not forgotten */
+    CU_ASSERT_EQUAL(expire_below(s, now + 5 * SECOND, 51), STORE_TIME_NONE);
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 2);
+}
+
+static void test_age_range(void)
+{
+    const struct store_limits limits = {.max_age_ns = 10 * SECOND, .allow_ttl = true};
+    struct fixture f;
+    fixture_start(&f, NULL);
+    struct file_store_options o = options(&f);
+    o.block_size = 300;
+    o.limits = limits;
+    struct store *s = fixture_open(&o);
+    check_age_range(s);
+    fixture_close(s);
+    CU_ASSERT_EQUAL_FATAL(mem_store_new(&(struct mem_store_options){.limits = limits}, &s), STORE_OK);
+    check_age_range(s);
+    fixture_close(s);
+    fixture_stop(&f);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_index_by_timer), UNIT_TEST(test_sync_by_timer), UNIT_TEST(test_ttl_texts),
-    UNIT_TEST(test_ttls),           UNIT_TEST(test_age_at_start),
+    UNIT_TEST(test_ttls),           UNIT_TEST(test_age_at_start),  UNIT_TEST(test_age_range),
 };
 
 UNIT_MAIN("store ages", tests)

@@ -1,5 +1,6 @@
 /* A replica's messages are a function of its log: docs/internals/stream-apply.md. */
 #include "group_rig.h"
+#include "jetstream/stream/policy.h"
 
 #define SECOND   INT64_C(1000000000)
 #define SUBJECTS "\"subjects\":[\"s.*\"]"
@@ -252,6 +253,124 @@ static void one_entry_expires_all_that_is_due(void)
     stop(&w);
 }
 
+/* Proposes a message from a leader whose clock had that offset from the present one. */
+static void inject_at(uint64_t seq, int64_t seconds)
+{
+    struct byte_buf b = {0};
+    const struct entry_message m = {.lseq = seq - 1,
+                                    .ts = w.replicas[0].rig.now + seconds * SECOND,
+                                    .subject = SLICE_LIT("s.a"),
+                                    .decided = true};
+    entry_put_message(&b, &m, NULL, false);
+    inject(&w, &b);
+    buf_free(&b);
+}
+
+/* Stores a young message, an expired one and a young one. The first keeps the second from expiring. */
+static void begin_after_a_clock_step(void)
+{
+    begin(SUBJECTS ",\"max_age\":60000000000", true);
+    inject_at(1, 0);
+    inject_at(2, -100);
+    inject_at(3, 0);
+}
+
+static void a_replay_expires_nothing_that_others_keep(void)
+{
+    begin_after_a_clock_step();
+    choose(&w, 0, 2); /* which names the time */
+    commit(&w);
+    propose_removal(1);
+    commit(&w);
+    IS(&w.replicas[0], "2 2 3");
+    restart(&w, 1);
+    IS(&w.replicas[1], "2 2 3");
+    equal(&w);
+    choose(&w, 0, 3);
+    commit(&w);
+    IS(&w.replicas[1], "1 3 3");
+    equal(&w);
+    stop(&w);
+}
+
+static void an_entry_without_a_bound_stops_at_a_young_message(void)
+{
+    struct byte_buf policy = {0}, b = {0};
+    begin_after_a_clock_step();
+    buf_slice(&policy, SLICE_LIT("\1\1\1\1")); /* version, term, meta index, and a policy follows */
+    stream_policy_write(stream_ordered_policy(w.replicas[0].rig.stream), &policy);
+    buf_sv(&policy, w.replicas[0].rig.now);
+    entry_put_remove(&b, &(struct entry_remove){.policy = buf_view(&policy)});
+    inject(&w, &b);
+    IS(&w.replicas[1], "3 1 3");
+    propose_removal(1);
+    commit(&w);
+    inject(&w, &b);
+    IS(&w.replicas[1], "1 3 3");
+    buf_free(&policy);
+    buf_free(&b);
+    stop(&w);
+}
+
+/* The feeder is ahead of its snapshot, and no longer has the first message. */
+static void a_catch_up_expires_nothing_that_others_keep(void)
+{
+    struct replica *leader = &w.replicas[0];
+    begin_after_a_clock_step();
+    choose(&w, 0, 2);
+    commit(&w);
+    put(&w, 0, "s.a", NULL, "x");
+    commit_to_two();
+    stream_group_rest(leader->group, leader->rig.now);
+    size_t after_snapshot = w.committed;
+    stream_group_updated(leader->group, 2);
+    stream_group_informed(leader->group, 2, true); /* the entry for an update names the time */
+    commit_to_two();
+    propose_removal(1);
+    commit_to_two();
+    stream_group_state(w.replicas[2].group, leader->state_index, buf_view(&leader->state));
+    give(&w, &w.replicas[2], after_snapshot, w.committed);
+    turns(&w);
+    IS(&w.replicas[2], "3 2 4");
+    equal(&w);
+    stop(&w);
+}
+
+/* A leader that lacks a message, as after damage, names a bound beyond it. No replica removes it early, and
+ * it shields nothing. More messages are skipped than one turn looks at. */
+static void a_young_message_below_the_bound_stays(void)
+{
+    enum { YOUNG = 1500 };
+    begin(SUBJECTS ",\"max_age\":60000000000", true);
+    int64_t now = w.replicas[0].rig.now;
+    uint64_t seq, purged_count;
+    for (int k = 0; k < REPLICAS; k++) {
+        struct store *store = stream_store(w.replicas[k].rig.stream);
+        struct store_append a = {.ts = now, .subject = SLICE_LIT("s.a")};
+        for (int i = 0; i < YOUNG; i++)
+            CU_ASSERT_EQUAL(store_append(store, &a, a.ts, &seq), STORE_OK);
+        a.ts = now - 100 * SECOND;
+        CU_ASSERT_EQUAL(store_append(store, &a, a.ts, &seq), STORE_OK);
+    }
+    choose(&w, 0, 2);
+    commit(&w);
+    IS(&w.replicas[1], "1501 1 1501");
+    CU_ASSERT_EQUAL(
+        store_purge(stream_store(w.replicas[0].rig.stream), SLICE_EMPTY, YOUNG + 1, 0, &purged_count),
+        STORE_OK);
+    choose(&w, 0, 3);
+    commit(&w);
+    IS(&w.replicas[0], "0 1502 1501");
+    IS(&w.replicas[1], "1500 1 1501");
+    choose(&w, 1, 4);
+    commit(&w);
+    pass(61);
+    commit(&w);
+    IS(&w.replicas[2], "0 1502 1501");
+    equal(&w);
+    stop(&w);
+}
+
 static void a_leader_that_lags_keeps_what_it_knows_no_consumer_for(void)
 {
     begin(SUBJECTS ",\"retention\":\"interest\"", true);
@@ -423,6 +542,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_without_decisions_means_local_limits),
     UNIT_TEST(a_late_follower_keeps_the_lasting_value),
     UNIT_TEST(one_entry_expires_all_that_is_due),
+    UNIT_TEST(a_replay_expires_nothing_that_others_keep),
+    UNIT_TEST(an_entry_without_a_bound_stops_at_a_young_message),
+    UNIT_TEST(a_catch_up_expires_nothing_that_others_keep),
+    UNIT_TEST(a_young_message_below_the_bound_stays),
     UNIT_TEST(a_leader_that_lags_keeps_what_it_knows_no_consumer_for),
     UNIT_TEST(policy_entries_are_removals_of_nothing),
     UNIT_TEST(the_leader_checks_the_expected_id),

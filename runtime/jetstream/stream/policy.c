@@ -219,11 +219,19 @@ bool stream_take_expiry_request(struct stream *s)
     return due;
 }
 
-enum store_rc stream_expire_at(struct stream *s, int64_t time)
+uint64_t stream_age_bound(struct stream *s, const struct stream_policy *policy, int64_t time)
+{
+    const struct store_limits *limits = &policy->limits;
+    if (limits->max_age_ns <= 0 || limits->marker_ttl_ns > 0 || time < 0)
+        return 0;
+    return store_age_bound(s->store, time - limits->max_age_ns);
+}
+
+enum store_rc stream_expire_at(struct stream *s, int64_t time, struct store_age_range *range)
 {
     if (s->policy.suspended || leader_names_each(s))
         return STORE_OK;
-    enum store_rc rc = store_expire(s->store, time, EXPIRE_STEP, &s->expire_at);
+    enum store_rc rc = store_expire_range(s->store, time, range, EXPIRE_STEP, &s->expire_at);
     return rc == STORE_OK && s->expire_at != STORE_TIME_NONE && s->expire_at <= time ? STORE_MORE : rc;
 }
 
@@ -233,7 +241,7 @@ void policy_expire_before(struct stream *s, int64_t ts)
 {
     if (s->policy.ordered || s->expire_at == STORE_TIME_NONE || s->expire_at > ts)
         return;
-    while (stream_expire_at(s, ts) == STORE_MORE) {
+    while (stream_expire_at(s, ts, NULL) == STORE_MORE) {
     }
 }
 

@@ -40,9 +40,13 @@ enum store_rc stream_suspend_policy(struct stream *);
 /* Enforces the limits, if the policy was suspended. Returns the store's error. */
 enum store_rc stream_resume_policy(struct stream *);
 
-/* Removes messages that had expired at `time`, which an entry of the log names. Returns STORE_MORE if the
- * caller has to call again, in a later turn, before it applies the next entry. */
-enum store_rc stream_expire_at(struct stream *, int64_t time);
+/* Returns the sequence below which a leader's entry for `time` lets the max_age of `policy` remove messages.
+ */
+uint64_t stream_age_bound(struct stream *, const struct stream_policy *policy, int64_t time);
+/* Removes messages that had expired at `time`, which an entry of the log names. `range` holds the entry's
+ * bound, or is NULL if there is none. Returns STORE_MORE if the caller has to call again with the same range,
+ * in a later turn, before it applies the next entry. */
+enum store_rc stream_expire_at(struct stream *, int64_t time, struct store_age_range *range);
 /* Returns true once for each time that the leader has to propose the time, because a message is due. */
 bool stream_take_expiry_request(struct stream *);
 

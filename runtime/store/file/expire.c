@@ -18,6 +18,7 @@ struct expire_run {
     int64_t due;
     int64_t resume; /* when to continue work that is due already; or STORE_TIME_NONE */
     bool whole_blocks;
+    struct store_age_range *range; /* or NULL */
 };
 
 static void due_at(struct expire_run *x, int64_t at)
@@ -78,7 +79,8 @@ static bool block_goes_whole(const struct expire_run *x, const struct block *b, 
            (!x->fs->limits.allow_ttl || (b->ttls == 0 && x->fs->ttl_counts_known));
 }
 
-/* Removes from the front, in order, up to the first message that is young enough. */
+/* Removes from the front, in order, up to the end of the range or else the first message that is too young.
+ */
 static enum store_rc expire_age(struct expire_run *x)
 {
     struct file_store *fs = x->fs;
@@ -87,6 +89,11 @@ static enum store_rc expire_age(struct expire_run *x)
     size_t waiting = 0;
     bool passed = false; /* a message that is not exempt stays for now, so age_from must not advance */
     uint64_t seq = fs->first > fs->age_from ? fs->first : fs->age_from;
+    if (x->range != NULL && x->range->from > seq) {
+        seq = x->range->from;
+        passed = true;
+        due_at(x, x->now); /* the call that skipped the young messages knew when they are due */
+    }
     for (; x->left > 0 && waiting < WAITING_MAX && (seq = next_live(fs, seq)) != 0; seq++) {
         struct block *b = block_of(fs, seq);
         struct store_msg m;
@@ -98,9 +105,14 @@ static enum store_rc expire_age(struct expire_run *x)
             rc = fs_drop_block(fs, b);
         } else if ((rc = block_message(b, seq, &m)) != STORE_OK) {
             passed = true; /* it is damaged, and may be repaired */
-        } else if (m.ts > cutoff) {
+        } else if (x->range == NULL ? m.ts > cutoff : seq >= x->range->below) {
             due_at(x, time_after(m.ts, age));
             break;
+        } else if (x->range != NULL && m.ts > cutoff) {
+            due_at(x, time_after(m.ts, age));
+            x->range->from = seq + 1;
+            x->left--;
+            passed = true;
         } else if (!msg_outlives_max_age(m.hdr, fs->limits.allow_ttl, fs->limits.marker_ttl_ns > 0)) {
             rc = let_go(x, b, &m, STORE_EXPIRED_AGE);
             passed |= fs->limits.marker_ttl_ns > 0;
@@ -154,7 +166,25 @@ enum store_rc fs_expire_old(struct file_store *fs, int64_t now)
     return expire_age(&x);
 }
 
-enum store_rc fs_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
+uint64_t fs_age_bound(struct store *s, int64_t cutoff)
+{
+    struct file_store *fs = fs_of(s);
+    uint64_t seq = fs->first > fs->age_from ? fs->first : fs->age_from;
+    for (; !fs->closed && (seq = next_live(fs, seq)) != 0; seq++) {
+        struct block *b = block_of(fs, seq);
+        struct store_msg m;
+        bool old = !is_last(b) && b->last_ts <= cutoff;
+        enum store_rc rc = old ? STORE_EOF : block_message(b, seq, &m);
+        if (rc == STORE_OK && m.ts > cutoff)
+            return seq;
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND) /* the block is old, or cannot be read */
+            seq = b->last;
+    }
+    return fs->last + 1;
+}
+
+enum store_rc fs_expire(struct store *s, int64_t now, struct store_age_range *range, size_t max,
+                        int64_t *next_due)
 {
     struct file_store *fs = fs_of(s);
     *next_due = STORE_TIME_NONE;
@@ -167,7 +197,7 @@ enum store_rc fs_expire(struct store *s, int64_t now, size_t max, int64_t *next_
         return STORE_OK;
     }
     struct expire_run x = {
-        .fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
+        .fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE, .range = range};
     enum store_rc rc = fs->limits.max_age_ns > 0 ? expire_age(&x) : STORE_OK;
     if (rc == STORE_OK && fs->limits.allow_ttl)
         rc = expire_ttl(&x);

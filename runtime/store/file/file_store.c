@@ -358,6 +358,7 @@ static const struct store_ops file_ops = {
     .update = fs_update,
     .enforce_limits = fs_enforce_limits,
     .expire = fs_expire,
+    .age_bound = fs_age_bound,
     .repair = fs_repair,
     .load = fs_ask_load,
     .load_last = fs_ask_load_last,

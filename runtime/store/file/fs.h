@@ -605,7 +605,8 @@ static inline void fs_finish_limits(struct file_store *fs)
     if (fs->limit_work.totals || fs->limit_work.excess > 0)
         fs_apply_limits(fs, STORE_AT_ONCE);
 }
-enum store_rc fs_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
+enum store_rc fs_expire(struct store *, int64_t now, struct store_age_range *, size_t max, int64_t *next_due);
+uint64_t fs_age_bound(struct store *, int64_t cutoff);
 void fs_enforce_limits(struct store *, slice subject);
 enum store_rc fs_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
                         struct store_cursor *);

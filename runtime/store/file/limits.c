@@ -269,7 +269,7 @@ enum store_rc fs_update(struct store *s, const struct store_limits *l, slice met
     if (rc != STORE_OK)
         return rc;
     bool more = fs_apply_limits(fs, budget);
-    if (!more && l->max_age_ns > 0 && (rc = fs_expire(s, now, budget, &due)) != STORE_OK)
+    if (!more && l->max_age_ns > 0 && (rc = fs_expire(s, now, NULL, budget, &due)) != STORE_OK)
         postpone(fs, rc);
     fs_relieve(fs);
     return more || (rc == STORE_OK && due == now && l->marker_ttl_ns <= 0) ? STORE_MORE : STORE_OK;

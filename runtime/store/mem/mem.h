@@ -107,7 +107,9 @@ static inline void mem_finish_limits(struct mem_store *ms)
 void mem_enforce_subject(struct mem_store *, slice subject);
 enum store_rc mem_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,
                          struct store_cursor *);
-enum store_rc mem_expire(struct store *, int64_t now, size_t max, int64_t *next_due);
+enum store_rc mem_expire(struct store *, int64_t now, struct store_age_range *, size_t max,
+                         int64_t *next_due);
+uint64_t mem_age_bound(struct store *, int64_t cutoff);
 /* Room for one more TTL; drops those of messages that are gone now and then. */
 bool mem_ttl_reserve(struct mem_store *);
 void mem_ttl_sweep(struct mem_store *);

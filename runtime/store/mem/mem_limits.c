@@ -171,8 +171,8 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
     return STORE_OK;
 }
 
-/* Removes from the front up to the first message that is young enough. */
-static enum store_rc expire_age(struct check *c)
+/* Removes from the front, up to the end of the range or else the first message that is too young. */
+static enum store_rc expire_age(struct check *c, struct store_age_range *range)
 {
     struct mem_store *ms = c->ms;
     int64_t age = ms->limits.max_age_ns, cutoff = c->now < INT64_MIN + age ? INT64_MIN : c->now - age;
@@ -180,18 +180,30 @@ static enum store_rc expire_age(struct check *c)
     bool markers = ms->limits.marker_ttl_ns > 0, passed = false;
     size_t waiting = 0;
     uint64_t seq = ms->first > ms->age_from ? ms->first : ms->age_from;
+    if (range != NULL && range->from > seq) {
+        seq = range->from;
+        passed = true;
+        due_at(c, c->now); /* the call that skipped the young messages knew when they are due */
+    }
     for (; rc == STORE_OK && c->left > 0 && waiting < WAITING_MAX && pages_next(&ms->pages, seq, &seq);
          seq++) {
         const struct mem_msg *m = pages_get(&ms->pages, seq);
-        if (m->ts > cutoff) {
+        if (range == NULL ? m->ts > cutoff : seq >= range->below) {
             due_at(c, time_after(m->ts, age));
             return STORE_OK;
+        }
+        if (range != NULL && m->ts > cutoff) {
+            due_at(c, time_after(m->ts, age));
+            range->from = seq + 1;
+            c->left--;
+            passed = true;
+            continue;
         }
         if (msg_outlives_max_age(mem_hdr(m), ms->limits.allow_ttl, markers)) {
             ms->age_from = passed ? ms->age_from : seq + 1;
             continue;
         }
-        passed = markers; /* it stays until the owner removes it */
+        passed |= markers; /* it stays until the owner removes it */
         if (handed_lately(c, seq))
             waiting++;
         else
@@ -227,14 +239,22 @@ static enum store_rc expire_ttl(struct check *c)
     return STORE_OK;
 }
 
-enum store_rc mem_expire(struct store *s, int64_t now, size_t max, int64_t *next_due)
+uint64_t mem_age_bound(struct store *s, int64_t cutoff)
+{
+    struct mem_store *ms = mem_of(s);
+    uint64_t seq;
+    return pages_not_older(&ms->pages, time_after(cutoff, 1), &seq) ? seq : ms->last + 1;
+}
+
+enum store_rc mem_expire(struct store *s, int64_t now, struct store_age_range *range, size_t max,
+                         int64_t *next_due)
 {
     struct mem_store *ms = mem_of(s);
     *next_due = now;
     if (mem_apply_limits(ms, max))
         return STORE_OK;
     struct check c = {.ms = ms, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
-    enum store_rc rc = ms->limits.max_age_ns > 0 ? expire_age(&c) : STORE_OK;
+    enum store_rc rc = ms->limits.max_age_ns > 0 ? expire_age(&c, range) : STORE_OK;
     if (rc == STORE_OK && ms->limits.allow_ttl)
         rc = expire_ttl(&c);
     if (ms->msgs == 0)
@@ -277,6 +297,6 @@ enum store_rc mem_update(struct store *s, const struct store_limits *l, slice me
     if (rc == STORE_OK && mem_apply_limits(ms, budget))
         return STORE_MORE;
     if (rc == STORE_OK && l->max_age_ns > 0)
-        rc = mem_expire(s, now, budget, &due);
+        rc = mem_expire(s, now, NULL, budget, &due);
     return rc == STORE_OK && due == now && l->marker_ttl_ns <= 0 ? STORE_MORE : rc;
 }

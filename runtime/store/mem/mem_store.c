@@ -238,6 +238,7 @@ static const struct store_ops mem_ops = {
     .update = mem_update,
     .enforce_limits = mem_enforce_limits,
     .expire = mem_expire,
+    .age_bound = mem_age_bound,
     .repair = mem_repair,
     .load = mem_load,
     .load_last = mem_load_last,

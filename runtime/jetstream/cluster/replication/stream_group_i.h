@@ -31,8 +31,9 @@ struct feed {
 struct group_policy {
     /* Of the last policy entry that was applied. */
     uint64_t term;
-    uint64_t meta_index; /* the highest that any leader had seen */
-    bool expiring;       /* the entry needs another turn */
+    uint64_t meta_index;         /* the highest that any leader had seen */
+    bool expiring;               /* the entry needs another turn */
+    struct store_age_range aged; /* how far it has come */
 
     /* From stream_group_informed. */
     uint64_t seen_index;

@@ -1,6 +1,6 @@
 /* Policy entries: how a leader puts the stream's limits and the time into the log
  * (docs/internals/stream-apply.md). An entry's bytes are a version, the policy record, which is also part of
- * snapshots, and the time. */
+ * snapshots, the time, and the sequence below which max_age applies. */
 #include "jetstream/cluster/replication/stream_group_i.h"
 
 #define VERSION  1
@@ -52,8 +52,14 @@ bool group_take_policy(struct stream_group *g, slice bytes)
     struct byte_reader r = byte_reader_of(bytes);
     enum store_rc rc = take_u8(&r) == VERSION ? group_policy_read(g, &r) : STORE_BAD_STATE;
     int64_t time = take_sv(&r);
+    bool bounded = reader_left(&r) > 0;
+    uint64_t below = bounded ? take_uv(&r) : 0;
+    if (!g->policy.expiring)
+        g->policy.aged = (struct store_age_range){.below = below};
+    if (rc == STORE_OK && (r.bad || time < 0 || time > TIME_MAX))
+        rc = STORE_BAD_STATE;
     if (rc == STORE_OK)
-        rc = r.bad || time < 0 || time > TIME_MAX ? STORE_BAD_STATE : stream_expire_at(g->stream, time);
+        rc = stream_expire_at(g->stream, time, bounded ? &g->policy.aged : NULL);
     g->policy.expiring = rc == STORE_MORE;
     if (rc != STORE_OK && rc != STORE_MORE)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
@@ -114,6 +120,7 @@ static bool propose(struct stream_group *g, int64_t now)
     buf_u8(&bytes, VERSION);
     put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
     buf_sv(&bytes, now);
+    buf_uv(&bytes, stream_age_bound(g->stream, &g->policy.proposed, now));
     const struct entry_remove e = {
         .asker = {.stream = stream_config(g->stream)->name}, .no_erase = true, .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
