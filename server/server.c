@@ -1,6 +1,7 @@
 #include "server/server_i.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 #include "client/urls.h"
 #include "delivery/import_stream.h"
 #include "delivery/letters.h"
@@ -99,7 +100,7 @@ static void finish(void *ctx)
 
 static void run_lame_duck(struct net_task *task, struct net_loop *l)
 {
-    struct server *s = ((struct control_task *)task)->server;
+    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     (void)l;
     system_tell_lame_duck(s->system);
     if (s->fabric != NULL)
@@ -136,7 +137,7 @@ bool server_in_lame_duck(const struct server *s)
 /* MQTT sessions are saved while JetStream and the routes still work. */
 static void run_end(struct net_task *task, struct net_loop *l)
 {
-    struct server *s = ((struct control_task *)task)->server;
+    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     if (s->mqtt != NULL)
         mqtt_host_end(mqtt_server_host(s->mqtt), l, finish, s);
     else

@@ -1,6 +1,8 @@
 /* Clients in the server's own process, which connect without the listener. */
 #include "server/server_i.h"
 
+#include "base/container_of.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -12,7 +14,7 @@ struct handover {
 
 static void take_over(struct net_task *task, struct net_loop *l)
 {
-    struct handover *h = (struct handover *)task;
+    struct handover *h = CONTAINER_OF(task, struct handover, task);
     if (l->stopping || server_in_lame_duck(h->server))
         env_pipe_close(h->pipe, false);
     else

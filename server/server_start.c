@@ -1,6 +1,7 @@
 /* From the first listener to "Server is ready". */
 #include "server/server_i.h"
 
+#include "base/container_of.h"
 #include "base/errtext.h"
 #include "net/addr.h"
 #include "server/process/files.h"
@@ -167,7 +168,7 @@ static bool start_cluster(struct server *s, uint16_t port)
 /* Before streams are read, which may take long: whoever watches sees that it does. */
 static void run_monitor(struct net_task *task, struct net_loop *l)
 {
-    struct server *s = ((struct control_task *)task)->server;
+    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     if (!l->stopping && !monitor_listen(s->monitor))
         cannot_start(s);
 }
@@ -223,7 +224,7 @@ static uint16_t listen_for_clients(struct server *s)
 
 static void run_start(struct net_task *task, struct net_loop *l)
 {
-    struct server *s = ((struct control_task *)task)->server;
+    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     if (l->stopping || atomic_load(&s->failed)) /* A stop can come while streams are being loaded. */
         return;
     system_start(s->system);

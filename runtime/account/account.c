@@ -1,6 +1,8 @@
 /* An account's life. */
 #include "account/account.h"
 
+#include "base/container_of.h"
+
 #include <stdlib.h>
 
 struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, unsigned slots)
@@ -118,7 +120,7 @@ struct account *account_ref(struct account *a)
 
 static void account_dead(struct epoch_node *node)
 {
-    struct account *a = (struct account *)node;
+    struct account *a = CONTAINER_OF(node, struct account, dead);
     sublist_free(a->sublist);
     answers_free(&a->answers);
     for (struct account_place *p; (p = a->places) != NULL; free(p))

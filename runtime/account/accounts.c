@@ -3,6 +3,7 @@
 
 #include "account/callout.h"
 #include "account/name_index.h"
+#include "base/container_of.h"
 #include <midge/nkeys.h>
 #include <midge/quote.h>
 #include <stdio.h>
@@ -433,7 +434,7 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
 
 static void table_dead(struct epoch_node *node)
 {
-    struct accounts *t = (struct accounts *)node;
+    struct accounts *t = CONTAINER_OF(node, struct accounts, dead);
     for (size_t i = 0; t->users != NULL && i < t->user_count; i++)
         permissions_unref(t->users[i].permissions);
     for (size_t i = 0; t->claims != NULL && i <= t->account_count; i++)

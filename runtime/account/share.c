@@ -3,6 +3,7 @@
 
 #include "account/account.h"
 #include "base/arena.h"
+#include "base/container_of.h"
 #include "interest/transform.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -80,7 +81,7 @@ void stream_import_free(struct stream_import *im)
 
 static void stream_import_dead(struct epoch_node *node)
 {
-    stream_import_free((struct stream_import *)node);
+    stream_import_free(CONTAINER_OF(node, struct stream_import, dead));
 }
 
 void stream_import_unref(struct stream_import *im, struct epoch_reader *r)

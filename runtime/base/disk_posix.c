@@ -1,6 +1,7 @@
 #include "base/disk.h"
 
 #include "base/blocking.h"
+#include "base/container_of.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -33,7 +34,7 @@ static const struct disk_ops posix_ops;
 
 static int fd_of(struct disk_file *f)
 {
-    return ((struct posix_file *)f)->fd;
+    return CONTAINER_OF(f, struct posix_file, base)->fd;
 }
 
 static int result(int rc)

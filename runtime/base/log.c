@@ -1,3 +1,4 @@
+#include "base/container_of.h"
 #include "base/log.h"
 #include "base/blocking.h"
 #include "base/log_queue.h"
@@ -32,7 +33,7 @@ struct log_impl {
 
 static struct log_impl *impl(struct log *l)
 {
-    return (struct log_impl *)l;
+    return CONTAINER_OF(l, struct log_impl, pub);
 }
 
 /* ---- lines ----------------------------------------------------------------------------------------------
@@ -121,7 +122,7 @@ struct fn_sink {
 
 static bool fn_write(struct log_sink *s, const struct log_line *line)
 {
-    struct fn_sink *f = (struct fn_sink *)s;
+    struct fn_sink *f = CONTAINER_OF(s, struct fn_sink, sink);
     f->fn(f->ctx, line->level, line->wall_ns, line->text);
     return true;
 }

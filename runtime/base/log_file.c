@@ -1,4 +1,5 @@
 /* The file sink: append, rotate by size, keep a number of files, reopen. */
+#include "base/container_of.h"
 #include "base/errtext.h"
 #include "base/log_sink.h"
 #include <dirent.h>
@@ -163,7 +164,7 @@ static void rotate(struct file_sink *f, const struct log_line *cause)
 
 static bool file_write(struct log_sink *s, const struct log_line *line)
 {
-    struct file_sink *f = (struct file_sink *)s;
+    struct file_sink *f = CONTAINER_OF(s, struct file_sink, sink);
     if (!put(f, line, SLICE_LIT("\n")))
         return false;
     if (f->limit > 0 && f->size > f->limit)
@@ -187,7 +188,7 @@ static void open_error(const struct file_sink *f, char *err)
 
 static bool file_reopen(struct log_sink *s, const struct log_line *now, char *err)
 {
-    struct file_sink *f = (struct file_sink *)s;
+    struct file_sink *f = CONTAINER_OF(s, struct file_sink, sink);
     int old = f->fd;
     if (!file_open(f)) {
         open_error(f, err);
@@ -200,7 +201,7 @@ static bool file_reopen(struct log_sink *s, const struct log_line *now, char *er
 
 static void file_close(struct log_sink *s)
 {
-    close(((struct file_sink *)s)->fd);
+    close(CONTAINER_OF(s, struct file_sink, sink)->fd);
     free(s);
 }
 

@@ -2,6 +2,8 @@
  * may have a reader that has stopped. */
 #include "base/log_patience.h"
 
+#include "base/container_of.h"
+
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -37,7 +39,7 @@ static bool send_pieces(slice text)
 static bool send_line(struct log_sink *sink, const struct log_line *line)
 {
     const slice end = SLICE_LIT("\n");
-    struct stderr_sink *s = (struct stderr_sink *)sink;
+    struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
     char buf[LOG_PREFIX_MAX];
     slice prefix = log_prefix(buf, line, s->colour);
     if (prefix.len + line->text.len + end.len <= PIECE && !s->cut)
@@ -51,7 +53,7 @@ static bool send_line(struct log_sink *sink, const struct log_line *line)
 
 static bool stderr_write(struct log_sink *sink, const struct log_line *line)
 {
-    struct stderr_sink *s = (struct stderr_sink *)sink;
+    struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
     char buf[LOG_PREFIX_MAX];
     if (s->has_reader)
         return log_patiently(&s->patience, line, sink, send_line, "standard error");

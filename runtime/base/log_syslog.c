@@ -4,6 +4,7 @@
  * To a remote one (facility kernel, as Go does):  <PRI>RFC3339-time HOST TAG[PID]: text
  *
  * Each line ends in LF. A datagram is a line; on a stream LF separates them. */
+#include "base/container_of.h"
 #include "base/errtext.h"
 #include "base/log_patience.h"
 #include <errno.h>
@@ -160,7 +161,7 @@ static slice syslog_prefix(const struct syslog_sink *s, const struct log_line *l
 /* One try, and another one where a connection had broken meanwhile; but none after a long wait. */
 static bool send_line(struct log_sink *sink, const struct log_line *line)
 {
-    struct syslog_sink *s = (struct syslog_sink *)sink;
+    struct syslog_sink *s = CONTAINER_OF(sink, struct syslog_sink, sink);
     char buf[HOST_MAX + 160];
     slice prefix = syslog_prefix(s, line, buf, sizeof buf);
     int64_t start = log_patience_now();
@@ -177,12 +178,13 @@ static bool send_line(struct log_sink *sink, const struct log_line *line)
 
 static bool syslog_write(struct log_sink *sink, const struct log_line *line)
 {
-    return log_patiently(&((struct syslog_sink *)sink)->patience, line, sink, send_line, "syslog");
+    return log_patiently(&CONTAINER_OF(sink, struct syslog_sink, sink)->patience, line, sink, send_line,
+                         "syslog");
 }
 
 static void syslog_close(struct log_sink *sink)
 {
-    struct syslog_sink *s = (struct syslog_sink *)sink;
+    struct syslog_sink *s = CONTAINER_OF(sink, struct syslog_sink, sink);
     if (s->fd >= 0)
         close(s->fd);
     free(s);

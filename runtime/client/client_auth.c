@@ -1,4 +1,5 @@
 /* Who is it, and may it come in? At CONNECT, before it, and again after a reload. */
+#include "base/container_of.h"
 #include "client/client_attempt.h"
 #include "client/client_view.h"
 
@@ -218,7 +219,7 @@ static void auth_job_done(void *ctx);
 static void account_fetched(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    auth_job_done((uint8_t *)task - offsetof(struct auth_attempt, wish));
+    auth_job_done(CONTAINER_OF(task, struct auth_attempt, wish));
 }
 
 /* It waits on for its account. false: nobody looks for it, or somebody has. */

@@ -4,6 +4,7 @@
  * the client is refused. Each loop has one letterbox for answers; each question has a reply subject of its
  * own, which nobody can guess. */
 #include "account/callout.h"
+#include "base/container_of.h"
 #include "client/client_internal.h"
 #include "client/client_view.h"
 #include "client/urls.h"
@@ -119,7 +120,7 @@ static void judge(struct callout *q);
 
 static void account_fetched(struct net_task *task, struct net_loop *l)
 {
-    struct callout *q = (struct callout *)(void *)((uint8_t *)task - offsetof(struct callout, wish));
+    struct callout *q = CONTAINER_OF(task, struct callout, wish);
     net_enter(l);
     if (!is_over(q))
         judge(q);
@@ -166,7 +167,7 @@ static void answer_read(void *ctx)
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
-    struct client_callouts *all = (struct client_callouts *)box;
+    struct client_callouts *all = CONTAINER_OF(box, struct client_callouts, box);
     struct callout *q = all->list;
     while (q != NULL && (q->id != l->tag || q->stage != WAITING))
         q = q->next;

@@ -4,6 +4,7 @@
 #define CLIENT_INTERNAL_H
 
 #include "account/principal.h"
+#include "base/container_of.h"
 #include "client/callout_ask.h"
 #include "client/client.h"
 #include "delivery/client_info.h"
@@ -174,7 +175,7 @@ static inline struct account_cell *client_account_cell(const struct client *c)
 /* The client that a connection with the client's handler is. */
 static inline struct client *client_of(struct net_conn *conn)
 {
-    return (struct client *)conn;
+    return CONTAINER_OF(conn, struct client, conn);
 }
 void client_send(struct client *c, slice bytes);
 void client_ok(struct client *c); /* +OK in verbose mode */

@@ -1,12 +1,12 @@
 /* Who a client is, for services of other accounts and for metrics. */
+#include "base/container_of.h"
 #include "client/client_internal.h"
 #include "client/client_view.h"
 #include "client/urls.h"
 
 static void tell(const struct origin_client *who, struct client_info *out)
 {
-    const struct client *c =
-        (const struct client *)(const void *)((const char *)who - offsetof(struct client, who));
+    const struct client *c = CONTAINER_OF(who, struct client, who);
     const struct codec_connect *said = client_said(c);
     struct codec_info server = {0};
     struct client_key key;

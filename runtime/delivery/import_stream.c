@@ -1,6 +1,7 @@
 #include "delivery/import_stream.h"
 
 #include "account/share.h"
+#include "base/container_of.h"
 #include "delivery/msg_trace.h"
 #include "interest/transform.h"
 #include <midge/subject.h>
@@ -110,7 +111,7 @@ static bool send_on(struct delivery *d, struct origin *from, struct account *a,
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
 {
-    const struct shadow_peer *p = (const struct shadow_peer *)(const void *)to;
+    const struct shadow_peer *p = CONTAINER_OF(to, struct shadow_peer, peer);
     const struct delivery_ops *ops = d->host->ops[to->behind->kind];
     return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
 }
@@ -138,7 +139,7 @@ static void shadow_dead(struct epoch_node *node)
 
 static void peer_dead(struct epoch_node *node)
 {
-    free((char *)node - offsetof(struct shadow_peer, dead));
+    free(CONTAINER_OF(node, struct shadow_peer, dead));
 }
 
 static void drop_peer(struct shadows *t, struct shadow_peer *p, struct epoch_reader *r)

@@ -2,6 +2,8 @@
  * looks at answers that are due. */
 #include "delivery/import_internal.h"
 
+#include "base/container_of.h"
+
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -167,7 +169,7 @@ static void settle_leavers(struct delivery *d, const struct accounts *old)
 /* In pieces: ten thousand accounts have many, and clients wait meanwhile. */
 static void clear(struct net_task *task, struct net_loop *l)
 {
-    struct import_set *set = (struct import_set *)task;
+    struct import_set *set = CONTAINER_OF(task, struct import_set, task);
     if (!take_down(set, l->stopping ? SIZE_MAX : REMOVALS, &l->reader)) {
         net_post(l, task);
         return;
@@ -178,7 +180,7 @@ static void clear(struct net_task *task, struct net_loop *l)
 
 static void all_passed(struct net_task *task, struct net_loop *l)
 {
-    struct import_set *set = (struct import_set *)task;
+    struct import_set *set = CONTAINER_OF(task, struct import_set, task);
     settle_leavers(delivery_on(set->imports->host, l), set->table);
     task->fn = clear;
     clear(task, l);
@@ -285,7 +287,7 @@ static void sweep(void *ctx)
 
 static void arm_sweep(struct net_task *task, struct net_loop *l)
 {
-    struct imports *im = (struct imports *)(void *)((char *)task - offsetof(struct imports, arm));
+    struct imports *im = CONTAINER_OF(task, struct imports, arm);
     im->sweeper = l;
     if (!net_arm(l, &im->timer, l->now + IMPORT_SWEEP_MS * INT64_C(1000000), sweep, im))
         atomic_store(&im->sweeping, false); /* the next request tries again */

@@ -1,5 +1,6 @@
 #include "delivery/letters.h"
 
+#include "base/container_of.h"
 #include "delivery/msg_trace.h"
 
 static uint8_t *copy(uint8_t *to, slice *s)
@@ -55,7 +56,7 @@ const struct delivery_ops letterbox_ops = {.take = letter_take};
 
 static struct letterbox *box_of(struct mailbox *m)
 {
-    return (struct letterbox *)m;
+    return CONTAINER_OF(m, struct letterbox, mail);
 }
 
 static void run(struct mailbox *m)

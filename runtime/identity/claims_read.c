@@ -3,6 +3,8 @@
  */
 #include "identity/claims_read.h"
 
+#include "base/container_of.h"
+
 #include <midge/quote.h>
 #include <stdalign.h>
 
@@ -280,8 +282,7 @@ static TABLE(tier_table, "jwt.JetStreamLimits", struct claim_jetstream, tier_row
 
 static bool read_tiers(slice value, void *member, struct codec_arena *arena)
 {
-    struct claim_account_limits *l =
-        (void *)((uint8_t *)member - offsetof(struct claim_account_limits, tiers));
+    struct claim_account_limits *l = CONTAINER_OF(member, struct claim_account_limits, tiers);
     struct walk w;
     size_t count, n = 0;
     if (is_null(value))
@@ -344,7 +345,7 @@ static bool read_signer(struct walk *w, struct claim_signer *signer, struct code
 
 static bool read_signers(slice value, void *member, struct codec_arena *arena)
 {
-    struct account_claims *a = (void *)((uint8_t *)member - offsetof(struct account_claims, signers));
+    struct account_claims *a = CONTAINER_OF(member, struct account_claims, signers);
     struct walk w;
     size_t count, n = 0;
     if (is_null(value))
@@ -393,7 +394,7 @@ static bool read_targets(slice value, struct codec_json_array *to, struct codec_
 
 static bool read_mappings(slice value, void *member, struct codec_arena *arena)
 {
-    struct account_claims *a = (void *)((uint8_t *)member - offsetof(struct account_claims, mappings));
+    struct account_claims *a = CONTAINER_OF(member, struct account_claims, mappings);
     struct walk w;
     size_t count, n = 0;
     if (is_null(value))

@@ -1,5 +1,6 @@
 /* What MQTT keeps for an account: its streams, made at the first login, its sessions and retained messages.
  */
+#include "base/container_of.h"
 #include "mqtt/reaper.h"
 #include "mqtt/retained.h"
 
@@ -28,7 +29,7 @@ static const struct stream_spec specs[] = {
 
 static void run_waiter(struct net_task *task, struct net_loop *l)
 {
-    struct mqtt_waiter *w = (struct mqtt_waiter *)(void *)((char *)task - offsetof(struct mqtt_waiter, task));
+    struct mqtt_waiter *w = CONTAINER_OF(task, struct mqtt_waiter, task);
     (void)l;
     w->fn(w->ctx);
 }

@@ -3,6 +3,7 @@
  */
 #include "mqtt/mqtt_i.h"
 
+#include "base/container_of.h"
 #include "client/urls.h"
 #include "delivery/client_info.h"
 
@@ -75,7 +76,7 @@ void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l)
 
 static void on_came(struct net_task *task, struct net_loop *l)
 {
-    struct came *k = (struct came *)(void *)task;
+    struct came *k = CONTAINER_OF(task, struct came, task);
     struct mqtt_call *call = take_out(&k->host->calls[l->index], k->id);
     const struct mqtt_reply r = {.data = slice_make(k->data, k->len)};
     if (call != NULL)
@@ -100,7 +101,7 @@ static bool read_hex(slice s, uint64_t *out)
 static enum delivery_verdict take_answer(struct delivery_service *s, struct delivery *d, struct origin *from,
                                          struct message *m)
 {
-    struct mqtt_account *a = (struct mqtt_account *)(void *)s;
+    struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, answers);
     uint64_t loop, id;
     (void)from;
     if (mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
@@ -124,8 +125,7 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
 /* For services of other accounts, which those of a cluster's JetStream are. */
 static void tell(const struct origin_client *who, struct client_info *out)
 {
-    const struct mqtt_account *a =
-        (const struct mqtt_account *)(const void *)((const char *)who - offsetof(struct mqtt_account, who));
+    const struct mqtt_account *a = CONTAINER_OF(who, struct mqtt_account, who);
     struct codec_info server = {0};
     client_urls_fill(a->host->clients, false, &server);
     *out = (struct client_info){

@@ -1,5 +1,7 @@
 #include "net/await.h"
 
+#include "base/container_of.h"
+
 #include <stdlib.h>
 
 #define CHECK_EVERY_NS (NET_STALL_NS / 8)
@@ -57,7 +59,7 @@ static void check(void *ctx)
 
 static void probe_returned(struct net_task *task, struct net_loop *l)
 {
-    struct probe *p = (struct probe *)task;
+    struct probe *p = CONTAINER_OF(task, struct probe, task);
     struct await *a = p->await;
     (void)l;
     p->returned = true;
@@ -72,7 +74,7 @@ static void probe_arrived(struct net_task *task, struct net_loop *l)
 {
     (void)l;
     task->fn = probe_returned;
-    net_post(((struct probe *)task)->await->here, task);
+    net_post(CONTAINER_OF(task, struct probe, task)->await->here, task);
 }
 
 /* A loop that is stalled already gets no probe, so that repeated requests do not pile up in its inbox. */

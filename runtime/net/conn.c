@@ -1,5 +1,6 @@
 #include "net/conn.h"
 
+#include "base/container_of.h"
 #include "net/direct.h"
 #include "net/layer.h"
 #include "net/tls.h"
@@ -651,7 +652,7 @@ static void on_writable(void *ctx)
 
 static void release(struct epoch_node *node)
 {
-    struct net_conn *c = (struct net_conn *)(void *)((char *)node - offsetof(struct net_conn, dead));
+    struct net_conn *c = CONTAINER_OF(node, struct net_conn, dead);
     outbox_free(&c->out);
     pthread_mutex_destroy(&c->writer);
     c->handler->free(c);

@@ -11,6 +11,7 @@
 #ifndef NET_CONN_H
 #define NET_CONN_H
 
+#include "base/container_of.h"
 #include "net/loop.h"
 #include "net/write_queue.h"
 
@@ -85,7 +86,7 @@ struct net_conn {
 
 static inline struct net_conn *net_conn_of(struct outbox *o)
 {
-    return (struct net_conn *)(void *)o;
+    return CONTAINER_OF(o, struct net_conn, out);
 }
 
 /* Take over an accepted or connecting pipe. On failure the pipe is closed and the memory is still the

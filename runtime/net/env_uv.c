@@ -2,6 +2,7 @@
 
 #include "base/c_locale.h"
 #include "base/blocking.h"
+#include "base/container_of.h"
 #include "net/job_pool.h"
 
 #include <arpa/inet.h>
@@ -139,7 +140,7 @@ static void real_random(struct env *e, void *buf, size_t len)
 
 static struct real_loop *loop_of(struct env_loop *l)
 {
-    return (struct real_loop *)l;
+    return CONTAINER_OF(l, struct real_loop, base);
 }
 
 static void stop_now(struct real_loop *l)
@@ -202,7 +203,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     if (l == NULL)
         return -ENOMEM;
     l->base.ops = &real_ops;
-    l->env = (struct real_env *)e;
+    l->env = CONTAINER_OF(e, struct real_env, base);
     l->handler = *h;
     l->ctx = ctx;
     int rc = uv_loop_init(&l->uv);
@@ -354,8 +355,10 @@ static int real_listen(struct env_loop *l, const struct env_addr *a, int backlog
 static int real_listener_addr(struct env_listener *s, struct env_addr *out)
 {
     out->len = sizeof out->sa;
-    return getsockname(((struct real_listener *)s)->fd, (struct sockaddr *)&out->sa, &out->len) < 0 ? -errno
-                                                                                                    : 0;
+    return getsockname(CONTAINER_OF(s, struct real_listener, base)->fd, (struct sockaddr *)&out->sa,
+                       &out->len) < 0
+               ? -errno
+               : 0;
 }
 
 static bool is_this_machine(const struct env_addr *a)
@@ -408,7 +411,7 @@ static int real_accept(struct env_listener *s, struct env_pipe **out)
     int fd;
     do {
         peer.len = sizeof peer.sa;
-        fd = accept4(((struct real_listener *)s)->fd, (struct sockaddr *)&peer.sa, &peer.len,
+        fd = accept4(CONTAINER_OF(s, struct real_listener, base)->fd, (struct sockaddr *)&peer.sa, &peer.len,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);
     } while (fd < 0 && (errno == EINTR || errno == ECONNABORTED));
     if (fd < 0)
@@ -419,7 +422,7 @@ static int real_accept(struct env_listener *s, struct env_pipe **out)
 
 static void real_listener_pause(struct env_listener *s, bool paused)
 {
-    struct real_listener *r = (struct real_listener *)s;
+    struct real_listener *r = CONTAINER_OF(s, struct real_listener, base);
     if (r->paused == paused)
         return;
     r->paused = paused;
@@ -436,7 +439,7 @@ static void free_data(uv_handle_t *h)
 
 static void real_listener_close(struct env_listener *s)
 {
-    struct real_listener *r = (struct real_listener *)s;
+    struct real_listener *r = CONTAINER_OF(s, struct real_listener, base);
     /* The descriptor last: once it is closed another thread may get its number, and libuv still uses it here.
      */
     uv_close((uv_handle_t *)&r->poll, free_data);
@@ -447,7 +450,7 @@ static void real_listener_close(struct env_listener *s)
 
 static struct real_pipe *pipe_of(struct env_pipe *p)
 {
-    return (struct real_pipe *)p;
+    return CONTAINER_OF(p, struct real_pipe, base);
 }
 
 static int real_connect(struct env *e, const struct env_addr *a, struct env_pipe **out)
@@ -670,7 +673,7 @@ struct pooled_job {
 
 static void pooled_job_run(struct pool_task *task)
 {
-    struct pooled_job *j = (struct pooled_job *)task;
+    struct pooled_job *j = CONTAINER_OF(task, struct pooled_job, task);
     /* A stopping loop cancels the jobs that have not begun: hundreds of hashes would hold up the end. */
     if (!atomic_load(&j->loop->stopping))
         j->job.work(j->job.ctx);
@@ -847,7 +850,7 @@ void env_uv_free(struct env *e)
 {
     if (e == NULL)
         return;
-    job_pool_free(((struct real_env *)e)->compute.pool);
-    job_pool_free(((struct real_env *)e)->disk.pool);
+    job_pool_free(CONTAINER_OF(e, struct real_env, base)->compute.pool);
+    job_pool_free(CONTAINER_OF(e, struct real_env, base)->disk.pool);
     free(e);
 }

@@ -1,5 +1,7 @@
 #include "net/listener.h"
 
+#include "base/container_of.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -27,7 +29,7 @@ struct handover {
 
 static void take_over(struct net_task *task, struct net_loop *l)
 {
-    struct handover *h = (struct handover *)task;
+    struct handover *h = CONTAINER_OF(task, struct handover, task);
     if (l->stopping)
         env_pipe_close(h->pipe, false);
     else

@@ -1,5 +1,6 @@
 #include "net/loop.h"
 
+#include "base/container_of.h"
 #include "net/conn.h"
 #include "net/direct.h"
 #include "net/mailbox.h"
@@ -134,7 +135,7 @@ static void flush_foreign(struct net_loop *l)
 
 static struct net_loop *loop_of_policy(struct blocking_policy *policy)
 {
-    return (struct net_loop *)(void *)((char *)policy - offsetof(struct net_loop, blocking));
+    return CONTAINER_OF(policy, struct net_loop, blocking);
 }
 
 static void abort_on_blocking(struct blocking_policy *policy, const char *what)
@@ -441,7 +442,7 @@ struct gather {
 
 static void gather_run(struct net_task *task, struct net_loop *l)
 {
-    struct gather *g = ((struct gather_task *)task)->gather;
+    struct gather *g = CONTAINER_OF(task, struct gather_task, task)->gather;
     g->each(l, g->ctx);
     if (atomic_fetch_sub(&g->left, 1) != 1)
         return;

@@ -1,5 +1,7 @@
 #include "net/mailbox.h"
 
+#include "base/container_of.h"
+
 #include <stdalign.h>
 #include <stdlib.h>
 
@@ -34,7 +36,7 @@ static void arrive(struct mailbox *m)
 static void run_task(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    arrive((struct mailbox *)((char *)task - offsetof(struct mailbox, task)));
+    arrive(CONTAINER_OF(task, struct mailbox, task));
 }
 
 void mailbox_init(struct mailbox *m, struct net_loop *owner, size_t max_count, size_t max_bytes,

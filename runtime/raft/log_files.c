@@ -6,6 +6,8 @@
  * holds the same indexes. */
 #include "raft/log_files_i.h"
 
+#include "base/container_of.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -154,7 +156,7 @@ static int new_block(struct file_log *l)
 
 static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     uint64_t size = record_size(0, 0, body.len);
     if (size > RECORD_SIZE_MAX)
         return -EMSGSIZE;
@@ -245,7 +247,7 @@ int log_cut_tail(struct file_log *l, uint64_t size)
 
 static int file_reset(struct raft_log *base, uint64_t index)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     while (l->block_count > 0) {
         int rc = log_remove_block(l, l->block_count - 1);
         if (rc != 0)
@@ -259,7 +261,7 @@ static int file_reset(struct raft_log *base, uint64_t index)
 
 static int file_truncate(struct raft_log *base, uint64_t last)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     if (last + 1 < base->first || last > base->last)
         return -EINVAL;
     if (last == base->last)
@@ -283,7 +285,7 @@ static int file_truncate(struct raft_log *base, uint64_t last)
 
 static int file_compact(struct raft_log *base, uint64_t index)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     if (index < base->first)
         return 0;
     if (index >= base->last)
@@ -327,7 +329,7 @@ static struct block *block_of(const struct file_log *l, uint32_t number)
 
 static int file_read(struct raft_log *base, uint64_t index, slice *body)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     if (index < base->first || index > base->last)
         return -ENOENT;
     struct place p = *place_of(l, index);
@@ -357,7 +359,7 @@ static int file_read(struct raft_log *base, uint64_t index, slice *body)
 
 static void file_sync_begin(struct raft_log *base)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     struct block *b = last_block(l);
     /* It stays dirty: a block that is begun before this sync is over must not be there without this one. */
     l->sync_block = b != NULL && b->dirty ? b->number : 0;
@@ -372,7 +374,7 @@ static void file_sync_begin(struct raft_log *base)
 
 static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     if (l->out.count >= l->write_cap) {
         size_t cap = l->out.count + 2;
         struct storage_write *grown = realloc(l->writes, cap * sizeof *grown);
@@ -392,14 +394,14 @@ static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
 
 static void file_sync_end(struct raft_log *base)
 {
-    log_runs_clear(&((struct file_log *)base)->out);
+    log_runs_clear(&CONTAINER_OF(base, struct file_log, base)->out);
 }
 
 /* Touches nothing that the owner changes, so the block is opened anew. It may be gone: then its entries are
  * covered by a snapshot, or cut off, and nobody waits for them. */
 static int file_sync_run(struct raft_log *base)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     char path[DISK_PATH_MAX];
     int rc = 0;
     if (l->sync_block != 0) {
@@ -419,7 +421,7 @@ static int file_sync_run(struct raft_log *base)
 
 static void file_close(struct raft_log *base)
 {
-    struct file_log *l = (struct file_log *)base;
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     log_close_files(l);
     free(l->places);
     free(l->scratch);

@@ -1,6 +1,8 @@
 /* A node's own snapshots: saved at once, or by the storage while the node goes on (node.h). */
 #include "raft/node_i.h"
 
+#include "base/container_of.h"
+
 #include <stdlib.h>
 
 static enum raft_rc head_of(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
@@ -60,13 +62,13 @@ enum raft_rc raft_node_draft(struct raft_node *n, slice state)
 /* [storage] */
 static int write_draft(struct storage_job *job)
 {
-    const struct saving *s = (struct saving *)job;
+    const struct saving *s = CONTAINER_OF(job, struct saving, job);
     return raft_files_save_draft(&s->node->files, &s->draft.file);
 }
 
 static void on_written(struct storage_job *job, int rc)
 {
-    struct saving *s = (struct saving *)job;
+    struct saving *s = CONTAINER_OF(job, struct saving, job);
     struct raft_node *n = s->node;
     struct raft_snapshot_file head;
     uint64_t index = s->draft.file.index;

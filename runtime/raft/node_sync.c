@@ -1,6 +1,8 @@
 /* A node's syncs, in three steps: what is asked for, the disk, what may be told now (node.h). */
 #include "raft/node_i.h"
 
+#include "base/container_of.h"
+
 #include <assert.h>
 #include <errno.h>
 
@@ -45,14 +47,14 @@ void raft_node_sync_run(struct raft_node *n)
  * server and in case promise.idx is damaged. */
 static int save_vote(struct storage_job *job)
 {
-    struct sync *s = (struct sync *)job;
+    struct sync *s = CONTAINER_OF(job, struct sync, job);
     storage_file_add_vote(job->writes[job->write_count - 1].file);
     return raft_files_put_vote(s->files, &s->promise);
 }
 
 static void on_synced(struct storage_job *job, int rc)
 {
-    struct sync *s = (struct sync *)job;
+    struct sync *s = CONTAINER_OF(job, struct sync, job);
     s->rc = rc;
     s->done(s->ctx);
 }

@@ -1,5 +1,6 @@
 #include "raft/replay.h"
 
+#include "base/container_of.h"
 #include "store/files.h"
 #include "store/format/seqset.h"
 
@@ -70,7 +71,7 @@ struct void_job {
 static void on_void(struct storage_job *job, int rc)
 {
     (void)rc; /* job->rc */
-    ((struct void_job *)job)->done = true;
+    CONTAINER_OF(job, struct void_job, job)->done = true;
 }
 
 int raft_settle_journal(const struct raft_files *f, struct storage_port *port)

@@ -1,5 +1,6 @@
 #include "raft/shard.h"
 
+#include "base/container_of.h"
 #include "store/files.h"
 
 #include <assert.h>
@@ -122,7 +123,7 @@ static void syncs_done(struct net_task *task, struct net_loop *loop);
 /* [storage loop] */
 static void run_syncs(struct net_task *task, struct net_loop *loop)
 {
-    struct batch *b = (struct batch *)(void *)task;
+    struct batch *b = CONTAINER_OF(task, struct batch, task);
     (void)loop;
     for (struct raft_group *g = b->groups; g != NULL; g = g->next_in_batch)
         raft_node_sync_run(g->node);
@@ -132,7 +133,7 @@ static void run_syncs(struct net_task *task, struct net_loop *loop)
 
 static void syncs_done(struct net_task *task, struct net_loop *loop)
 {
-    struct batch *b = (struct batch *)(void *)task;
+    struct batch *b = CONTAINER_OF(task, struct batch, task);
     struct raft_shard *s = b->shard;
     (void)loop;
     while (b->groups != NULL) {
@@ -365,7 +366,7 @@ static slice body_of(const struct parcel *p)
 
 static void take_message(struct net_task *task, struct net_loop *loop)
 {
-    struct parcel *p = (struct parcel *)(void *)task;
+    struct parcel *p = CONTAINER_OF(task, struct parcel, task);
     struct raft_group *g = p->group;
     (void)loop;
     if (!g->closing)
@@ -413,7 +414,7 @@ static void step_proposals(struct raft_group *g)
 
 static void take_proposal(struct net_task *task, struct net_loop *loop)
 {
-    struct parcel *p = (struct parcel *)(void *)task;
+    struct parcel *p = CONTAINER_OF(task, struct parcel, task);
     struct raft_group *g = p->group;
     (void)loop;
     if (g->proposals == NULL) {
@@ -443,7 +444,7 @@ bool raft_group_propose(struct raft_group *g, slice data)
 /* All that was posted before has been taken. */
 static void take_turn(struct net_task *task, struct net_loop *loop)
 {
-    struct raft_shard *s = (struct raft_shard *)(void *)((char *)task - offsetof(struct raft_shard, turn));
+    struct raft_shard *s = CONTAINER_OF(task, struct raft_shard, turn);
     (void)loop;
     s->turn_posted = false;
     while (s->proposers != NULL)
@@ -588,8 +589,7 @@ static void leave_sync_list(struct raft_group *g)
 /* What was posted to the group before lay ahead of this in the inbox. */
 static void on_closed(struct net_task *task, struct net_loop *loop)
 {
-    struct raft_group *g =
-        (struct raft_group *)(void *)((char *)task - offsetof(struct raft_group, close_task));
+    struct raft_group *g = CONTAINER_OF(task, struct raft_group, close_task);
     (void)loop;
     if (g->proposals != NULL)
         step_proposals(g);

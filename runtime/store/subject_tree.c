@@ -1,3 +1,4 @@
+#include "base/container_of.h"
 #include "store/subject_tree.h"
 #include "store/subject_memory.h"
 
@@ -23,7 +24,7 @@ struct inner_node {
 
 static struct subject_node **children(const struct subject_node *n)
 {
-    return ((struct inner_node *)(uintptr_t)n)->child;
+    return CONTAINER_OF(n, struct inner_node, base)->child;
 }
 
 static size_t node_size(bool is_leaf)

@@ -1,5 +1,6 @@
 #include "websocket/door.h"
 
+#include "base/container_of.h"
 #include "net/addr.h"
 
 #include <errno.h>
@@ -23,7 +24,7 @@ struct websocket_door {
 
 static struct websocket_door *door_of(struct net_conn *c)
 {
-    return (struct websocket_door *)(void *)c;
+    return CONTAINER_OF(c, struct websocket_door, conn);
 }
 
 static void end(struct websocket_door *d, int64_t linger)

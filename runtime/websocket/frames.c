@@ -1,5 +1,7 @@
 #include "websocket/layer_i.h"
 
+#include "base/container_of.h"
+
 #include <stdlib.h>
 
 /* Chunks of their own memory, as outbox.h has them. */
@@ -213,6 +215,6 @@ static bool join(struct websocket_bytes *frames, struct chunk **list, bool befor
 
 bool websocket_wrap(struct net_layer *layer, struct net_conn *c, struct chunk **list)
 {
-    struct websocket *w = (struct websocket *)(void *)layer;
+    struct websocket *w = CONTAINER_OF(layer, struct websocket, layer);
     return wrap_data(w, list) && join(&w->control, list, true) && (!c->closing || join(&w->bye, list, false));
 }

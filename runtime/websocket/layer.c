@@ -1,5 +1,7 @@
 #include "websocket/layer_i.h"
 
+#include "base/container_of.h"
+
 #include <errno.h>
 #include <codec/utf8.h>
 #include <stdio.h>
@@ -40,7 +42,7 @@ void websocket_bytes_clear(struct websocket_bytes *b)
 
 static struct websocket *of(struct net_layer *layer)
 {
-    return (struct websocket *)(void *)layer;
+    return CONTAINER_OF(layer, struct websocket, layer);
 }
 
 static void destroy(struct net_layer *layer)
@@ -80,12 +82,12 @@ void websocket_loop_free(struct websocket_loop *l)
 
 bool websocket_compresses(const struct net_layer *layer)
 {
-    return ((const struct websocket *)(const void *)layer)->terms.compress;
+    return CONTAINER_OF(layer, struct websocket, layer)->terms.compress;
 }
 
 const char *websocket_error(const struct net_layer *layer)
 {
-    return ((const struct websocket *)(const void *)layer)->error;
+    return CONTAINER_OF(layer, struct websocket, layer)->error;
 }
 
 /* ---- frames of control ---- */
@@ -297,7 +299,7 @@ static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf
 
 static bool layer_pending(const struct net_layer *layer)
 {
-    const struct websocket *w = (const struct websocket *)(const void *)layer;
+    const struct websocket *w = CONTAINER_OF(layer, struct websocket, layer);
     return w->plain.len > 0 || w->ended || w->unparsed;
 }
 

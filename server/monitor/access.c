@@ -1,6 +1,7 @@
 #include "server/monitor/access.h"
 
 #include "account/auth.h"
+#include "base/container_of.h"
 #include "server/monitor/ask.h"
 #include "server/monitor/http.h"
 
@@ -182,7 +183,7 @@ static bool begin_verifying(struct access *a)
 
 static bool on_turn(struct work *w, struct net_loop *l)
 {
-    struct attempt *t = (struct attempt *)w;
+    struct attempt *t = CONTAINER_OF(w, struct attempt, work);
     struct access *a = &t->monitor->access;
     if (l->stopping) {
         conclude(t, BUSY);

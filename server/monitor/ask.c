@@ -1,5 +1,7 @@
 #include "server/monitor/ask.h"
 
+#include "base/container_of.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +37,7 @@ static slice keep(struct codec_arena *arena, slice s)
 
 static bool begin(struct work *w, struct net_loop *l)
 {
-    struct ask *a = (struct ask *)(void *)((char *)w - offsetof(struct ask, work));
+    struct ask *a = CONTAINER_OF(w, struct ask, work);
     (void)l;
     a->begin(a);
     return false;
@@ -99,7 +101,7 @@ void ask_count(struct ask *a, enum monitor_view view)
 /* Its turn has come, on whatever loop the one before ended. */
 static void on_turn(struct net_task *task, struct net_loop *l)
 {
-    struct ask *a = (struct ask *)task;
+    struct ask *a = CONTAINER_OF(task, struct ask, task);
     (void)l;
     pieces_add(pieces_of(a), &a->work);
 }
@@ -158,7 +160,7 @@ static void tell(struct ask *a)
 static void on_home(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    tell((struct ask *)task);
+    tell(CONTAINER_OF(task, struct ask, task));
 }
 
 void ask_end(struct ask *a, struct net_loop *here)

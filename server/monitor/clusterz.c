@@ -2,6 +2,7 @@
  *
  * The reply is written in a job from the shared survey. Its size does not depend on how many streams and
  * consumers there are. docs/monitoring.md lists the parameters. */
+#include "base/container_of.h"
 #include "server/monitor/history.h"
 #include "server/monitor/problems.h"
 
@@ -236,7 +237,7 @@ static void write_clusterz(void *ctx)
 
 static void on_survey(struct survey_waiter *waiter, struct survey *s)
 {
-    struct clusterz *z = (struct clusterz *)waiter;
+    struct clusterz *z = CONTAINER_OF(waiter, struct clusterz, waiter);
     struct ask *a = z->ask;
     const struct options *o = ask_server_options(a);
     struct net_loop *l = &a->monitor->config.host->loops->loops[0];
@@ -258,7 +259,7 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
 
 static void on_first_loop(struct net_task *task, struct net_loop *l)
 {
-    struct clusterz *z = (struct clusterz *)(void *)((char *)task - offsetof(struct clusterz, task));
+    struct clusterz *z = CONTAINER_OF(task, struct clusterz, task);
     (void)l;
     surveyor_get(z->ask->monitor->surveyor, &z->waiter);
 }

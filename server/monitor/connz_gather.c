@@ -1,6 +1,7 @@
 /* The open clients of all loops: choose, then copy. */
 #include "server/monitor/connz.h"
 
+#include "base/container_of.h"
 #include "net/walk.h"
 #include "server/monitor/pieces.h"
 
@@ -174,7 +175,7 @@ static void collect(struct gathering *g)
 
 static bool on_step(struct work *w, struct net_loop *l)
 {
-    struct part *p = (struct part *)w;
+    struct part *p = CONTAINER_OF(w, struct part, work);
     struct gathering *g = p->g;
     if (p->walking) {
         look(p, l);
@@ -199,7 +200,7 @@ static bool on_step(struct work *w, struct net_loop *l)
 
 static void on_loop(struct net_task *task, struct net_loop *l)
 {
-    struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
+    struct part *p = CONTAINER_OF(task, struct part, task);
     net_walk_begin(l, &p->walk);
     p->walking = true;
     pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);

@@ -1,6 +1,7 @@
 /* Is the server well? docs/spec/monitoring-events.md, section 16. */
 #include "server/monitor/ask.h"
 
+#include "base/container_of.h"
 #include "jetstream/cluster/groups/host.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/stall.h"
@@ -231,7 +232,7 @@ static void answer_missing(struct search *s)
 
 static void on_found(struct net_task *task, struct net_loop *l)
 {
-    struct search *s = (struct search *)task;
+    struct search *s = CONTAINER_OF(task, struct search, task);
     const struct trouble meta = {.status = 503, .type = "JETSTREAM", .text = s->trouble};
     (void)l;
     if (s->trouble != NULL)
@@ -247,7 +248,7 @@ static void on_found(struct net_task *task, struct net_loop *l)
 /* From loop to loop. */
 static void look_for_ill(struct net_task *task, struct net_loop *l)
 {
-    struct search *s = (struct search *)task;
+    struct search *s = CONTAINER_OF(task, struct search, task);
     struct net_loops *loops = l->group;
     js_view_behind(s->ask->monitor->jetstream, l, note_behind, s);
     s->looked_at++;
@@ -258,7 +259,7 @@ static void look_for_ill(struct net_task *task, struct net_loop *l)
 
 static void search(struct net_task *task, struct net_loop *l)
 {
-    struct search *s = (struct search *)task;
+    struct search *s = CONTAINER_OF(task, struct search, task);
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
     s->trouble = c == NULL ? NULL : js_cluster_trouble(c);

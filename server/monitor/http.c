@@ -1,5 +1,6 @@
 #include "server/monitor/http.h"
 
+#include "base/container_of.h"
 #include "net/listener.h"
 #include "net/tls.h"
 #include "server/monitor/query.h"
@@ -47,12 +48,12 @@ struct http_conn {
 
 static struct http_conn *conn_of(struct net_conn *c)
 {
-    return (struct http_conn *)c;
+    return CONTAINER_OF(c, struct http_conn, conn);
 }
 
 static struct http_conn *conn_of_request(const struct http_request *r)
 {
-    return (struct http_conn *)(void *)((char *)(uintptr_t)r - offsetof(struct http_conn, request));
+    return CONTAINER_OF(r, struct http_conn, request);
 }
 
 struct net_loop *http_loop(const struct http_request *r)

@@ -1,6 +1,7 @@
 #include "server/monitor/jsz.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 #include "jetstream/cluster/groups/host.h"
 #include "base/size.h"
 #include "server/monitor/stall.h"
@@ -93,7 +94,7 @@ static void collect(struct gathering *g)
 
 static bool on_step(struct work *w, struct net_loop *l)
 {
-    struct part *p = (struct part *)w;
+    struct part *p = CONTAINER_OF(w, struct part, work);
     struct gathering *g = p->g;
     struct hosted_stream *h = NULL;
     for (int i = 0; i < STREAMS && (h = js_view_next(&p->walk)) != NULL; i++)
@@ -111,7 +112,7 @@ static bool on_step(struct work *w, struct net_loop *l)
 
 static void on_loop(struct net_task *task, struct net_loop *l)
 {
-    struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
+    struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->g->z->node, l, &p->walk);
     pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);
 }
@@ -208,7 +209,7 @@ bool jsz_shows(const struct jsz *z, slice account)
 /* On the loop that knows the accounts. */
 static void on_accounts(struct net_task *task, struct net_loop *l)
 {
-    struct gathering *g = (struct gathering *)task;
+    struct gathering *g = CONTAINER_OF(task, struct gathering, task);
     struct jsz *z = g->z;
     const struct js_cluster *c = js_node_cluster(z->node);
     z->refused = z->options.leader_only && c != NULL && !js_cluster_leads(c);
@@ -299,7 +300,7 @@ static void use_last_sums(struct ask *a)
 
 static void on_summed(struct net_task *task, struct net_loop *l)
 {
-    struct summing *s = (struct summing *)task;
+    struct summing *s = CONTAINER_OF(task, struct summing, task);
     (void)l;
     remember_sums(s->ask->monitor, &s->stats);
     s->done(s->ask, &s->stats);
@@ -309,7 +310,7 @@ static void on_summed(struct net_task *task, struct net_loop *l)
 
 static void on_sum(struct net_task *task, struct net_loop *l)
 {
-    struct summing *s = (struct summing *)task;
+    struct summing *s = CONTAINER_OF(task, struct summing, task);
     (void)l;
     js_view_accounts(s->node, add_sum, &s->stats);
     describe_meta(s->ask, &s->stats, 2);

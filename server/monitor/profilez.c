@@ -1,4 +1,5 @@
 /* Profiles of the running server: the request PROFILEZ, /debug/pprof/ of the profiling port, and /stacksz. */
+#include "base/container_of.h"
 #include "server/monitor/ask.h"
 #include "server/monitor/heap.h"
 #include "server/monitor/profile.h"
@@ -144,7 +145,7 @@ static void write_answer(void *ctx)
 
 static bool end_recording(struct work *w, struct net_loop *l)
 {
-    struct profilez *z = (struct profilez *)w;
+    struct profilez *z = CONTAINER_OF(w, struct profilez, work);
     ask_end_in_job(z->ask, l, write_answer, z);
     return false;
 }

@@ -3,6 +3,7 @@
  *
  * midge has two such queues. What it says itself is handed to the connections at once, so nothing ever waits
  * behind the names of the others; they stand there for who looks for them. */
+#include "base/container_of.h"
 #include "jetstream/node/view.h"
 #include "net/mailbox.h"
 #include "server/monitor/ask.h"
@@ -54,7 +55,7 @@ static void put_system(struct queues *q, struct mailbox *requests)
 /* [the loop that knows the accounts of JetStream, or any if there is none] */
 static void write_queues(struct net_task *task, struct net_loop *l)
 {
-    struct queues *q = (struct queues *)task;
+    struct queues *q = CONTAINER_OF(task, struct queues, task);
     struct ask *a = q->ask;
     struct mailbox *requests = a->monitor->requests;
     codec_json_object(&a->json);

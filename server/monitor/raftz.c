@@ -1,5 +1,6 @@
 /* The raft groups of one account that this server is a member of. Each loop writes its own, a stream at a
  * time. */
+#include "base/container_of.h"
 #include "server/monitor/ask.h"
 #include "server/monitor/pieces.h"
 
@@ -132,7 +133,7 @@ static void add_group(void *ctx, slice name, const struct raft_group *group)
 
 static bool on_step(struct work *w, struct net_loop *l)
 {
-    struct part *p = (struct part *)w;
+    struct part *p = CONTAINER_OF(w, struct part, work);
     struct raftz *z = p->z;
     struct hosted_stream *h = js_view_next(&p->walk);
     if (h != NULL) {
@@ -150,7 +151,7 @@ static bool on_step(struct work *w, struct net_loop *l)
 
 static void on_loop(struct net_task *task, struct net_loop *l)
 {
-    struct part *p = (struct part *)(void *)((char *)task - offsetof(struct part, task));
+    struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->z->node, l, &p->walk);
     pieces_add(&p->z->ask->monitor->pieces[l->slot], &p->work);
 }
@@ -158,7 +159,7 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 /* On the loop that knows the meta group, which is the system account's. */
 static void on_home(struct net_task *task, struct net_loop *l)
 {
-    struct raftz *z = (struct raftz *)task;
+    struct raftz *z = CONTAINER_OF(task, struct raftz, task);
     struct net_loops *loops = l->group;
     const struct account *system = accounts_system(accounts_now(&z->ask->monitor->config.host->accounts));
     const struct raft_group *meta = js_cluster_meta(js_node_cluster(z->node));

@@ -2,6 +2,7 @@
  * page are written, into a text of their own: the total stands before them. */
 #include "server/monitor/subsz.h"
 
+#include "base/container_of.h"
 #include "client/client_view.h"
 #include <midge/subject.h>
 
@@ -184,7 +185,7 @@ static struct account *next_account(struct subsz *s)
 
 static bool on_step(struct work *work, struct net_loop *l)
 {
-    struct subsz *s = (struct subsz *)work;
+    struct subsz *s = CONTAINER_OF(work, struct subsz, work);
     if (s->at == NULL) {
         s->at = next_account(s);
         if (s->at == NULL) {

@@ -2,6 +2,7 @@
 #include "server/monitor/survey_i.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 
 #include <assert.h>
 #include <math.h>
@@ -162,7 +163,7 @@ static void on_merged(void *ctx)
 /* Tries again in a later step while the job queue is full. */
 static bool start_merging(struct work *w, struct net_loop *l)
 {
-    struct surveyor *s = (struct surveyor *)w;
+    struct surveyor *s = CONTAINER_OF(w, struct surveyor, work);
     if (!l->stopping)
         return env_job(l->el, &(struct env_job){.work = merge, .done = on_merged, .ctx = s, .yields = true}) <
                0;

@@ -2,6 +2,7 @@
 #include "server/monitor/survey_i.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 
 #include <stdlib.h>
 
@@ -64,7 +65,7 @@ static bool copy_entry(struct survey_table *t, const struct js_assignment_view *
 
 static void on_first_loop(struct net_task *task, struct net_loop *l)
 {
-    struct copying *c = (struct copying *)task;
+    struct copying *c = CONTAINER_OF(task, struct copying, task);
     (void)l;
     if (c->failed)
         survey_table_free(c->table);
@@ -74,7 +75,7 @@ static void on_first_loop(struct net_task *task, struct net_loop *l)
 
 static bool on_step(struct work *w, struct net_loop *l)
 {
-    struct copying *c = (struct copying *)(void *)((char *)w - offsetof(struct copying, work));
+    struct copying *c = CONTAINER_OF(w, struct copying, work);
     const struct js_node *node = c->monitor->jetstream;
     struct js_assignment_view v;
     c->failed = l->stopping;
@@ -92,7 +93,7 @@ static bool on_step(struct work *w, struct net_loop *l)
 
 static void on_api_loop(struct net_task *task, struct net_loop *l)
 {
-    struct copying *c = (struct copying *)task;
+    struct copying *c = CONTAINER_OF(task, struct copying, task);
     pieces_add(&c->monitor->pieces[l->slot], &c->work);
 }
 

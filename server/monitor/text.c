@@ -1,5 +1,7 @@
 #include "server/monitor/text.h"
 
+#include "base/container_of.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +10,7 @@
 
 static bool grow(struct codec_out *out, size_t need)
 {
-    struct text *t = (struct text *)(void *)out;
+    struct text *t = CONTAINER_OF(out, struct text, out);
     size_t cap = out->cap == 0 ? FIRST : 2 * out->cap;
     if (cap < need)
         cap = need;

@@ -1,5 +1,7 @@
 #include "server/monitor/wanted.h"
 
+#include "base/container_of.h"
+
 #include <stdlib.h>
 
 #define STEPS 4 /* of a scan, in one piece of work */
@@ -195,7 +197,7 @@ static void put_together(void *ctx)
 
 static bool on_step(struct work *work, struct net_loop *l)
 {
-    struct wanted *w = (struct wanted *)work;
+    struct wanted *w = CONTAINER_OF(work, struct wanted, work);
     if (w->account == NULL) {
         w->account = next_account(w);
         w->scan = (struct sublist_scan){0};

@@ -1,5 +1,6 @@
 /* Certificates that were refused, told in the system account (docs/spec/monitoring-events.md, section 20). */
 #include "account/certmap.h"
+#include "base/container_of.h"
 #include "delivery/event.h"
 #include "server/ocsp/ocsp_i.h"
 #include <midge/base64.h>
@@ -62,7 +63,7 @@ static void put_news(const struct news *n, struct delivery *d, struct codec_out 
 
 static void run_tell(struct net_task *task, struct net_loop *l)
 {
-    struct news *n = (struct news *)(void *)task;
+    struct news *n = CONTAINER_OF(task, struct news, task);
     struct server_info *info = n->ocsp->config.info;
     struct delivery *d = delivery_on(info->host->delivery, l);
     struct account *system = accounts_system(accounts_now(&info->host->accounts));

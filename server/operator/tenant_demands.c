@@ -1,5 +1,6 @@
 #include "server/operator/tenant_demands.h"
 
+#include "base/container_of.h"
 #include "base/hash.h"
 
 #include <assert.h>
@@ -68,7 +69,7 @@ static void sweep(struct tenant_demands *d, int64_t now)
 
 static void on_outcome(struct net_task *task, struct net_loop *l)
 {
-    struct demand *e = (struct demand *)task;
+    struct demand *e = CONTAINER_OF(task, struct demand, wish.task);
     struct tenant_demands *d = e->set;
     (void)l;
     pthread_mutex_lock(&d->lock);

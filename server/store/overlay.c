@@ -1,3 +1,4 @@
+#include "base/container_of.h"
 #include "server/store/overlay.h"
 #include "store/format/bytes.h"
 
@@ -38,11 +39,11 @@ static const struct disk_ops overlay_ops;
 
 static struct overlay *of_disk(struct disk *d)
 {
-    return (struct overlay *)d;
+    return CONTAINER_OF(d, struct overlay, base);
 }
 static struct overlay_file *of_file(struct disk_file *f)
 {
-    return (struct overlay_file *)f;
+    return CONTAINER_OF(f, struct overlay_file, base);
 }
 
 /* ---- entries ---- */

@@ -1,6 +1,7 @@
 /* Requests that change something: docs/spec/monitoring-events.md 23. */
 #include "server/system/system_i.h"
 
+#include "base/container_of.h"
 #include "client/client.h"
 #include "delivery/client_info.h"
 
@@ -50,7 +51,7 @@ static void search_loop(struct net_loop *l, void *ctx)
 
 static void end_search(struct net_task *task, struct net_loop *l)
 {
-    struct search *s = (struct search *)((char *)task - offsetof(struct search, back));
+    struct search *s = CONTAINER_OF(task, struct search, back);
     int found = atomic_load(&s->found);
     (void)l;
     if (found == 1)
@@ -111,7 +112,7 @@ struct reloading {
 
 static void end_reload(struct net_task *task, struct net_loop *l)
 {
-    struct reloading *r = (struct reloading *)task;
+    struct reloading *r = CONTAINER_OF(task, struct reloading, back);
     (void)l;
     if (r->error == NULL)
         system_answer_plain(r->answer);

@@ -1,5 +1,6 @@
 #include "server/system/system_i.h"
 
+#include "base/container_of.h"
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
 #include "server/config/options.h"
@@ -59,7 +60,7 @@ static void on_account_request(struct system *s, const struct letter *l)
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
-    struct system *s = (struct system *)box;
+    struct system *s = CONTAINER_OF(box, struct system, box);
     if (l->tag == TAG_CONNECTIONS)
         elsewhere_told(s, l);
     else if (l->tag == TAG_LEFT)

@@ -1,5 +1,6 @@
 #include "server/system/user_info.h"
 
+#include "base/container_of.h"
 #include "delivery/client_info.h"
 #include "delivery/event.h"
 #include <stdlib.h>
@@ -50,10 +51,11 @@ static enum delivery_verdict answer(struct delivery_service *s, struct delivery 
                                     struct message *m)
 {
     struct codec_out json = {.grow = delivery_text_grow};
-    struct account *system = accounts_system(accounts_now(&((struct user_info *)s)->server->host->accounts));
+    struct account *system =
+        accounts_system(accounts_now(&CONTAINER_OF(s, struct user_info, service)->server->host->accounts));
     if (m->reply.len == 0 || system == NULL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
         return DELIVERY_YES;
-    put_answer((struct user_info *)s, from, m, &json);
+    put_answer(CONTAINER_OF(s, struct user_info, service), from, m, &json);
     event_send(d, system, m->reply, &json);
     free(json.ptr);
     return DELIVERY_YES;

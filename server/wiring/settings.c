@@ -1,3 +1,4 @@
+#include "base/container_of.h"
 #include "server/wiring/settings.h"
 #include "server/wiring/websocket.h"
 
@@ -249,7 +250,7 @@ void settings_free(struct client_settings *s)
 
 static void free_retired(struct epoch_node *node)
 {
-    settings_free((struct client_settings *)(void *)((char *)node - offsetof(struct client_settings, dead)));
+    settings_free(CONTAINER_OF(node, struct client_settings, dead));
 }
 
 void settings_retire(struct client_settings *s, struct epoch_reader *r)

@@ -11,6 +11,7 @@
 #ifndef FABRIC_GATEWAY_H
 #define FABRIC_GATEWAY_H
 
+#include "base/container_of.h"
 #include "delivery/way_back.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/route/route.h"
@@ -181,7 +182,7 @@ void clusters_each(struct gateways *gs, const struct codec_info *like,
 
 static inline struct gateway_cluster *cluster_of(struct dial *d)
 {
-    return (struct gateway_cluster *)((char *)d - offsetof(struct gateway_cluster, dial));
+    return CONTAINER_OF(d, struct gateway_cluster, dial);
 }
 
 /* ---- gateway.c ---- */
@@ -258,7 +259,7 @@ bool gateways_take_answer(struct gateways *gs, struct delivery *d, struct origin
 
 static inline struct gateway *gateway_of(struct link *l)
 {
-    return (struct gateway *)l;
+    return CONTAINER_OF(l, struct gateway, link);
 }
 static inline struct gateways *gateways_of(const struct gateway *g)
 {

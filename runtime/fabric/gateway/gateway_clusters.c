@@ -1,6 +1,8 @@
 /* Which clusters are dialled, and where: docs/spec/fabric.md 4.2 and 4.6. */
 #include "fabric/gateway/gateway.h"
 
+#include "base/container_of.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -150,7 +152,7 @@ static void on_failed(struct dial *d, const char *why, bool round)
 
 static void free_cluster(struct epoch_node *n)
 {
-    struct gateway_cluster *c = (struct gateway_cluster *)n;
+    struct gateway_cluster *c = CONTAINER_OF(n, struct gateway_cluster, dead);
     while (c->known != NULL) {
         struct gateway_url *u = c->known;
         c->known = u->next;
@@ -279,7 +281,7 @@ bool clusters_know(struct gateways *gs, slice name)
 
 static void run_add(struct net_task *task, struct net_loop *l)
 {
-    struct gateway_cluster *c = cluster_of((struct dial *)((char *)task - offsetof(struct dial, task)));
+    struct gateway_cluster *c = cluster_of(CONTAINER_OF(task, struct dial, task));
     struct gateways *gs = c->dial.owner;
     (void)l;
     pthread_mutex_lock(&gs->lock);

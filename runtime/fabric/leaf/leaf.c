@@ -1,6 +1,7 @@
 #include "fabric/leaf/leaf.h"
 
 #include "account/certmap.h"
+#include "base/container_of.h"
 #include "websocket/websocket.h"
 #include <stdlib.h>
 
@@ -215,6 +216,6 @@ void leaf_accept(struct net_loop *l, struct env_pipe *pipe, void *leaf_nodes)
 bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
 {
     struct leaf_nodes *n = d->owner;
-    leaf_not_away((struct leaf_dial *)d);
-    return link_begin(&kind, &((struct leaf_dial *)d)->terms, n, next_number(n), l, pipe, d);
+    leaf_not_away(CONTAINER_OF(d, struct leaf_dial, dial));
+    return link_begin(&kind, &CONTAINER_OF(d, struct leaf_dial, dial)->terms, n, next_number(n), l, pipe, d);
 }

@@ -18,6 +18,7 @@
 #define FABRIC_LEAF_H
 
 #include "account/principal.h"
+#include "base/container_of.h"
 #include "delivery/import_stream.h"
 #include "fabric/leaf/leaf_auth.h"
 #include "fabric/leaf/leaf_nodes.h"
@@ -308,7 +309,7 @@ static inline const struct leaf_rules *leaf_rules_of(const struct leaf *f)
 }
 static inline struct leaf *leaf_of(struct link *l)
 {
-    return (struct leaf *)l;
+    return CONTAINER_OF(l, struct leaf, link);
 }
 /* Returns the leaf connection that owns the subscription, or NULL for other kinds and for import shadows. */
 static inline struct leaf *leaf_of_sub(const struct sub *s)

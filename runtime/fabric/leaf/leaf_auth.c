@@ -1,6 +1,7 @@
 #include "fabric/leaf/leaf_auth.h"
 
 #include "account/certmap.h"
+#include "base/container_of.h"
 #include "client/callout_ask.h"
 #include "fabric/leaf/leaf.h"
 
@@ -275,7 +276,7 @@ static void done(void *ctx);
 static void fetched(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    done((uint8_t *)task - offsetof(struct leaf_check, wish));
+    done(CONTAINER_OF(task, struct leaf_check, wish));
 }
 
 /* Operator mode: the account must come from somewhere first. */

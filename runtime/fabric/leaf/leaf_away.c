@@ -2,6 +2,8 @@
  * the streams of the account until it is there again. [first loop] */
 #include "fabric/leaf/leaf.h"
 
+#include "base/container_of.h"
+
 static struct net_loop *loop_of(const struct leaf_nodes *n)
 {
     return &n->options.terms.loops->loops[0];
@@ -23,7 +25,7 @@ static void on_impatient(void *ctx)
 /* Without a delay it is said before each attempt but the first; and again, as there may be new streams. */
 bool leaf_next_attempt(struct dial *dial)
 {
-    struct leaf_dial *d = (struct leaf_dial *)dial;
+    struct leaf_dial *d = CONTAINER_OF(dial, struct leaf_dial, dial);
     struct net_loop *l = loop_of(dial->owner);
     leaf_take_urls(d);
     accounts_lookup(d->terms.accounts, d->remote.account); /* needed when the hub answers */

@@ -1,6 +1,7 @@
 /* By which key this server says who it is towards a hub: docs/spec/fabric.md 5.3. */
 #include "fabric/leaf/leaf.h"
 
+#include "base/container_of.h"
 #include "base/errtext.h"
 #include "identity/nkey.h"
 #include "identity/token.h"
@@ -31,7 +32,7 @@ static const char *read_file(struct leaf_dial *d, const char *path)
 
 void leaf_read_key(struct dial *dial)
 {
-    struct leaf_dial *d = (struct leaf_dial *)dial;
+    struct leaf_dial *d = CONTAINER_OF(dial, struct leaf_dial, dial);
     const struct leaf_remote *remote = &d->remote;
     d->jwt = SLICE_EMPTY;
     d->seed = remote->seed;

@@ -2,6 +2,7 @@
 #include "fabric/leaf/leaf.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 #include "identity/token.h"
 
 #include <stdlib.h>
@@ -68,7 +69,7 @@ static void free_dial(struct leaf_dial *d)
 
 static void free_dead(struct epoch_node *n)
 {
-    free_dial((struct leaf_dial *)(void *)((char *)n - offsetof(struct leaf_dial, dead)));
+    free_dial(CONTAINER_OF(n, struct leaf_dial, dead));
 }
 
 /* ---- dialling ---- */

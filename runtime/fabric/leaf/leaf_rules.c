@@ -1,6 +1,7 @@
 #include "fabric/leaf/leaf_rules.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -129,7 +130,7 @@ void leaf_rules_free(struct leaf_rules *r)
 
 static void free_dead(struct epoch_node *n)
 {
-    leaf_rules_free((struct leaf_rules *)n);
+    leaf_rules_free(CONTAINER_OF(n, struct leaf_rules, dead));
 }
 
 void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r)

@@ -1,4 +1,5 @@
 /* Leaf nodes as others are told of them: events, and views for monitoring. */
+#include "base/container_of.h"
 #include "fabric/leaf/leaf.h"
 #include "fabric/view.h"
 
@@ -29,8 +30,7 @@ static void tell(const struct leaf *f, struct client_info *out)
 
 static void tell_requests(const struct origin_client *who, struct client_info *out)
 {
-    const struct leaf *f =
-        (const struct leaf *)(const void *)((const char *)who - offsetof(struct leaf, who));
+    const struct leaf *f = CONTAINER_OF(who, struct leaf, who);
     tell(f, out);
     out->cluster = leaf_nodes_of(f)->options.info.cluster;
 }

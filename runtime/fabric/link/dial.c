@@ -1,5 +1,6 @@
 #include "fabric/link/dial.h"
 
+#include "base/container_of.h"
 #include "base/errtext.h"
 #include "net/addr.h"
 
@@ -323,7 +324,7 @@ void dial_stop(struct dial *d)
 
 static void run_ended(struct net_task *task, struct net_loop *l)
 {
-    struct dial *d = (struct dial *)((char *)task - offsetof(struct dial, task));
+    struct dial *d = CONTAINER_OF(task, struct dial, task);
     (void)l;
     bool skip = d->skip && !d->over;
     d->skip = false;

@@ -1,6 +1,7 @@
 #include "fabric/link/link.h"
 
 #include "account/auth.h"
+#include "base/container_of.h"
 #include "fabric/link/pack.h"
 #include "fabric/link/peer_auth.h"
 #include "websocket/door.h"
@@ -17,7 +18,7 @@
 
 static struct link *link_of(struct net_conn *c)
 {
-    return (struct link *)c;
+    return CONTAINER_OF(c, struct link, conn);
 }
 
 /* Copies the text with its control characters as \xNN: what a peer calls itself must not start a log line. */

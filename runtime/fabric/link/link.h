@@ -12,6 +12,7 @@
 #define FABRIC_LINK_H
 
 #include "account/accounts.h"
+#include "base/container_of.h"
 #include "base/log.h"
 #include "delivery/delivery.h"
 #include "fabric/link/compression.h"
@@ -230,7 +231,7 @@ static inline void teller_end(struct teller *t)
 /* Returns the link that embeds `p`. */
 static inline struct link *link_of_peer(const struct delivery_peer *p)
 {
-    return (struct link *)(void *)((char *)(uintptr_t)p - offsetof(struct link, peer));
+    return CONTAINER_OF(p, struct link, peer);
 }
 
 #endif

@@ -1,5 +1,6 @@
 #include "fabric/link/pack.h"
 
+#include "base/container_of.h"
 #include "base/s2.h"
 
 #include <errno.h>
@@ -19,7 +20,7 @@ struct pack {
 
 static struct pack *of(struct net_layer *layer)
 {
-    return (struct pack *)(void *)layer;
+    return CONTAINER_OF(layer, struct pack, layer);
 }
 
 /* ---- reading ---- */
@@ -123,7 +124,7 @@ static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf
 
 static bool layer_pending(const struct net_layer *layer)
 {
-    const struct pack *p = (const struct pack *)(const void *)layer;
+    const struct pack *p = CONTAINER_OF(layer, struct pack, layer);
     return p->data.len > 0 || (p->at < p->len && !p->starved);
 }
 

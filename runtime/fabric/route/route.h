@@ -13,6 +13,7 @@
 #ifndef FABRIC_ROUTE_H
 #define FABRIC_ROUTE_H
 
+#include "base/container_of.h"
 #include "client/sid_map.h"
 #include "fabric/fabric.h"
 #include "fabric/route/held_interest.h"
@@ -348,7 +349,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *m, slice pa
 
 static inline struct route *route_of(struct link *l)
 {
-    return (struct route *)l;
+    return CONTAINER_OF(l, struct route, link);
 }
 static inline struct fabric *fabric_of(const struct route *r)
 {
@@ -356,7 +357,7 @@ static inline struct fabric *fabric_of(const struct route *r)
 }
 static inline struct known_server *server_of(struct dial *d)
 {
-    return (struct known_server *)((char *)d - offsetof(struct known_server, dial));
+    return CONTAINER_OF(d, struct known_server, dial);
 }
 /* Returns whether the route was dialled to a configured URL. */
 static inline bool route_explicit(const struct route *r)

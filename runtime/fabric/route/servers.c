@@ -1,3 +1,4 @@
+#include "base/container_of.h"
 #include "fabric/route/route.h"
 #include "codec/bytes.h"
 
@@ -41,7 +42,7 @@ static struct known_server *new_server(struct fabric *f, const struct fabric_url
 
 static void free_server(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct known_server, dead));
+    free(CONTAINER_OF(n, struct known_server, dead));
 }
 
 /* [first loop] Those that are given up. Monitoring may still look at them. */
@@ -193,7 +194,7 @@ static bool dials_already(const struct fabric *f, const struct known_server *new
 
 static void run_add(struct net_task *task, struct net_loop *l)
 {
-    struct known_server *s = server_of((struct dial *)((char *)task - offsetof(struct dial, task)));
+    struct known_server *s = server_of(CONTAINER_OF(task, struct dial, task));
     struct fabric *f = s->dial.owner;
     (void)l;
     if (f->stopped || (!s->extra && dials_already(f, s)))

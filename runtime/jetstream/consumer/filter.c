@@ -2,6 +2,7 @@
  * where no match lies. */
 #include "jetstream/consumer/consumer_i.h"
 
+#include "base/container_of.h"
 #include "jetstream/consumer/filter_index.h"
 #include "store/subject_index.h"
 
@@ -37,8 +38,7 @@ static bool stop_at_first(void *ctx, void *who)
 
 static bool index_matches(const struct store_filter_index *index, slice subject)
 {
-    const struct consumer *c =
-        (const struct consumer *)((const char *)index - offsetof(struct consumer, filters_for_store));
+    const struct consumer *c = CONTAINER_OF(index, struct consumer, filters_for_store);
     bool failed = false, found = !filter_index_each(c->filters, subject, stop_at_first, NULL, &failed);
     if (found || !failed)
         return found;

@@ -1,6 +1,7 @@
 /* A consumer (consumer.h) as the stream's interface to consumers has it. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "base/container_of.h"
 #include "jetstream/stream/purge_report.h"
 
 static void stored(void *c)
@@ -35,7 +36,7 @@ static void removed(void *c, uint64_t seq, int64_t now)
 
 static void purged(void *c, const struct stream_purged *p, int64_t now)
 {
-    const struct purge_report *report = (const struct purge_report *)p; /* its first member */
+    const struct purge_report *report = CONTAINER_OF(p, struct purge_report, range); /* its first member */
     if (p->some)
         consumer_thinned(c, now);
     else

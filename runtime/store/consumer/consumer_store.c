@@ -1,5 +1,6 @@
 #include "store/consumer_store.h"
 
+#include "base/container_of.h"
 #include "store/meta_file.h"
 #include "store/storage_job.h"
 
@@ -84,7 +85,7 @@ static enum store_rc encode(struct consumer_store *c, int64_t now, struct byte_b
 
 static void on_written(struct storage_job *job, int rc)
 {
-    struct consumer_store *c = ((struct state_write *)job)->store;
+    struct consumer_store *c = CONTAINER_OF(job, struct state_write, job)->store;
     buf_free(&c->write.bytes);
     c->write.out = false;
     c->write.rc = files_rc(rc);

@@ -1,6 +1,7 @@
 /* Between the store and the storage: one job at a time, a run of bytes of one block each. */
 #include "store/file/fs.h"
 
+#include "base/container_of.h"
 #include "store/file/doubt.h"
 #include "store/file/unreadable.h"
 
@@ -133,14 +134,14 @@ static bool take_result(struct file_store *fs, int rc)
 
 static void on_done(struct storage_job *job, int rc)
 {
-    struct file_store *fs = ((struct commit *)job)->block->fs;
+    struct file_store *fs = CONTAINER_OF(job, struct commit, job)->block->fs;
     if (take_result(fs, rc))
         submit_next(fs);
 }
 
 static void on_marked_done(struct storage_job *job, int rc)
 {
-    const struct block *b = ((struct commit *)job)->block;
+    const struct block *b = CONTAINER_OF(job, struct commit, job)->block;
     doubt_synced(b->fs, b->index, rc);
     on_done(job, rc);
 }
@@ -481,7 +482,7 @@ struct void_job {
 
 static void on_void(struct storage_job *job, int rc)
 {
-    struct void_job *v = (struct void_job *)job;
+    struct void_job *v = CONTAINER_OF(job, struct void_job, job);
     v->done = true;
     v->rc = rc;
 }

@@ -1,6 +1,7 @@
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "base/arena.h"
+#include "base/container_of.h"
 #include "store/files.h"
 #include "store/storage_job.h"
 
@@ -162,7 +163,7 @@ struct link_task {
 
 static void run_linked(struct net_task *task, struct net_loop *l)
 {
-    const struct link_task *t = (struct link_task *)task;
+    const struct link_task *t = CONTAINER_OF(task, struct link_task, post);
     struct js_cluster *c = t->cluster;
     if (l == c->home)
         js_peers_linked(c->peers, t->server, t->there);

@@ -5,6 +5,7 @@
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "account/accounts.h"
+#include "base/container_of.h"
 #include "store/files.h"
 
 #include <midge/raft.h>
@@ -75,7 +76,7 @@ bool js_hub_leads(const struct js_cluster *c)
 
 static void run_free(struct net_task *task, struct net_loop *l)
 {
-    struct js_cluster *c = (struct js_cluster *)((char *)task - offsetof(struct js_cluster, hub.free));
+    struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, hub.free);
     (void)l;
     js_hub_save(c);
     if (c->meta.group == NULL)
@@ -94,7 +95,7 @@ void js_hub_save(struct js_cluster *c)
 static void run_joined(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    js_hub_save((struct js_cluster *)((char *)task - offsetof(struct js_cluster, hub.joined)));
+    js_hub_save(CONTAINER_OF(task, struct js_cluster, hub.joined));
 }
 
 /* Runs on a connection loop, so the API loop writes the file. */

@@ -3,6 +3,7 @@
  */
 #include "jetstream/cluster/groups/host_i.h"
 
+#include "base/container_of.h"
 #include "delivery/event.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/js_time.h"
@@ -129,7 +130,7 @@ static void tell_leader(struct js_cluster *c)
 
 static void run_news(struct net_task *task, struct net_loop *l)
 {
-    struct js_cluster *c = (struct js_cluster *)((char *)task - offsetof(struct js_cluster, meta.news));
+    struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, meta.news);
     (void)l;
     c->meta.news_posted = false;
     if (c->meta.group != NULL)

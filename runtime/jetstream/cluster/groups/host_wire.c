@@ -5,6 +5,7 @@
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "account/accounts.h"
+#include "base/container_of.h"
 
 #include <stdlib.h>
 
@@ -138,7 +139,7 @@ const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
-    struct js_wire *w = (struct js_wire *)box;
+    struct js_wire *w = CONTAINER_OF(box, struct js_wire, box);
     const struct ear *e = l->tag < w->count ? &w->ears[l->tag] : NULL;
     w->read_through = l->came;
     if (w->delivery->loop == w->cluster->home)

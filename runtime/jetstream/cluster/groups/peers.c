@@ -1,5 +1,6 @@
 #include "jetstream/cluster/groups/host_i.h"
 
+#include "base/container_of.h"
 #include "store/format/hash.h"
 
 #include <stdlib.h>
@@ -80,7 +81,7 @@ static void free_shown(struct epoch_node *n)
 
 static void free_told(struct epoch_node *n)
 {
-    told_peer_free((struct told_peer *)n);
+    told_peer_free(CONTAINER_OF(n, struct told_peer, dead));
 }
 
 /* false without memory: they see what was before. */
@@ -209,7 +210,7 @@ static void on_gone(struct peer_book *b, const struct letter *l)
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
-    struct peer_book *b = (struct peer_book *)box;
+    struct peer_book *b = CONTAINER_OF(box, struct peer_book, box);
     if (l->tag == TAG_STATS)
         on_stats(b, l);
     else
