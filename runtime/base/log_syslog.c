@@ -7,6 +7,7 @@
 #include "base/container_of.h"
 #include "base/errtext.h"
 #include "base/log_patience.h"
+#include "base/time_text.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -135,7 +136,7 @@ static int severity(enum log_level level)
 
 static slice syslog_prefix(const struct syslog_sink *s, const struct log_line *line, char *buf, size_t room)
 {
-    char when[40];
+    char when[TIME_TEXT_MAX];
     time_t secs = (time_t)(line->wall_ns / NS_PER_S);
     struct tm tm;
     localtime_r(&secs, &tm);
@@ -145,14 +146,7 @@ static slice syslog_prefix(const struct syslog_sink *s, const struct log_line *l
         n = snprintf(buf, room, "<%d>%s %s[%d]: ", FACILITY_DAEMON | severity(line->level), when, s->tag,
                      pid);
     } else {
-        /* RFC 3339: "Z" for UTC, else "+hh:mm", where strftime gives "+hhmm" */
-        size_t len = strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S%z", &tm);
-        if (tm.tm_gmtoff == 0) {
-            memcpy(when + len - 5, "Z", 2);
-        } else {
-            memmove(when + len - 1, when + len - 2, 3);
-            when[len - 2] = ':';
-        }
+        time_text_tm(&tm, 0, when);
         n = snprintf(buf, room, "<%d>%s %s %s[%d]: ", severity(line->level), when, s->host, s->tag, pid);
     }
     return slice_make(buf, (size_t)n < room ? (size_t)n : room - 1);

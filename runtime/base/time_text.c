@@ -1,7 +1,5 @@
 #include "base/time_text.h"
 
-#include <time.h>
-
 #define NS_PER_S 1000000000
 
 /* (strftime and snprintf take ten times as long, and each connection has such texts.) */
@@ -29,6 +27,29 @@ static char *put_zone(long seconds, char *at)
     return at + 1;
 }
 
+slice time_text_tm(const struct tm *tm, int32_t nanos, char buf[TIME_TEXT_MAX])
+{
+    int64_t year = (int64_t)tm->tm_year + 1900;
+    int digits = 4;
+    buf[0] = '\0';
+    if (year < 0 || year > 99999999)
+        return slice_make(buf, 0);
+    for (int64_t more = year / 10000; more > 0; more /= 10)
+        digits++;
+    char *at = put_digits(buf, year, digits);
+    at = put_field(put_field(at, '-', tm->tm_mon + 1), '-', tm->tm_mday);
+    at = put_field(put_field(put_field(at, 'T', tm->tm_hour), ':', tm->tm_min), ':', tm->tm_sec);
+    if (nanos != 0) {
+        *at = '.';
+        at = put_digits(at + 1, nanos, 9);
+        while (at[-1] == '0')
+            at--;
+    }
+    at = put_zone(tm->tm_gmtoff, at);
+    *at = '\0';
+    return slice_make(buf, (size_t)(at - buf));
+}
+
 static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, char buf[TIME_TEXT_MAX])
 {
     int64_t rest = ns % NS_PER_S;
@@ -39,18 +60,7 @@ static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, c
     }
     struct tm tm;
     zone(&seconds, &tm); /* any int64 of nanoseconds lies in the years 1677 to 2262 */
-    char *at = put_digits(buf, 1900 + tm.tm_year, 4);
-    at = put_field(put_field(at, '-', tm.tm_mon + 1), '-', tm.tm_mday);
-    at = put_field(put_field(put_field(at, 'T', tm.tm_hour), ':', tm.tm_min), ':', tm.tm_sec);
-    if (rest != 0) {
-        *at = '.';
-        at = put_digits(at + 1, rest, 9);
-        while (at[-1] == '0')
-            at--;
-    }
-    at = put_zone(tm.tm_gmtoff, at);
-    *at = '\0';
-    return slice_make(buf, (size_t)(at - buf));
+    return time_text_tm(&tm, (int32_t)rest, buf);
 }
 
 slice time_text(int64_t ns, char buf[TIME_TEXT_MAX])
@@ -58,7 +68,22 @@ slice time_text(int64_t ns, char buf[TIME_TEXT_MAX])
     return text_in(gmtime_r, ns, buf);
 }
 
+slice time_text_optional(int64_t ns, char buf[TIME_TEXT_MAX])
+{
+    static const struct tm zero = {.tm_year = 1 - 1900, .tm_mday = 1};
+    return ns == INT64_MIN ? time_text_tm(&zero, 0, buf) : time_text(ns, buf);
+}
+
 slice time_text_local(int64_t ns, char buf[TIME_TEXT_MAX])
 {
     return text_in(localtime_r, ns, buf);
+}
+
+slice time_text_http(int64_t ns, char buf[TIME_TEXT_MAX])
+{
+    time_t seconds = (time_t)(ns / NS_PER_S);
+    struct tm tm;
+    size_t len = strftime(buf, TIME_TEXT_MAX, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&seconds, &tm));
+    buf[len] = '\0';
+    return slice_make(buf, len);
 }

@@ -1,5 +1,6 @@
 #include "net/tls_verify.h"
 
+#include "base/time_text.h"
 #include "net/tls_internal.h"
 #include "net/tls_name.h"
 
@@ -10,28 +11,21 @@
 #include <string.h>
 #include <time.h>
 
-#define NS_PER_S  INT64_C(1000000000)
-#define TIME_TEXT sizeof "2006-01-02T15:04:05Z"
+#define NS_PER_S INT64_C(1000000000)
 
 /* ---- the reason, as a sentence ---- */
-
-static void time_text(const struct tm *t, char text[TIME_TEXT])
-{
-    if (strftime(text, TIME_TEXT, "%Y-%m-%dT%H:%M:%SZ", t) == 0)
-        text[0] = '\0'; /* a year of five digits */
-}
 
 /* ", current time A is after B" for the certificate at fault. */
 static void add_time(struct net_tls *t, const X509 *cert, bool expired, BIO *out)
 {
     time_t seconds = (time_t)(env_wall_ns(t->transport.env) / NS_PER_S);
-    struct tm now, limit;
-    char now_text[TIME_TEXT], limit_text[TIME_TEXT];
+    struct tm now, limit = {0};
+    char now_text[TIME_TEXT_MAX], limit_text[TIME_TEXT_MAX];
     if (cert == NULL || gmtime_r(&seconds, &now) == NULL ||
         ASN1_TIME_to_tm(expired ? X509_get0_notAfter(cert) : X509_get0_notBefore(cert), &limit) != 1)
         return;
-    time_text(&now, now_text);
-    time_text(&limit, limit_text);
+    time_text_tm(&now, 0, now_text);
+    time_text_tm(&limit, 0, limit_text);
     BIO_printf(out, ": current time %s is %s %s", now_text, expired ? "after" : "before", limit_text);
 }
 

@@ -1,5 +1,7 @@
 #include "store/backup_json.h"
 
+#include "base/time_text.h"
+
 #include <midge/json.h>
 #include <stdio.h>
 #include <time.h>
@@ -16,23 +18,11 @@ static void put_number(struct byte_buf *out, const char *key, uint64_t n)
     put_text(out, text);
 }
 
-/* As Go writes times: nanoseconds without trailing zeros. */
 static void put_time(struct byte_buf *out, const char *key, int64_t ns)
 {
-    char text[96], date[32] = "0001-01-01T00:00:00", fraction[16] = "";
-    if (ns != STORE_TIME_NONE) {
-        int64_t rest = ns % 1000000000;
-        time_t s = (time_t)(ns / 1000000000) - (rest < 0);
-        struct tm tm;
-        gmtime_r(&s, &tm);
-        strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &tm);
-        rest += rest < 0 ? 1000000000 : 0;
-        if (rest != 0)
-            snprintf(fraction, sizeof fraction, ".%09d", (int)rest);
-        for (size_t n = strlen(fraction); n > 0 && fraction[n - 1] == '0'; n--)
-            fraction[n - 1] = 0;
-    }
-    snprintf(text, sizeof text, "\"%s\":\"%s%sZ\"", key, date, fraction);
+    char text[96], date[TIME_TEXT_MAX];
+    time_text_optional(ns, date);
+    snprintf(text, sizeof text, "\"%s\":\"%s\"", key, date);
     put_text(out, text);
 }
 

@@ -1,19 +1,18 @@
 #include "websocket/door.h"
 
 #include "base/container_of.h"
+#include "base/time_text.h"
 #include "net/addr.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define HEAD_MAX    65536
 #define BEGIN_MAX   4096 /* bytes of a head that are read before it is whole */
 #define ANSWER_MAX  65536
 #define MAX_PENDING ((size_t)1 << 20)
 #define LINGER_NS   INT64_C(1000000000)
-#define SECOND      INT64_C(1000000000)
 
 struct websocket_door {
     struct net_conn conn; /* first */
@@ -63,12 +62,10 @@ static const char *status_text(int status)
 
 static void refuse(struct websocket_door *d, const struct websocket_request *r)
 {
-    char text[512], date[64], peer[80];
-    time_t now = (time_t)(env_wall_ns(d->conn.loop->env) / SECOND);
-    struct tm tm;
+    char text[512], date[TIME_TEXT_MAX], peer[80];
     peer_text(d, peer);
     log_err(d->host->log, "%s - websocket handshake error: %s", peer, r->reason);
-    strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
+    time_text_http(env_wall_ns(d->conn.loop->env), date);
     const char *status = status_text(r->status);
     int n = snprintf(text, sizeof text,
                      "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"

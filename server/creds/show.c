@@ -1,6 +1,7 @@
 /* What a token says, for people. Seeds are never shown. */
 #include "server/creds/creds.h"
 
+#include "base/time_text.h"
 #include "identity/check.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,14 +15,13 @@ static void line(const char *what, slice text)
 
 static void line_time(const char *what, int64_t at)
 {
-    char text[32] = "out of range";
+    char text[TIME_TEXT_MAX];
     struct tm tm;
     time_t t = (time_t)at;
     if (at == 0)
         return;
-    if (gmtime_r(&t, &tm) != NULL)
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &tm);
-    line(what, slice_str(text));
+    slice date = gmtime_r(&t, &tm) == NULL ? SLICE_EMPTY : time_text_tm(&tm, 0, text);
+    line(what, date.len > 0 ? date : SLICE_LIT("out of range"));
 }
 
 static void line_list(const char *what, const struct codec_json_strings *list)

@@ -1,6 +1,7 @@
 #include "server/monitor/http.h"
 
 #include "base/container_of.h"
+#include "base/time_text.h"
 #include "net/listener.h"
 #include "net/tls.h"
 #include "server/monitor/query.h"
@@ -11,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 #define SECOND      ((int64_t)1000000000)
 #define REQUEST_NS  (5 * SECOND)   /* for a request to arrive, and for the TLS handshake */
@@ -127,10 +127,8 @@ static const char *status_text(int status)
 /* `more` stands behind the words of the status. */
 static void send_head(struct http_conn *c, const struct http_reply *r, const char *more, size_t length)
 {
-    char head[REPLY_HEAD], date[64];
-    time_t now = (time_t)(env_wall_ns(c->conn.loop->env) / SECOND);
-    struct tm tm;
-    strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &tm));
+    char head[REPLY_HEAD], date[TIME_TEXT_MAX];
+    time_text_http(env_wall_ns(c->conn.loop->env), date);
     int n = snprintf(head, sizeof head,
                      "HTTP/1.%d %d %s%s\r\n%sContent-Type: %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s",
                      c->minor, r->status, status_text(r->status), more,

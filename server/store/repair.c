@@ -1,5 +1,6 @@
 /* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
 #include "server/store/tool.h"
+#include "base/time_text.h"
 #include "store/consumer_store.h"
 #include "store/dir_lock.h"
 #include "store/format/record.h"
@@ -64,7 +65,7 @@ static bool add_subject(void *ctx, slice subject, const struct store_subject_sta
 static bool make_meta(struct opened *o)
 {
     struct subject_list l = {0};
-    char time[40];
+    char time[TIME_TEXT_MAX];
     time_text(now_ns(), time);
     if (store_subjects(o->store, SLICE_EMPTY, add_subject, &l) != STORE_OK)
         return false;

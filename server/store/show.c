@@ -1,6 +1,8 @@
 /* ls, info and dump: what lies in a store directory. */
 #include "server/store/tool.h"
 
+#include "base/time_text.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -101,7 +103,7 @@ static struct codec_value consumer_value(struct consumer_parts *p, const struct 
 static void info_data(struct tool *t, const struct tree_stream *s, const struct store_state *st,
                       const struct tree_consumer *consumers, size_t count)
 {
-    char first[40], last[40];
+    char first[TIME_TEXT_MAX], last[TIME_TEXT_MAX];
     struct consumer_parts *parts = calloc(count + 1, sizeof *parts);
     struct codec_value *values = calloc(count + 1, sizeof *values);
     if (parts == NULL || values == NULL) {
@@ -115,8 +117,8 @@ static void info_data(struct tool *t, const struct tree_stream *s, const struct 
     struct codec_value list = {.type = CODEC_VALUE_ARRAY};
     list.array.items = values;
     list.array.count = count;
-    time_text(st->first_ts, first);
-    time_text(st->last_ts, last);
+    time_text_optional(st->first_ts, first);
+    time_text_optional(st->last_ts, last);
     struct codec_member m[] = {
         tool_text("account", slice_str(s->account)),
         tool_text("stream", slice_str(s->name)),
@@ -139,10 +141,10 @@ static void info_data(struct tool *t, const struct tree_stream *s, const struct 
 static void info_text(struct tool *t, const struct opened *o, const struct store_state *st,
                       const struct tree_consumer *consumers, size_t count)
 {
-    char a[32], b[32], first[40], last[40];
+    char a[32], b[32], first[TIME_TEXT_MAX], last[TIME_TEXT_MAX];
     uint64_t total, live;
-    time_text(st->first_ts, first);
-    time_text(st->last_ts, last);
+    time_text_optional(st->first_ts, first);
+    time_text_optional(st->last_ts, last);
     store_utilization(o->store, &total, &live);
     fprintf(t->out, "%s/%s%s\n", o->where->account, o->where->name, o->meta.encrypted ? " (encrypted)" : "");
     fprintf(t->out, "  messages   %s, %s, on %llu subjects\n", tool_count(st->msgs, a),
@@ -207,8 +209,8 @@ int tool_info(struct tool *t)
 
 static void dump_message(struct tool *t, const struct tree_stream *s, const struct store_msg *m)
 {
-    char time[40];
-    time_text(m->ts, time);
+    char time[TIME_TEXT_MAX];
+    time_text_optional(m->ts, time);
     struct codec_member members[] = {
         tool_text("account", slice_str(s->account)),
         tool_text("stream", slice_str(s->name)),

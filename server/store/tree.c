@@ -368,30 +368,6 @@ void tree_free_consumers(struct tree_consumer *list, size_t count)
 
 /* ---- times ---- */
 
-void time_text(int64_t ns, char out[40])
-{
-    if (ns == STORE_TIME_NONE) {
-        snprintf(out, 40, "0001-01-01T00:00:00Z");
-        return;
-    }
-    int64_t fraction = ns % 1000000000;
-    time_t seconds = (time_t)(ns / 1000000000);
-    if (fraction < 0) {
-        fraction += 1000000000;
-        seconds--;
-    }
-    struct tm tm;
-    gmtime_r(&seconds, &tm);
-    size_t n = strftime(out, 32, "%Y-%m-%dT%H:%M:%S", &tm);
-    if (fraction != 0) {
-        n += (size_t)snprintf(out + n, 40 - n, ".%09d", (int)fraction);
-        while (out[n - 1] == '0')
-            n--;
-    }
-    out[n] = 'Z';
-    out[n + 1] = 0;
-}
-
 bool time_read(const char *text, int64_t *ns)
 {
     struct tm tm = {0};

@@ -81,9 +81,8 @@ struct tree_consumer {
 bool tree_consumers(struct opened *, struct tree_consumer **out, size_t *count);
 void tree_free_consumers(struct tree_consumer *, size_t count);
 
-/* "2026-11-23T06:52:11.876521513Z", as Go writes a time; the zero time for STORE_TIME_NONE. */
-void time_text(int64_t ns, char out[40]);
-/* The other way round; false: no such time. */
+/* Parses a time in UTC such as "2026-11-23T06:52:11.876521513Z". Returns false if the text is no such time.
+ */
 bool time_read(const char *text, int64_t *ns);
 
 #endif

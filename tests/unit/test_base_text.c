@@ -179,6 +179,15 @@ static void test_times(void)
         {INT64_MIN, "1677-09-21T00:12:43.145224192Z", NULL}, /* whose zone was another one then */
     };
     char text[TIME_TEXT_MAX];
+    struct tm tm = {.tm_year = 99999999 - 1900, .tm_mon = 11, .tm_mday = 31, .tm_gmtoff = -90L * 60};
+    EQ(time_text_tm(&tm, 999999999, text), "99999999-12-31T00:00:00.999999999-01:30"); /* the longest */
+    tm.tm_year++;
+    EQ(time_text_tm(&tm, 0, text), "");
+    tm.tm_year = -1 - 1900;
+    EQ(time_text_tm(&tm, 0, text), "");
+    EQ(time_text_optional(INT64_MIN, text), "0001-01-01T00:00:00Z");
+    EQ(time_text_optional(0, text), "1970-01-01T00:00:00Z");
+    EQ(time_text_http(INT64_C(1709251199120000000), text), "Thu, 29 Feb 2024 23:59:59 GMT");
     setenv("TZ", "IST-5:30", 1);
     tzset();
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

@@ -1,7 +1,7 @@
 #include "jetstream/config/js_time.h"
+#include "base/time_text.h"
 #include "store/store.h"
 #include <midge/quote.h>
-#include <stdio.h>
 #include <time.h>
 
 enum { SECOND = 1000000000, FRACTION_DIGITS = 9 };
@@ -208,23 +208,12 @@ void js_time_error(struct codec_out *out, slice text)
 
 void js_time_write(struct codec_json_writer *w, struct js_time t)
 {
-    char text[64];
+    char text[TIME_TEXT_MAX];
     struct tm tm;
     time_t local = (time_t)(t.seconds + (int64_t)t.zone * 60);
     gmtime_r(&local, &tm);
-    int n = snprintf(text, sizeof(text), "%04d-%02d-%02dT%02d:%02d:%02d.%09d", tm.tm_year + 1900,
-                     tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, (int)t.nanos);
-    while (text[n - 1] == '0' && t.nanos != 0)
-        n--;
-    if (t.nanos == 0)
-        n -= 1 + FRACTION_DIGITS;
-    int zone = t.zone < 0 ? -t.zone : t.zone;
-    if (zone == 0)
-        snprintf(text + n, sizeof(text) - (size_t)n, "Z");
-    else
-        snprintf(text + n, sizeof(text) - (size_t)n, "%c%02d:%02d", t.zone < 0 ? '-' : '+', zone / 60,
-                 zone % 60);
-    codec_json_string(w, slice_str(text));
+    tm.tm_gmtoff = (long)t.zone * 60;
+    codec_json_string(w, time_text_tm(&tm, t.nanos, text));
 }
 
 void js_time_put(struct codec_json_writer *w, const char *key, int64_t ns)
