@@ -101,7 +101,7 @@ static bool add_account(struct builder *b, slice name, slice nkey, const struct 
 {
     struct accounts *t = b->t;
     struct account *a = b->old == NULL ? NULL : accounts_find(b->old, name);
-    if (name_index_at(&t->account_index, name)->used) {
+    if (name_index_at(&t->account_index, name) != NULL) {
         snprintf(b->err, b->err_size, "Duplicate Account Entry: %.*s",
                  (int)slice_first(name, NAME_MAX_SHOWN).len, (const char *)name.ptr);
         return false;
@@ -443,9 +443,9 @@ static void table_dead(struct epoch_node *node)
     sharing_free(t->sharing);
     free(t->claims);
     free(t->callout);
-    free(t->account_index.entry);
-    free(t->user_index.entry);
-    free(t->nkey_index.entry);
+    name_index_free(&t->account_index);
+    name_index_free(&t->user_index);
+    name_index_free(&t->nkey_index);
     free(t->accounts);
     free(t->limits);
     free(t->jetstream);
@@ -516,7 +516,7 @@ uint64_t accounts_generation(const struct accounts *t)
 struct account *accounts_find(const struct accounts *t, slice name)
 {
     const struct name_entry *e = name_index_at(&t->account_index, name);
-    return e->used ? t->accounts[e->at] : NULL;
+    return e != NULL ? t->accounts[e->at] : NULL;
 }
 
 struct account *accounts_global(const struct accounts *t)
@@ -542,7 +542,7 @@ const struct account_jetstream *accounts_jetstream(const struct accounts *t, siz
 const struct account_jetstream *accounts_jetstream_of(const struct accounts *t, slice name)
 {
     const struct name_entry *e = name_index_at(&t->account_index, name);
-    return e->used ? &t->jetstream[e->at] : NULL;
+    return e != NULL ? &t->jetstream[e->at] : NULL;
 }
 
 const struct sharing *accounts_sharing(const struct accounts *t)
@@ -558,7 +558,7 @@ struct trust *accounts_trust(const struct accounts *t)
 struct token *accounts_claims(const struct accounts *t, slice account)
 {
     const struct name_entry *e = name_index_at(&t->account_index, account);
-    return e->used ? t->claims[e->at] : NULL;
+    return e != NULL ? t->claims[e->at] : NULL;
 }
 
 const struct callout_config *accounts_callout(const struct accounts *t)
@@ -575,7 +575,7 @@ slice accounts_tag(const struct accounts *t, const struct account *a)
 const struct user *accounts_user(const struct accounts *t, slice name, bool nkey)
 {
     const struct name_entry *e = name_index_at(nkey ? &t->nkey_index : &t->user_index, name);
-    return e->used ? &t->users[e->at] : NULL;
+    return e != NULL ? &t->users[e->at] : NULL;
 }
 
 const struct user *accounts_user_at(const struct accounts *t, size_t i)

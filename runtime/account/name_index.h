@@ -1,49 +1,54 @@
-/* name_index.h: from names to their positions in an array. Built once, then read by any thread. Private to
- * this folder. The names belong to the array. */
+/* name_index.h: finds the position of a name in an array. One thread builds the index, and any thread may
+ * read it afterwards. The names belong to the array. Private to this directory. */
 #ifndef ACCOUNT_NAME_INDEX_H
 #define ACCOUNT_NAME_INDEX_H
 
-#include "base/hash.h"
+#include "base/table.h"
+
+#include <assert.h>
 #include <stdlib.h>
 
 struct name_entry {
-    slice name;
-    uint32_t at;
-    bool used;
+    struct table_item item; /* first */
+    size_t at;
 };
 
 struct name_index {
-    struct name_entry *entry; /* free() it */
-    size_t cap;               /* a power of two, above twice the number of names */
-    uint64_t seed;
+    struct table table;
+    struct name_entry *entry; /* room for `cap` names; NULL until name_index_init succeeds */
+    size_t cap;
 };
 
+/* Makes room for so many names. Returns false on allocation failure. */
 static inline bool name_index_init(struct name_index *ix, size_t names, uint64_t seed)
 {
-    ix->cap = 8;
-    while (ix->cap <= names * 2)
-        ix->cap *= 2;
-    ix->seed = seed;
-    ix->entry = calloc(ix->cap, sizeof(*ix->entry));
+    *ix = (struct name_index){
+        .table = {.seed = seed}, .entry = calloc(names + 1, sizeof(*ix->entry)), .cap = names};
     return ix->entry != NULL;
 }
 
-/* The entry of the name, or the free one where it belongs. */
-static inline struct name_entry *name_index_at(const struct name_index *ix, slice name)
+/* Frees the index, which may be a zeroed one. */
+static inline void name_index_free(struct name_index *ix)
 {
-    size_t i = (size_t)hash_bytes(name, ix->seed) & (ix->cap - 1);
-    while (ix->entry[i].used && !slice_eq(ix->entry[i].name, name))
-        i = (i + 1) & (ix->cap - 1);
-    return &ix->entry[i];
+    (void)table_take_all(&ix->table);
+    free(ix->entry);
 }
 
-/* False when the name is there already. */
+/* Returns the entry of the name, or NULL. */
+static inline const struct name_entry *name_index_at(const struct name_index *ix, slice name)
+{
+    return table_get(&ix->table, name);
+}
+
+/* Adds a name. Returns false if it is there already. */
 static inline bool name_index_put(struct name_index *ix, slice name, size_t at)
 {
-    struct name_entry *e = name_index_at(ix, name);
-    if (e->used)
+    if (name_index_at(ix, name) != NULL)
         return false;
-    *e = (struct name_entry){name, (uint32_t)at, true};
+    assert(ix->table.count < ix->cap);
+    struct name_entry *e = &ix->entry[ix->table.count];
+    e->at = at;
+    table_put(&ix->table, &e->item, name);
     return true;
 }
 

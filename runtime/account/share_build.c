@@ -52,7 +52,7 @@ __attribute__((format(printf, 2, 3))) static void fault(struct builder *b, const
 static struct share *find(struct builder *b, slice name)
 {
     const struct name_entry *e = name_index_at(&b->names, name);
-    return e->used ? &b->table->shares[e->at] : NULL;
+    return e != NULL ? &b->table->shares[e->at] : NULL;
 }
 
 /* ---- exports ---- */
@@ -570,7 +570,7 @@ struct sharing *sharing_new(const struct sharing_config *cfg)
     if (b.table != NULL && b.arena != NULL)
         build(&b);
     bool whole = b.names.entry != NULL && !b.failed && !arena_failed(b.arena);
-    free(b.names.entry);
+    name_index_free(&b.names);
     if (whole)
         return b.table;
     if (!b.failed)

@@ -7,6 +7,7 @@
 #include "base/arena.h"
 #include "base/config_lex.h"
 #include "base/errtext.h"
+#include "base/hash.h"
 #include "base/path.h"
 #include "base/text_file.h"
 #include <errno.h>
@@ -87,12 +88,10 @@ static bool out_of_memory(struct parser *p)
 /* ---- maps and lists ---------------------------------------------------------------------------------------
  */
 
+/* The operator writes the keys, so the hash needs no secret seed. */
 static size_t hash(slice s)
 {
-    uint64_t h = UINT64_C(14695981039346656037);
-    for (size_t i = 0; i < s.len; i++)
-        h = (h ^ s.ptr[i]) * UINT64_C(1099511628211);
-    return (size_t)(h ^ h >> 32);
+    return (size_t)hash_bytes(s, 0);
 }
 
 static struct cfg_entry *find(const struct cfg_map *map, slice key)
@@ -127,8 +126,7 @@ static bool map_grow(struct cfg_map *map, struct arena *arena)
     return true;
 }
 
-/* A key that is there keeps its place and gets the new value. */
-static bool map_set(struct cfg_map *map, slice key, struct cfg_value *value, struct arena *arena)
+bool cfg_set(struct cfg_map *map, slice key, struct cfg_value *value, struct arena *arena)
 {
     struct cfg_entry *e = find(map, key);
     if (e != NULL) {
@@ -210,7 +208,7 @@ static bool set_value(struct parser *p, struct cfg_value *v)
     v->line = key->line;
     v->col = key->col;
     return charge(p, in, key->key, v) &&
-           (map_set(in->map, key->key, v, p->shared->arena) || out_of_memory(p));
+           (cfg_set(in->map, key->key, v, p->shared->arena) || out_of_memory(p));
 }
 
 static bool push_key(struct parser *p, const struct cfg_item *item)
@@ -508,7 +506,7 @@ static bool add_include(struct parser *p, const struct cfg_item *item)
     for (struct cfg_entry *e = root->map->first; e != NULL; e = e->next) {
         if (!charge(p, in, e->key, e->value))
             return false;
-        if (!map_set(in->map, e->key, e->value, p->shared->arena))
+        if (!cfg_set(in->map, e->key, e->value, p->shared->arena))
             return out_of_memory(p);
     }
     return true;

@@ -42,6 +42,7 @@ struct cfg_entry {
     struct cfg_entry *bucket_next;
 };
 
+/* The buckets lie in the arena like the rest of the tree; those of base/table.h would have to be freed. */
 struct cfg_map {
     struct cfg_entry *first, *last;
     size_t count;
@@ -89,6 +90,9 @@ struct cfg_value *cfg_parse(const struct cfg_source *src, const char *path, slic
 
 /* The value of a key, by exact spelling; NULL when absent. */
 struct cfg_value *cfg_get(const struct cfg_map *map, slice key);
+/* Sets the value of a key, which is not copied. An existing key keeps its position. A zeroed map is empty.
+ * Returns false on allocation failure. */
+bool cfg_set(struct cfg_map *map, slice key, struct cfg_value *value, struct arena *arena);
 
 /* Go's name of the type: "string", "int64", "[]interface {}" ... */
 const char *cfg_type_name(enum cfg_type type);

@@ -109,7 +109,8 @@ void peer_list_free(struct peer_list *p)
     free(p);
 }
 
-/* Where the peer stands in the table, or would. */
+/* Returns where the peer stands in the table, or would. The table is emptied after each message and keeps its
+ * memory; a base/table.h would allocate each time. */
 static uint32_t place(const struct peer_list *p, const struct delivery_peer *peer)
 {
     uint32_t mask = 2 * p->cap - 1;

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* The buckets are not those of base/table.h, whose resizes reorder equal keys: a search must find the newest
+ * note first. */
 #define STRIPES 16
 #define BUCKETS 1024 /* of a stripe */
 

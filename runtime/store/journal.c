@@ -33,6 +33,8 @@ struct claim {
     bool done;
 };
 
+/* The claims are not in a base/table.h, which keeps no order: those of one path must be replayed as written.
+ */
 #define BUCKETS 1024u
 
 struct bucket {

@@ -13,12 +13,14 @@
 #include "server/config/options_key.h"
 #include "server/config/options_report.h"
 
+enum opt_name_kind { OPT_NAME_USER, OPT_NAME_NKEY, OPT_NAME_ACCOUNT, OPT_NAME_KINDS };
+
 struct opt_reader {
     struct options *o;
     struct arena *arena; /* of the options */
     const struct cfg_source *src;
     struct options_report *report;
-    struct opt_names *names; /* seen so far (options_users.c) */
+    struct cfg_map names[OPT_NAME_KINDS]; /* the keys are the names seen so far */
     size_t user_room, account_room;
 };
 
@@ -119,7 +121,6 @@ bool opt_read_features(struct opt_reader *r, void *into, const struct cfg_entry 
 
 /* Names seen in the whole file, by kind. false: it was there before (or there is no memory, which the arena
  * remembers). The text must live as long as the options. */
-enum opt_name_kind { OPT_NAME_USER, OPT_NAME_NKEY, OPT_NAME_ACCOUNT };
 bool opt_name_add(struct opt_reader *r, enum opt_name_kind kind, slice text);
 
 /* users lists (options_users.c) and permissions (options_permissions.c) */

@@ -4,64 +4,13 @@
 #include "server/config/options_read.h"
 #include <stdlib.h>
 
-/* ---- names seen, to find duplicates: a hash set of slices in the options' arena ---- */
-
-struct name {
-    struct name *next;
-    slice text;
-    enum opt_name_kind kind;
-};
-
-struct opt_names {
-    struct name **buckets;
-    size_t bucket_count, count;
-};
-
-static size_t hash(slice s)
-{
-    uint64_t h = UINT64_C(14695981039346656037);
-    for (size_t i = 0; i < s.len; i++)
-        h = (h ^ s.ptr[i]) * UINT64_C(1099511628211);
-    return (size_t)(h ^ h >> 32);
-}
-
-static bool names_grow(struct opt_reader *r, struct opt_names *n)
-{
-    size_t count = n->bucket_count == 0 ? 16 : n->bucket_count * 4;
-    struct name **buckets = arena_array(r->arena, count, sizeof(struct name *));
-    if (buckets == NULL)
-        return false;
-    for (size_t i = 0; i < n->bucket_count; i++) {
-        while (n->buckets[i] != NULL) {
-            struct name *moved = n->buckets[i];
-            n->buckets[i] = moved->next;
-            moved->next = buckets[hash(moved->text) % count];
-            buckets[hash(moved->text) % count] = moved;
-        }
-    }
-    n->buckets = buckets;
-    n->bucket_count = count;
-    return true;
-}
+/* ---- names seen, to find duplicates ---- */
 
 bool opt_name_add(struct opt_reader *r, enum opt_name_kind kind, slice text)
 {
-    if (r->names == NULL)
-        r->names = arena_alloc(r->arena, sizeof *r->names);
-    struct opt_names *n = r->names;
-    if (n == NULL || (n->count >= n->bucket_count && !names_grow(r, n)))
-        return false;
-    struct name **bucket = &n->buckets[hash(text) % n->bucket_count];
-    for (const struct name *at = *bucket; at != NULL; at = at->next)
-        if (at->kind == kind && slice_eq(at->text, text))
-            return false;
-    struct name *added = arena_alloc(r->arena, sizeof *added);
-    if (added == NULL)
-        return false;
-    *added = (struct name){.next = *bucket, .text = text, .kind = kind};
-    *bucket = added;
-    n->count++;
-    return true;
+    struct cfg_map *seen = &r->names[kind];
+    size_t before = seen->count;
+    return cfg_set(seen, text, NULL, r->arena) && seen->count > before;
 }
 
 /* ---- connection types -------------------------------------------------------------------------------------

@@ -1,15 +1,16 @@
 #include "server/monitor/profile.h"
 
+#include "base/table.h"
 #include "server/monitor/symbols.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <zlib.h>
 
-/* Numbers of things by their address; 0 is no key. */
-struct numbers {
-    uint64_t *keys;
-    uint32_t *values;
-    size_t room, count; /* room is 0 or a power of two, and more than count */
+/* The id that the profile gives to an address. */
+struct number {
+    struct table_item item; /* first; its key is `address` */
+    uint64_t address;
+    uint32_t id;
 };
 
 struct profile {
@@ -17,8 +18,8 @@ struct profile {
     struct symbols *symbols;
     bool text, failed;
     struct text out;
-    uint32_t strings; /* written so far */
-    struct numbers locations, functions;
+    uint32_t strings;                  /* written so far */
+    struct table locations, functions; /* of struct number */
 };
 
 /* Fields of profile.proto. */
@@ -36,45 +37,17 @@ enum {
 
 /* ---- numbers ---- */
 
-static uint32_t *slot(struct numbers *n, uint64_t key)
+/* Returns the id of an address, or 0 on allocation failure. Sets *is_new if the address had none before. */
+static uint32_t number_of(struct table *numbers, uint64_t address, bool *is_new)
 {
-    size_t at = (size_t)(key * UINT64_C(0x9E3779B97F4A7C15)) & (n->room - 1);
-    while (n->keys[at] != 0 && n->keys[at] != key)
-        at = (at + 1) & (n->room - 1);
-    n->keys[at] = key;
-    return &n->values[at];
-}
-
-static bool widen(struct numbers *n)
-{
-    struct numbers wide = {.room = n->room == 0 ? 256 : n->room * 2, .count = n->count};
-    wide.keys = calloc(wide.room, sizeof *wide.keys);
-    wide.values = calloc(wide.room, sizeof *wide.values);
-    bool ok = wide.keys != NULL && wide.values != NULL;
-    for (size_t i = 0; ok && i < n->room; i++) {
-        if (n->keys[i] != 0)
-            *slot(&wide, n->keys[i]) = n->values[i];
-    }
-    struct numbers *gone = ok ? n : &wide;
-    free(gone->keys);
-    free(gone->values);
-    if (ok)
-        *n = wide;
-    return ok;
-}
-
-/* The number of a key; *is_new when it has just got it. 0: out of memory. */
-static uint32_t number_of(struct numbers *n, uint64_t key, bool *is_new)
-{
+    struct number *n = table_get(numbers, slice_make(&address, sizeof address));
     *is_new = false;
-    if (n->count + n->count / 2 >= n->room && !widen(n))
-        return 0;
-    uint32_t *value = slot(n, key);
-    if (*value == 0) {
-        *value = (uint32_t)++n->count;
+    if (n == NULL && (n = malloc(sizeof *n)) != NULL) {
+        *n = (struct number){.address = address, .id = (uint32_t)numbers->count + 1};
+        table_put(numbers, &n->item, slice_make(&n->address, sizeof n->address));
         *is_new = true;
     }
-    return *value;
+    return n == NULL ? 0 : n->id;
 }
 
 /* ---- protocol buffers ---- */
@@ -200,10 +173,8 @@ static void release(struct profile *p)
 {
     text_free(&p->out);
     symbols_free(p->symbols);
-    free(p->locations.keys);
-    free(p->locations.values);
-    free(p->functions.keys);
-    free(p->functions.values);
+    table_free_items(&p->locations);
+    table_free_items(&p->functions);
     free(p);
 }
 

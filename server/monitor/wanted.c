@@ -1,15 +1,16 @@
 #include "server/monitor/wanted.h"
 
 #include "base/container_of.h"
+#include "base/table.h"
 
 #include <stdlib.h>
 
 #define STEPS 4 /* of a scan, in one piece of work */
 
 struct list {
-    struct list *next; /* of the bucket */
-    struct list *put;  /* the next one of the answer */
-    size_t at;         /* ... and the place there */
+    struct table_link link;
+    struct list *put; /* the next one of the answer */
+    size_t at;        /* ... and the place there */
     uint64_t connection, account;
     struct codec_out text;
     struct codec_json_writer json; /* on it */
@@ -22,8 +23,7 @@ struct wanted {
     size_t next; /* account to scan, by its number */
     struct account *account;
     struct sublist_scan scan;
-    struct list **buckets;
-    size_t mask, count;
+    struct table lists;        /* by connection and account, which the server numbers itself */
     size_t size;               /* of all texts */
     bool failed;               /* no memory for one, or they are too long */
     struct list *first, **end; /* of the answer */
@@ -32,50 +32,30 @@ struct wanted {
 
 /* ---- lists ---- */
 
-static struct list **bucket_of(const struct wanted *w, uint64_t connection, uint64_t account)
+static uint64_t hash_of(const struct wanted *w, uint64_t connection, uint64_t account)
 {
-    return &w->buckets[(connection + account * 0x9e3779b97f4a7c15U) & w->mask];
+    const uint64_t key[] = {connection, account};
+    return table_hash(&w->lists, slice_make(key, sizeof key));
 }
 
 static struct list *find(const struct wanted *w, uint64_t connection, uint64_t account)
 {
-    struct list *l = w->buckets == NULL ? NULL : *bucket_of(w, connection, account);
-    while (l != NULL && (l->connection != connection || l->account != account))
-        l = l->next;
-    return l;
-}
-
-static bool grow(struct wanted *w)
-{
-    struct list **old = w->buckets;
-    size_t size = old == NULL ? 0 : w->mask + 1;
-    struct list **buckets = calloc(size == 0 ? 64 : 2 * size, sizeof(struct list *));
-    if (buckets == NULL)
-        return false;
-    w->buckets = buckets;
-    w->mask = size == 0 ? 63 : 2 * size - 1;
-    for (size_t i = 0; i < size; i++) {
-        for (struct list *l = old[i], *next; l != NULL; l = next) {
-            struct list **to = bucket_of(w, l->connection, l->account);
-            next = l->next;
-            l->next = *to;
-            *to = l;
-        }
+    struct table_link *link = table_first(&w->lists, hash_of(w, connection, account));
+    for (; link != NULL; link = table_next(link)) {
+        struct list *l = CONTAINER_OF(link, struct list, link);
+        if (l->connection == connection && l->account == account)
+            return l;
     }
-    free(old);
-    return true;
+    return NULL;
 }
 
 static struct list *add(struct wanted *w, uint64_t connection, uint64_t account)
 {
-    struct list *l = w->buckets == NULL || w->count > w->mask ? NULL : malloc(sizeof *l);
-    if (l == NULL && (!grow(w) || (l = malloc(sizeof *l)) == NULL))
+    struct list *l = malloc(sizeof *l);
+    if (l == NULL)
         return NULL;
-    struct list **to = bucket_of(w, connection, account);
-    *l = (struct list){
-        .next = *to, .connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
-    *to = l;
-    w->count++;
+    *l = (struct list){.connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
+    table_add(&w->lists, &l->link, hash_of(w, connection, account));
     l->json = codec_json_writer_on(&l->text);
     l->json.indent = w->ask->json.indent; /* as a member of the answer */
     l->json.depth = w->options->depth;
@@ -159,14 +139,12 @@ void wanted_put(struct wanted *w, uint64_t connection, uint64_t account)
 
 static void free_lists(struct wanted *w)
 {
-    for (size_t i = 0; w->buckets != NULL && i <= w->mask; i++) {
-        for (struct list *l = w->buckets[i], *next; l != NULL; l = next) {
-            next = l->next;
-            free(l->text.ptr);
-            free(l);
-        }
+    for (struct table_link *link = table_take_all(&w->lists), *next; link != NULL; link = next) {
+        struct list *l = CONTAINER_OF(link, struct list, link);
+        next = link->next;
+        free(l->text.ptr);
+        free(l);
     }
-    free(w->buckets);
     free(w->sid.ptr);
     free(w);
 }

@@ -1,7 +1,7 @@
 #include "server/operator/tenant_demands.h"
 
 #include "base/container_of.h"
-#include "base/hash.h"
+#include "base/table.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -13,11 +13,9 @@
 /* A name may be dropped after so long without a mention. */
 #define FORGET (4 * ACCOUNTS_RETRY_NS)
 
-enum { BUCKETS = 1024 };
-
 struct demand {
-    struct account_wish wish; /* first */
-    struct demand *next;      /* in its bucket */
+    struct table_item item; /* first; its key is wish.account */
+    struct account_wish wish;
     struct tenant_demands *set;
     int64_t named, retry_at, pause; /* monotonic ns */
     bool pending;                   /* the loader has the wish */
@@ -26,29 +24,21 @@ struct demand {
 struct tenant_demands {
     struct env *env;
     struct account_loader *loader;
-    uint64_t seed;
     pthread_mutex_t lock; /* guards what follows, and the demands but for a pending wish */
     struct net_loop *loop;
-    struct demand **buckets; /* allocated for the first name */
-    size_t count;
+    struct table demands;
+    bool seeded; /* the table gets its seed with the first name */
     int64_t swept;
 };
 
-/* Returns the link that points to the account's demand, or the NULL at the end of its bucket. */
-static struct demand **link_to(const struct tenant_demands *d, slice account)
+static bool is_current(void *now_ns, struct table_link *link)
 {
-    struct demand **at = &d->buckets[hash_bytes(account, d->seed) % BUCKETS];
-    while (*at != NULL && !slice_eq_str(account, (*at)->wish.account))
-        at = &(*at)->next;
-    return at;
-}
-
-static void drop(struct tenant_demands *d, struct demand **at)
-{
-    struct demand *e = *at;
-    *at = e->next;
-    d->count--;
+    struct demand *e = CONTAINER_OF(link, struct demand, item.link);
+    int64_t now = *(const int64_t *)now_ns;
+    if (e->pending || now - e->named <= FORGET || now < e->retry_at)
+        return true;
     free(e);
+    return false;
 }
 
 /* Drops the names that nobody has mentioned lately. Walks the set at most once a second. */
@@ -57,14 +47,7 @@ static void sweep(struct tenant_demands *d, int64_t now)
     if (now - d->swept < ACCOUNTS_RETRY_NS)
         return;
     d->swept = now;
-    for (size_t i = 0; i < BUCKETS; i++) {
-        for (struct demand **at = &d->buckets[i]; *at != NULL;) {
-            if (!(*at)->pending && now - (*at)->named > FORGET && now >= (*at)->retry_at)
-                drop(d, at);
-            else
-                at = &(*at)->next;
-        }
-    }
+    table_sweep(&d->demands, is_current, &now);
 }
 
 static void on_outcome(struct net_task *task, struct net_loop *l)
@@ -76,29 +59,28 @@ static void on_outcome(struct net_task *task, struct net_loop *l)
     e->pending = false;
     e->retry_at = env_mono_ns(d->env) + e->pause;
     e->pause = e->pause < PAUSE_MAX / 2 ? 2 * e->pause : PAUSE_MAX;
-    if (e->wish.found)
-        drop(d, link_to(d, slice_str(e->wish.account)));
+    if (e->wish.found) {
+        table_drop(&d->demands, &e->item);
+        free(e);
+    }
     pthread_mutex_unlock(&d->lock);
 }
 
 static struct demand *find_or_add(struct tenant_demands *d, slice account, int64_t now)
 {
-    if (d->buckets == NULL) {
-        env_random(d->env, &d->seed, sizeof d->seed);
-        d->buckets = calloc(BUCKETS, sizeof(struct demand *));
-    }
-    if (d->buckets == NULL)
-        return NULL;
+    if (!d->seeded)
+        env_random(d->env, &d->demands.seed, sizeof d->demands.seed);
+    d->seeded = true;
     sweep(d, now);
-    struct demand **at = link_to(d, account);
-    if (*at != NULL || d->count == TENANT_DEMANDS_MAX || (*at = calloc(1, sizeof **at)) == NULL)
-        return *at;
-    (*at)->set = d;
-    (*at)->pause = PAUSE_FIRST;
-    (*at)->retry_at = now;
-    memcpy((*at)->wish.account, account.ptr, account.len);
-    d->count++;
-    return *at;
+    struct demand *e = table_get(&d->demands, account);
+    if (e != NULL || d->demands.count == TENANT_DEMANDS_MAX || (e = calloc(1, sizeof *e)) == NULL)
+        return e;
+    e->set = d;
+    e->pause = PAUSE_FIRST;
+    e->retry_at = now;
+    memcpy(e->wish.account, account.ptr, account.len);
+    table_put(&d->demands, &e->item, slice_make(e->wish.account, account.len));
+    return e;
 }
 
 void tenant_demands_add(struct tenant_demands *d, slice account)
@@ -121,7 +103,7 @@ void tenant_demands_add(struct tenant_demands *d, slice account)
 bool tenant_demands_has(struct tenant_demands *d, slice account)
 {
     pthread_mutex_lock(&d->lock);
-    bool has = d->buckets != NULL && *link_to(d, account) != NULL;
+    bool has = table_get(&d->demands, account) != NULL;
     pthread_mutex_unlock(&d->lock);
     return has;
 }
@@ -148,11 +130,7 @@ void tenant_demands_free(struct tenant_demands *d)
 {
     if (d == NULL)
         return;
-    for (size_t i = 0; d->buckets != NULL && i < BUCKETS; i++) {
-        while (d->buckets[i] != NULL)
-            drop(d, &d->buckets[i]);
-    }
-    free(d->buckets);
+    table_free_items(&d->demands);
     pthread_mutex_destroy(&d->lock);
     free(d);
 }

@@ -11,6 +11,7 @@
 #define JETSTREAM_CLUSTER_HOST_I_H
 
 #include "base/log.h"
+#include "base/table.h"
 #include "delivery/letters.h"
 #include "jetstream/cluster/groups/host.h"
 #include "raft/log.h"
@@ -29,12 +30,12 @@ struct js_wire {
     struct letterbox box; /* first */
     struct js_cluster *cluster;
     struct delivery *delivery;
-    struct account *account;          /* the system account: a reference */
-    struct ear *ears;                 /* by the tag of their letters */
-    uint32_t count, free;             /* of ears; the first unused one */
-    uint32_t groups[WIRE_BUCKETS];    /* the first ear of the groups with that hash */
-    struct seat *seats[WIRE_BUCKETS]; /* of all but the meta group, by the same hash */
-    struct raft_group **deaf;         /* opened before there was a way to the others */
+    struct account *account;       /* the system account: a reference */
+    struct ear *ears;              /* by the tag of their letters */
+    uint32_t count, free;          /* of ears; the first unused one */
+    uint32_t groups[WIRE_BUCKETS]; /* the first ear of the groups with that hash */
+    struct table seats;            /* of all but the meta group, by the group's address */
+    struct raft_group **deaf;      /* opened before there was a way to the others */
     size_t deaf_count, deaf_cap;
     bool open;
     int64_t read_through;          /* when the letter that was read last had arrived */
@@ -48,7 +49,6 @@ extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */
 bool js_wire_open(struct js_wire *, struct js_cluster *, unsigned loop);
 void js_wire_close(struct js_wire *);
 void js_wire_free(struct js_wire *);
-size_t js_wire_bucket(const struct raft_group *);
 /* [its loop] The group takes part as soon as there is a way to the others. */
 void js_wire_join(struct js_wire *, struct raft_group *);
 /* [its loop] There is one now. */

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 struct seat {
+    struct table_link link;
     struct raft_group *group;
     struct account *account; /* that carries it now: a reference */
-    struct seat *next;       /* of those of the same hash */
     size_t len;
     uint8_t owner[]; /* a name */
 };
@@ -25,19 +25,17 @@ struct seat *js_seat_new(slice owner)
     return s;
 }
 
-static struct seat **find(struct js_wire *w, const struct raft_group *g)
+static struct seat *find(const struct js_wire *w, const struct raft_group *g)
 {
-    struct seat **at = &w->seats[js_wire_bucket(g)];
-    while (*at != NULL && (*at)->group != g)
-        at = &(*at)->next;
-    return at;
+    struct table_link *link = table_first(&w->seats, table_hash_u64(&w->seats, (uintptr_t)g));
+    while (link != NULL && CONTAINER_OF(link, struct seat, link)->group != g)
+        link = table_next(link);
+    return CONTAINER_OF(link, struct seat, link);
 }
 
 struct account *js_wire_account(const struct js_wire *w, const struct raft_group *g)
 {
-    const struct seat *s = w->seats[js_wire_bucket(g)];
-    while (s != NULL && s->group != g)
-        s = s->next;
+    const struct seat *s = find(w, g);
     return s == NULL ? w->account : s->account;
 }
 
@@ -77,20 +75,18 @@ static void reconsider(struct js_wire *w, struct seat *s)
 
 void js_wire_sit(struct js_wire *w, struct seat *s, struct raft_group *g)
 {
-    struct seat **first = &w->seats[js_wire_bucket(g)];
     s->group = g;
     s->account = account_ref(w->account);
-    s->next = *first;
-    *first = s;
+    table_add(&w->seats, &s->link, table_hash_u64(&w->seats, (uintptr_t)g));
     reconsider(w, s);
 }
 
 void js_wire_rise(struct js_wire *w, const struct raft_group *g)
 {
-    struct seat **at = find(w, g), *s = *at;
+    struct seat *s = find(w, g);
     if (s == NULL)
         return;
-    *at = s->next;
+    table_remove(&w->seats, &s->link);
     account_unref(s->account, &w->delivery->loop->reader);
     free(s);
 }
@@ -98,10 +94,10 @@ void js_wire_rise(struct js_wire *w, const struct raft_group *g)
 void js_cluster_reloaded(struct js_cluster *c, unsigned loop)
 {
     struct js_wire *w = &c->wires[loop];
-    for (size_t i = 0; w->open && i < WIRE_BUCKETS; i++) {
-        for (struct seat *s = w->seats[i]; s != NULL; s = s->next)
-            reconsider(w, s);
-    }
+    if (!w->open)
+        return;
+    for (struct table_link *l = table_after(&w->seats, NULL); l != NULL; l = table_after(&w->seats, l))
+        reconsider(w, CONTAINER_OF(l, struct seat, link));
 }
 
 static void look_here(struct net_loop *l, void *ctx)

@@ -23,7 +23,8 @@ struct ear {
     uint32_t next; /* of those of the same hash, or unused */
 };
 
-size_t js_wire_bucket(const struct raft_group *g)
+/* The ears are not in a base/table.h: they move when their array grows, so their chains hold indexes. */
+static size_t bucket_of(const struct raft_group *g)
 {
     uint64_t h = (uint64_t)(uintptr_t)g * UINT64_C(0x9e3779b97f4a7c15);
     return (size_t)(h >> 54) & (WIRE_BUCKETS - 1);
@@ -61,7 +62,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
     struct account *a = i == NONE ? NULL : account_ref(js_wire_account(w, g));
     struct sub *sub = a == NULL ? NULL : letterbox_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
     if (sub != NULL) {
-        uint32_t *first = &w->groups[js_wire_bucket(g)];
+        uint32_t *first = &w->groups[bucket_of(g)];
         w->ears[i] = (struct ear){sub, a, g, *first};
         *first = i;
         return;
@@ -76,7 +77,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
 /* All of the group's, or (not empty) that of one subject. */
 static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
 {
-    for (uint32_t *at = &w->groups[js_wire_bucket(g)]; *at != NONE;) {
+    for (uint32_t *at = &w->groups[bucket_of(g)]; *at != NONE;) {
         uint32_t i = *at;
         struct ear *e = &w->ears[i];
         if (e->group != g || (subject.len > 0 && !slice_eq(sub_subject(e->sub), subject))) {
