@@ -16,13 +16,7 @@ static bool set_authorization(struct opt_reader *r, void *into, const struct cfg
     struct opt_login login = {.timeout_s = 0};
     if (!opt_read_login(r, e->value, &login))
         return true; /* it has been told why */
-    if (login.users) {
-        opt_error(r, e->value, "Gateway authorization does not allow multiple users");
-    } else if (login.token) {
-        opt_error(r, e->value, "Gateway authorization does not support tokens");
-    } else if (login.callout) {
-        opt_error(r, e->value, "Gateway authorization does not support callouts");
-    } else {
+    if (opt_check_peer_login(r, e->value, "Gateway", &login)) {
         g->user = login.user;
         g->password = login.password;
         g->auth_timeout_s = login.timeout_s;
@@ -127,16 +121,7 @@ static bool set_gateways(struct opt_reader *r, void *into, const struct cfg_entr
 
 static bool set_name(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    slice name;
-    if (!opt_string(r, e->value, &name))
-        return false;
-    if (memchr(name.ptr, ' ', name.len) != NULL)
-        opt_error(r, e->value, "gateway name cannot contain spaces");
-    else if (slice_eq_str(name, "_"))
-        opt_error(r, e->value, "cluster name is reserved");
-    else
-        block_of(into)->name = name;
-    return true;
+    return opt_read_cluster_name(r, e->value, "gateway", &block_of(into)->name);
 }
 
 static bool set_listen(struct opt_reader *r, void *into, const struct cfg_entry *e)

@@ -67,6 +67,9 @@ void opt_read_listen(struct opt_reader *r, const struct cfg_value *v, slice *to_
 bool opt_read_url(struct opt_reader *r, slice text, uint16_t port, struct fabric_url *out);
 /* Of a list of such texts: does that one stand before, too? Then the warning about a `what` is given. */
 bool opt_is_repeated(struct opt_reader *r, const struct cfg_list *list, size_t at, const char *what);
+/* Reads the name of the "cluster" or "gateway" block. Reports an illegal name and leaves *out as it was.
+ * Returns false if the value is no string. */
+bool opt_read_cluster_name(struct opt_reader *r, const struct cfg_value *v, const char *block, slice *out);
 
 /* A port number as options keep it: what no int holds becomes the nearest one. */
 int opt_port(int64_t n);
@@ -110,6 +113,9 @@ struct opt_login {
 };
 /* false: the block was wrong, and it has been told why. */
 bool opt_read_login(struct opt_reader *r, const struct cfg_value *v, struct opt_login *out);
+/* Returns whether a "Cluster" or "Gateway" block may have this login, and reports an error at `v` if not. */
+bool opt_check_peer_login(struct opt_reader *r, const struct cfg_value *v, const char *block,
+                          const struct opt_login *login);
 bool opt_read_accounts(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_proxies(struct opt_reader *r, void *into, const struct cfg_entry *e);
 

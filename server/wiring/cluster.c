@@ -6,12 +6,12 @@
 #include "net/addr.h"
 #include "net/tls.h"
 #include "server/config/options_compression.h"
+#include "server/wiring/peer_terms.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <stdio.h>
 
-#define SECOND    INT64_C(1000000000)
 #define POOL_SIZE 3 /* when the configuration says nothing */
 
 /* Peers that are called by their address are asked for the first name that the configuration has. */
@@ -173,18 +173,10 @@ static unsigned pool_size(const struct opt_cluster *c)
 }
 
 /* Who connects by TLS has its handshake's time, too. */
-static int64_t auth_timeout(const struct opt_cluster *c)
-{
-    if (c->auth_timeout_s > 0)
-        return (int64_t)(c->auth_timeout_s * 1e9);
-    return c->tls == NULL ? 2 * SECOND
-                          : (int64_t)((c->tls->timeout_s > 0 ? c->tls->timeout_s : 2) * 1e9) + SECOND;
-}
-
 /* `tls`: a new context, or NULL when there is one already. */
 static bool turn_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
-    struct link_terms terms = {.tls = tls, .auth_timeout = auth_timeout(c)};
+    struct link_terms terms = {.tls = tls, .auth_timeout = peer_auth_timeout(c->auth_timeout_s, c->tls)};
     if (c->tls == NULL) { /* the next reload was faster */
         net_tls_context_drop(tls);
         terms.tls = tls = NULL;
@@ -275,14 +267,7 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
     const struct opt_cluster *c = &o->cluster;
     const struct client_settings *settings = client_settings(h);
     struct fabric_options fo = {
-        .terms = {.env = h->env,
-                  .log = h->log,
-                  .loops = h->loops,
-                  .delivery = h->delivery,
-                  .accounts = &h->accounts,
-                  .dial_reports = h->dial_reports,
-                  .watch = &h->peer_watch[PEER_ROUTES],
-                  .auth_timeout = auth_timeout(c)},
+        .terms = peer_terms(h, PEER_ROUTES, peer_auth_timeout(c->auth_timeout_s, c->tls)),
         .host = c->port != 0 ? (const char *)c->host.ptr : NULL,
         .port = c->port < 0 ? 0 : (uint16_t)c->port,
         .urls = c->routes,

@@ -3,10 +3,9 @@
 #include "base/arena.h"
 #include "client/host.h"
 #include "server/wiring/cluster.h"
+#include "server/wiring/peer_terms.h"
 
 #include <stdio.h>
-
-#define SECOND INT64_C(1000000000)
 
 /* Where others find this server, when that is not simply the address that it listens on. */
 static bool set_address(const struct options *o, struct gateways_options *go, char err[SETTINGS_ERROR_MAX])
@@ -62,8 +61,6 @@ static bool take_tls(const struct opt_gateway *b, struct ocsp *ocsp, struct gate
     go->terms.tls = settings_tls(ocsp, TLS_OF_GATEWAYS, b->tls, err);
     go->login.check_hosts = b->tls->known_urls;
     go->login.map_user = b->tls->verify_and_map;
-    if (b->auth_timeout_s <= 0)
-        go->terms.auth_timeout = (int64_t)((b->tls->timeout_s > 0 ? b->tls->timeout_s : 2) * 1e9) + SECOND;
     return go->terms.tls != NULL;
 }
 
@@ -74,14 +71,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
     const struct opt_gateway *b = &o->gateway;
     const struct client_settings *settings = client_settings(h);
     struct gateways_options go = {
-        .terms = {.env = h->env,
-                  .log = h->log,
-                  .loops = h->loops,
-                  .delivery = h->delivery,
-                  .accounts = &h->accounts,
-                  .dial_reports = h->dial_reports,
-                  .watch = &h->peer_watch[PEER_GATEWAYS],
-                  .auth_timeout = b->auth_timeout_s > 0 ? (int64_t)(b->auth_timeout_s * 1e9) : 2 * SECOND},
+        .terms = peer_terms(h, PEER_GATEWAYS, peer_auth_timeout(b->auth_timeout_s, b->tls)),
         .host = (const char *)b->host.ptr,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .name = b->name,

@@ -4,6 +4,7 @@
 #include "jetstream/node/node.h"
 #include "server/wiring/cluster.h"
 #include "server/config/options_compression.h"
+#include "server/wiring/peer_terms.h"
 
 #include <stdio.h>
 
@@ -132,15 +133,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     const struct opt_leafnodes *b = &o->leafnodes;
     const struct client_settings *settings = client_settings(h);
     struct leaf_options lo = {
-        .terms = {.env = h->env,
-                  .log = h->log,
-                  .loops = h->loops,
-                  .delivery = h->delivery,
-                  .accounts = &h->accounts,
-                  .dial_reports = h->dial_reports,
-                  .max_payload = o->max_payload,
-                  .watch = &h->peer_watch[PEER_LEAFS],
-                  .auth_timeout = b->auth_timeout_s > 0 ? (int64_t)(b->auth_timeout_s * 1e9) : 2 * SECOND},
+        .terms = peer_terms(h, PEER_LEAFS, peer_auth_timeout(b->auth_timeout_s, NULL)),
         .host = b->port != 0 ? (const char *)b->host.ptr : NULL,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .remotes = b->remotes,
@@ -168,6 +161,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
+    lo.terms.max_payload = o->max_payload;
     take_open_accounts(o, &lo);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
