@@ -1,4 +1,5 @@
 #include "server/store/check.h"
+#include "jetstream/config/consumer_config.h"
 #include "store/format/record.h"
 
 #include <midge/json.h>
@@ -38,23 +39,19 @@ void check_free(struct check *c)
 
 /* ---- metadata ---- */
 
-/* What 2.15 knows, spec/storage.md 4.1 and 4.2. */
-static const char stream_members[] =
-    " Created name description subjects retention max_consumers max_msgs max_bytes max_age "
-    "max_msgs_per_subject max_msg_size discard storage num_replicas no_ack duplicate_window placement mirror "
-    "sources compression first_seq subject_transform republish allow_direct mirror_direct "
-    "discard_new_per_subject sealed deny_delete deny_purge allow_rollup_hdrs consumer_limits allow_msg_ttl "
-    "subject_delete_marker_ttl allow_msg_counter allow_atomic allow_msg_schedules persist_mode allow_batched "
-    "metadata ";
-static const char consumer_members[] =
-    " Created Name durable_name name description deliver_policy opt_start_seq opt_start_time ack_policy "
-    "ack_wait max_deliver backoff filter_subject filter_subjects replay_policy rate_limit_bps sample_freq "
-    "max_waiting max_ack_pending flow_control headers_only max_batch max_expires max_bytes deliver_subject "
-    "deliver_group idle_heartbeat inactive_threshold num_replicas mem_storage direct sourcing metadata "
-    "pause_until priority_groups priority_policy priority_timeout ";
+/* meta.inf has the members of the configuration and "Created"; that of a consumer also has "Name". */
+static bool is_member(const struct codec_json_table *config, slice key)
+{
+    for (size_t i = 0; i < config->count; i++) {
+        if (slice_eq_str(key, config->fields[i].name))
+            return true;
+    }
+    return slice_eq_str(key, "Created") || (config == &consumer_config_table && slice_eq_str(key, "Name"));
+}
 
 /* Members that a server does not know keep what has them offline. */
-static void check_members(struct check *c, const char *file, slice json, const char *known)
+static void check_members(struct check *c, const char *file, slice json,
+                          const struct codec_json_table *config)
 {
     struct codec_json *p = malloc(sizeof *p);
     struct codec_json_token tok;
@@ -65,10 +62,8 @@ static void check_members(struct check *c, const char *file, slice json, const c
     codec_json_init(p, json);
     enum codec_json_event e = codec_json_next(p, &tok);
     while (e == CODEC_JSON_OBJECT && codec_json_next(p, &tok) == CODEC_JSON_KEY) {
-        char word[128];
         slice key = slice_make(tok.text.ptr + 1, tok.text.len - 2);
-        snprintf(word, sizeof word, " %.*s ", (int)(key.len < 100 ? key.len : 100), (const char *)key.ptr);
-        if (strstr(known, word) == NULL)
+        if (!is_member(config, key))
             check_add(c, f, "unknown member \"%.*s\": servers of version 2.15 keep it offline",
                       (int)(key.len < 100 ? key.len : 100), (const char *)key.ptr);
         enum codec_json_event value = codec_json_next(p, &tok);
@@ -170,7 +165,7 @@ static void check_consumers(struct check *c, uint64_t last)
             check_add(c, f, "%s", list[i].why);
         if (list[i].config.len > 0) {
             snprintf(f.file, sizeof f.file, "obs/%s/meta.inf", list[i].name);
-            check_members(c, f.file, buf_view(&list[i].config), consumer_members);
+            check_members(c, f.file, buf_view(&list[i].config), &consumer_config_table);
         }
         snprintf(f.file, sizeof f.file, "obs/%s/o.dat", list[i].name);
         if (list[i].good)
@@ -210,7 +205,7 @@ void check_stream(struct check *c, struct tree *tree, const struct tree_stream *
     if (!good)
         check_add(c, FINDING(FINDING_DAMAGE, .file = ""), "%s", why);
     else
-        check_members(c, "meta.inf", buf_view(&c->opened.meta.json), stream_members);
+        check_members(c, "meta.inf", buf_view(&c->opened.meta.json), &stream_config_table);
     check_purge(c);
     if (good || !has_key(c)) {
         check_blocks(c);

@@ -104,10 +104,9 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
                  config_read(buf_view(&o->meta.json), &o->config, why) &&
                  slice_eq_str(o->config.name, s->name);
     if (!known) {
-        config_free(&o->config);
+        stream_config_free(&o->config);
         o->meta.json.len = 0;
         o->config.name = slice_str(s->name);
-        o->config.retention = SLICE_LIT("limits");
     }
     struct file_store_options opt = config_options(&o->config, false);
     opt.host = &r->tree->host;

@@ -277,7 +277,7 @@ void opened_close(struct opened *o)
     o->log = NULL;
     if (o->store != NULL)
         store_close(o->store, 0); /* into the overlay */
-    config_free(&o->config);
+    stream_config_free(&o->config);
     meta_free(&o->meta);
     *o = (struct opened){0};
 }

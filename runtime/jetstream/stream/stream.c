@@ -97,18 +97,6 @@ struct store_hooks stream_store_hooks(struct stream *s)
                                 .expired = on_expired};
 }
 
-struct store_limits stream_limits(const struct stream_config *c)
-{
-    return (struct store_limits){.max_msgs = c->max_msgs,
-                                 .max_bytes = c->max_bytes,
-                                 .max_age_ns = c->max_age,
-                                 .max_per_subject = c->max_msgs_per_subject,
-                                 .discard = c->discard,
-                                 .discard_new_per_subject = c->discard_new_per_subject,
-                                 .allow_ttl = c->allow_msg_ttl,
-                                 .marker_ttl_ns = c->subject_delete_marker_ttl};
-}
-
 struct store_limits stream_store_limits(const struct stream_config *c)
 {
     return (struct store_limits){.max_age_ns = c->max_age,

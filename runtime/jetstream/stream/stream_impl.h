@@ -10,6 +10,7 @@
 #define JETSTREAM_STREAM_IMPL_H
 
 #include "jetstream/config/document.h"
+#include "jetstream/config/stream_store.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/inflight.h"
 #include "jetstream/stream/members.h"
@@ -384,8 +385,6 @@ static inline enum long_step step_result(enum store_rc rc)
 {
     return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
 }
-/* Those that the configuration means. */
-struct store_limits stream_limits(const struct stream_config *);
 /* Replace the content. false without memory. */
 bool out_set(struct codec_out *, slice bytes);
 
