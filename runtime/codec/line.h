@@ -6,6 +6,7 @@
 #define CODEC_LINE_H
 
 #include "codec/bytes.h"
+#include "codec/line_number.h"
 #include <midge/line.h>
 
 enum codec_line_rc {
@@ -51,22 +52,6 @@ static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
             return p + __builtin_ctzll(blank) / 8;
     }
     return p;
-}
-
-/* 1 to 9 decimal digits, nothing else. */
-static inline bool codec_line_number(slice text, uint32_t *value)
-{
-    if (text.len == 0 || text.len > 9)
-        return false;
-    uint32_t n = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        uint32_t digit = (uint32_t)text.ptr[i] - '0';
-        if (digit > 9)
-            return false;
-        n = n * 10 + digit;
-    }
-    *value = n;
-    return true;
 }
 
 /* A CR among n bytes from `at` on. */

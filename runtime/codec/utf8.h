@@ -1,4 +1,4 @@
-/* codec/utf8.h: UTF-8 as Go decodes it. Private to the toolkit; pure. */
+/* codec/utf8.h: UTF-8 as Go decodes it. Not installed; pure. */
 #ifndef CODEC_UTF8_H
 #define CODEC_UTF8_H
 

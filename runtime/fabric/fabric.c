@@ -1,5 +1,5 @@
-#include "fabric/gateway/gateway.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/gateway/gateway_hooks.h"
+#include "fabric/leaf/leaf_hooks.h"
 
 #include "client/urls.h"
 #include "codec/bytes.h"
@@ -214,7 +214,7 @@ static bool has_own_leaf_url(const struct route *r)
 {
     const struct fabric *f = fabric_of(r);
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
-    bool own = r->leaf_url[0] != '\0' && strcmp(r->leaf_url, f->leafs->url) != 0;
+    bool own = r->leaf_url[0] != '\0' && strcmp(r->leaf_url, leaf_nodes_own_url(f->leafs)) != 0;
     for (size_t i = 0; own && i < set->count; i++)
         own = strcmp(set->routes[i]->id, r->id) == 0 || strcmp(set->routes[i]->leaf_url, r->leaf_url) != 0;
     return own;

@@ -1,7 +1,7 @@
 #include "fabric/traced.h"
 
 #include "account/permissions.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_hooks.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -11,8 +11,7 @@
 static bool may_send_to(struct link *l, const struct account *a, slice dest)
 {
     return !permissions_reserved_publish(dest, a->system) &&
-           (l->kind->delivery != DELIVERY_LEAF ||
-            leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), dest, SLICE_EMPTY) == LEAF_FINE);
+           (l->kind->delivery != DELIVERY_LEAF || leaf_peer_may_publish(l, dest));
 }
 
 /* No other server is to trace it. Without memory it is lost. */

@@ -1,6 +1,6 @@
 #include "fabric/view.h"
 
-#include "fabric/leaf/leaf.h"
+#include "fabric/route/route.h"
 
 #include <stdio.h>
 

@@ -13,14 +13,10 @@
 
 #include "base/container_of.h"
 #include "delivery/way_back.h"
-#include "fabric/gateway/gateways.h"
-#include "fabric/route/route.h"
+#include "fabric/gateway/gateway_hooks.h"
 #include <midge/gateway.h>
 
 #define GATEWAY_PING_MOST (15 * INT64_C(1000000000)) /* the longest ping interval, in ns */
-
-/* gateway_cmd of INFO. */
-enum { GATEWAY_GOSSIP = 1, GATEWAY_ALL_BEGIN = 2, GATEWAY_ALL_END = 3 };
 
 struct gateway_hash {
     char text[WAY_BACK_HASH + 1];
@@ -150,11 +146,6 @@ static inline const struct gateway_set *gateways_now(const struct gateways *gs)
 void gateways_weigh(struct gateways *gs);
 /* Returns the hash of a cluster name or server id that is used in mapped replies. */
 struct gateway_hash gateway_hash_of(slice name);
-/* [any] Called by fabric.c after accounts may have been added. Each loop then updates its gateways. */
-void gateways_accounts_changed(struct gateways *gs);
-/* [any, online] Sends this cluster's gateway URLs to all inbound gateways, after servers have joined or
- * left. */
-void gateways_tell_urls(struct gateways *gs, struct touched *t);
 
 /* [any] Returns the link options for a new inbound connection. */
 const struct link_terms *gateways_terms(struct gateways *gs);
@@ -170,8 +161,6 @@ void clusters_stop(struct gateways *gs);
 void clusters_free(struct gateways *gs);
 /* [any] Returns whether the cluster is configured or has been discovered. */
 bool clusters_know(struct gateways *gs, slice name);
-/* [any] Handles gossip about a cluster: the first loop dials it if it is new, or adds its URLs. */
-void clusters_heard_of(struct gateways *gs, const struct codec_info *info);
 /* [first loop] Replaces the discovered URLs with those that the cluster itself announces. Configured URLs
  * stay. */
 void clusters_set_urls(struct gateway_cluster *c, const struct codec_json_strings *urls);
@@ -205,14 +194,9 @@ void gateway_on_connect(struct link *l, slice json);
 void gateway_on_info(struct link *l, slice json);
 /* [any, online] Gossips the remote cluster in `info` to the other servers of this cluster. */
 void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct touched *t);
-/* [any, online] Gossips all known clusters to a newly connected server of this cluster. */
-void gateways_greet_route(struct gateways *gs, struct route *to, struct touched *t);
 
 /* ---- gateway_tell.c ---- */
 
-/* Returns an empty state for gateway_account_free to free, or NULL on allocation failure. */
-struct gateway_account *gateway_account_new(struct env *env);
-void gateway_account_free(struct gateway_account *a);
 /* [the connection's loop] Starts advertising the interest of all accounts that were not advertised yet. */
 void gateway_begin_telling(struct gateway *g);
 /* [the connection's loop] Stops advertising and frees the record of what was advertised. */
@@ -224,11 +208,6 @@ void gateway_tell_nobody(struct gateway *g, slice account, const struct account_
 struct gateway_account_view;
 void gateway_each_told(struct gateway *g, slice name,
                        void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx);
-/* The sublists' hooks for local and remote subscriptions. They advertise changes on inbound gateways. */
-void gateway_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject,
-                              slice queue, uint64_t before, uint64_t after);
-void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller, const struct sub *sub,
-                            bool came, uint64_t local);
 
 /* ---- gateway_hear.c ---- */
 
@@ -251,11 +230,6 @@ void gateways_guess(void *ctx, struct delivery *d, struct account *a, slice subj
 
 /* The link_kind callback that publishes a message from the peer. */
 void gateway_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* [any loop] Returns false unless a message from a route or gateway has a mapped reply as its subject
- * (way_back.h). Otherwise it forwards the message to the named server, publishes it here, or drops it if
- * it is for another cluster, and returns true. `gs` may be NULL. */
-bool gateways_take_answer(struct gateways *gs, struct delivery *d, struct origin *from, struct account *a,
-                          struct message *m);
 
 static inline struct gateway *gateway_of(struct link *l)
 {

@@ -1,7 +1,7 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
 #include "fabric/link/frame.h"
 #include "fabric/gateway/gateway.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_hooks.h"
 #include "fabric/traced.h"
 
 #include "account/loader.h"
@@ -88,7 +88,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
                          const struct delivery_frame *to, struct message *m)
 {
     bool by_leaf = from->from == FROM_LEAF && !from->imported;
-    slice via = by_leaf ? slice_str(leaf_of(link_of_peer(from->self))->via) : SLICE_EMPTY;
+    slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
     if (to->peer->answers)
         return send_answer(d->host->gateways_ctx, d, a, to, m);
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, via, m);

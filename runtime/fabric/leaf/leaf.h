@@ -21,9 +21,8 @@
 #include "base/container_of.h"
 #include "delivery/import_stream.h"
 #include "fabric/leaf/leaf_auth.h"
-#include "fabric/leaf/leaf_nodes.h"
+#include "fabric/leaf/leaf_hooks.h"
 #include "fabric/leaf/leaf_rules.h"
-#include "fabric/route/route.h"
 #include "net/http_head.h"
 #include <midge/leaf.h>
 #include <midge/nkeys.h>
@@ -252,9 +251,6 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
 
 /* ---- leaf_interest.c ---- */
 
-/* Returns an empty state for leaf_account_free to free, or NULL on allocation failure. */
-struct leaf_account *leaf_account_new(struct env *env);
-void leaf_account_free(struct leaf_account *a);
 /* Registers the connection in its account and starts advertising local interest. Closes it if it forms a
  * loop. Returns false if the fabric does not know the account. */
 bool leaf_begin_interest(struct leaf *f);
@@ -266,16 +262,6 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
 void leaf_follow_streams(struct leaf *f);
 /* Unregisters the connection and removes all of the peer's interest. */
 void leaf_drop_interest(struct leaf *f);
-/* [under the sublist's lock] Calls `fn` for each leaf cluster ("_": no cluster) with this interest, with
- * its number of queue members, or 1. A cluster may be reported twice. */
-void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
-                      void (*fn)(void *ctx, slice origin, slice subject, slice queue, uint64_t number),
-                      void *ctx);
-/* The sublists' hooks for local and remote subscriptions. They advertise changes to the leaf nodes. */
-void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
-                           uint64_t local);
-void leaf_remote_changed(void *account_link, struct epoch_reader *caller, const struct sub *sub, bool came,
-                         uint64_t local);
 
 /* ---- leaf_carry.c ---- */
 

@@ -154,3 +154,13 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     traced_end(&t, d);
     frame_read_free(&m, &from);
 }
+
+slice leaf_via(struct link *l)
+{
+    return slice_str(leaf_of(l)->via);
+}
+
+bool leaf_peer_may_publish(struct link *l, slice subject)
+{
+    return leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), subject, SLICE_EMPTY) == LEAF_FINE;
+}

@@ -157,3 +157,8 @@ void leaf_take_urls(struct leaf_dial *d)
     dial->url_at = lost_first ? 1 : 0;
     d->heard = NULL;
 }
+
+const char *leaf_nodes_own_url(const struct leaf_nodes *n)
+{
+    return n->url;
+}

@@ -1,5 +1,4 @@
-/* compression.h: negotiates S2 compression on a connection between servers and chooses its level. Private
- * to this directory and to the code that configures it.
+/* compression.h: negotiates S2 compression on a connection between servers and chooses its level.
  *
  * Each side announces its mode in INFO and compresses what it sends at its own level. A level is one of
  * PLAIN, FAST, BETTER and BEST. The functions are pure and may run on any thread; the slices they return

@@ -1,6 +1,5 @@
 /* frame.h: converts between a struct message and a frame, the form in which a message travels over a
- * route, gateway or leaf connection. The functions run on the loop that delivers the message. Private to
- * this directory. */
+ * route, gateway or leaf connection. The functions run on the loop that delivers the message. */
 #ifndef FABRIC_FRAME_H
 #define FABRIC_FRAME_H
 

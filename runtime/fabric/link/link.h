@@ -1,5 +1,4 @@
-/* link.h: one connection to another server; the part that routes, gateways and leaf nodes share. Private
- * to this directory.
+/* link.h: one connection to another server; the part that routes, gateways and leaf nodes share.
  *
  * A link parses the protocol, answers PINGs, handles TLS and compression, and closes on a protocol error
  * or a stale connection. It passes all other operations to its kind (route.h, gateway.h, leaf.h), which

@@ -1,6 +1,5 @@
 /* peer_auth.h: authenticates the CONNECT of an inbound route or gateway, by its TLS certificate if so
- * configured, otherwise by user and password. See docs/spec/fabric.md 3.3 and 4.3. Private to this
- * directory.
+ * configured, otherwise by user and password. See docs/spec/fabric.md 3.3 and 4.3.
  *
  * A background job verifies a bcrypt password while the connection is parked (reads no input). If the job
  * queue is full, the peer is refused and will reconnect. All functions run on the connection's loop. */

@@ -1,6 +1,6 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
 #include "fabric/link/frame.h"
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_hooks.h"
 #include "fabric/traced.h"
 
 #include "delivery/peers.h"

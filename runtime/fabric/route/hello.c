@@ -1,5 +1,5 @@
 /* INFO and CONNECT between servers: docs/spec/fabric.md 3.4 to 3.6. */
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_hooks.h"
 #include "fabric/link/peer_auth.h"
 
 #include <midge/connect.h>

@@ -1,5 +1,5 @@
 /* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_hooks.h"
 
 static void write_line(struct route *r, struct touched *t, const struct account *a, const struct told_key *k,
                        uint64_t number)

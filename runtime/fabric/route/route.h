@@ -1,5 +1,5 @@
 /* route.h: the state of a route (a connection to another server of the cluster) and of the fabric, shared
- * by the files below. fabric.h defines the terms and the threading rules. Private to this directory.
+ * by the files below. fabric.h defines the terms and the threading rules. Gateways and leaf nodes use it too.
  *
  *     fabric.c    the set of routes; the accounts' interest hooks
  *     servers.c   which servers are dialled
@@ -102,8 +102,8 @@ struct account_link {
     struct account *account;            /* a reference */
     atomic_bool dedicated;              /* the account is pinned to its own route to each server */
     atomic_uint slot;                   /* otherwise, its slot in the pool */
-    struct leaf_account *_Atomic leafs; /* leaf.h; NULL without leaf nodes */
-    struct gateway_account *gateways;   /* gateway.h; NULL without gateways */
+    struct leaf_account *_Atomic leafs; /* leaf_hooks.h; NULL without leaf nodes */
+    struct gateway_account *gateways;   /* gateway_hooks.h; NULL without gateways */
     /* The gateways have seen the existing remote interest; read by the thread that set it. */
     bool gateways_know;
 };

@@ -1,0 +1,31 @@
+/* leaf_hooks.h: what the fabric, the routes and the gateways call in the leaf nodes. leaf_nodes.h defines the
+ * terms and the threading rules. */
+#ifndef FABRIC_LEAF_HOOKS_H
+#define FABRIC_LEAF_HOOKS_H
+
+#include "fabric/leaf/leaf_nodes.h"
+#include "fabric/route/route.h"
+
+/* Returns an empty state for leaf_account_free to free, or NULL on allocation failure. */
+struct leaf_account *leaf_account_new(struct env *env);
+void leaf_account_free(struct leaf_account *a);
+/* [under the sublist's lock] Calls `fn` for each leaf cluster ("_": no cluster) with this interest, with
+ * its number of queue members, or 1. A cluster may be reported twice. */
+void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
+                      void (*fn)(void *ctx, slice origin, slice subject, slice queue, uint64_t number),
+                      void *ctx);
+/* The sublists' hooks for local and remote subscriptions. They advertise changes to the leaf nodes. */
+void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
+                           uint64_t local);
+void leaf_remote_changed(void *account_link, struct epoch_reader *caller, const struct sub *sub, bool came,
+                         uint64_t local);
+
+/* [any] Returns the URL that this server advertises to leaf nodes, or "". It lives as long as `n`. */
+const char *leaf_nodes_own_url(const struct leaf_nodes *n);
+/* [its loop] Returns the mark of a leaf link's messages on gateways (frame.h); empty if it is in no cluster.
+ */
+slice leaf_via(struct link *l);
+/* [its loop] Returns whether the peer of a leaf link may publish to the subject. */
+bool leaf_peer_may_publish(struct link *l, slice subject);
+
+#endif
