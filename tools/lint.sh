@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # lint.sh: everything that is judged without running it. Prints the findings; exit status 1 when there are any.
 #
-#   C        layout (clang-format), the layering of runtime/ (layers.py), suspicious code (clang-tidy, cppcheck)
+#   C        layout (clang-format), layers and private headers (layers.py), suspicious code (clang-tidy, cppcheck)
 #   shell    shellcheck
 #   Python   flake8; mypy, strict outside tests
 #

@@ -3,7 +3,10 @@
 #define SERVER_OPTIONS_COMPRESSION_H
 
 #include "fabric/link/compression.h"
-#include "server/config/options_read.h"
+#include "server/config/options.h"
+
+struct cfg_entry;
+struct opt_reader;
 
 bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struct opt_compression *out);
 

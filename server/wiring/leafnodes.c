@@ -1,5 +1,6 @@
 #include "server/wiring/leafnodes.h"
 
+#include "base/arena.h"
 #include "client/host.h"
 #include "jetstream/node/node.h"
 #include "server/wiring/cluster.h"

@@ -3,7 +3,7 @@
  * A peer advertises a subscription once, so it must be kept until its account is loaded. An account that
  * never resolves must not take unbounded memory, nor the room of other accounts. Interest beyond the bound is
  * dropped and the account is marked; should it be loaded after all, the connection is closed so that the peer
- * advertises everything again. Owner: the connection's loop. Private to this directory. */
+ * advertises everything again. Owner: the connection's loop. */
 #ifndef FABRIC_HELD_INTEREST_H
 #define FABRIC_HELD_INTEREST_H
 

@@ -1,0 +1,52 @@
+#!/usr/bin/env python3
+"""tools/layers.py accepts a small sound tree, and reports each kind of fault that is planted in it."""
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+LAYERS = pathlib.Path(__file__).resolve().parents[2] / "tools/layers.py"
+SOUND = {
+    "runtime/base/log.h": "",
+    "runtime/net/loop.h": '#include "base/log.h"',
+    "runtime/net/loop_private.h": '#include "net/loop.h"',
+    "runtime/net/loop.c": '#include "net/loop_private.h"',
+    "runtime/store/file/fs_private.h": "",
+    "server/server_private.h": "",
+    "server/main.c": '#include "server/server_private.h"\n#include "net/loop.h"',
+    "tests/unit/test_loop.c": '#include "net/loop_private.h"',
+}
+# The files to add, and the only finding that they cause.
+CASES = [
+    ({}, None),
+    ({"runtime/base/a.c": '#include "net/loop.h"'}, "runtime/base/a.c:1: base may not include runtime/net/loop.h"),
+    ({"runtime/new/a.c": ""}, "runtime/new/a.c: its directory is not in LAYERS"),
+    ({"runtime/raft/a.c": '#include "net/loop_private.h"'}, "a.c:1: runtime/net/loop_private.h is private"),
+    ({"runtime/raft/a.c": "#include <net/loop_private.h>"}, "a.c:1: runtime/net/loop_private.h is private"),
+    ({"runtime/net/part/a.c": '#include "../loop_private.h"'}, "a.c:1: runtime/net/loop_private.h is private"),
+    ({"runtime/store/a.c": '#include "store/file/fs_private.h"'}, "a.c:1: runtime/store/file/fs_private.h is private"),
+    ({"server/monitor/a.h": '#include "server/server_private.h"'}, "a.h:1: server/server_private.h is private"),
+    ({"runtime/net/loop.h": '#include "net/loop_private.h"'},
+     "server/main.c:2: runtime/net/loop_private.h is private to its directory; it comes with loop.h"),
+]
+
+
+def holds(added, finding):
+    with tempfile.TemporaryDirectory() as root:
+        for name, text in (SOUND | added).items():
+            path = pathlib.Path(root, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text + "\n")
+        run = subprocess.run([sys.executable, LAYERS, root], capture_output=True, text=True)
+    if finding is None:
+        ok = run.returncode == 0 and run.stdout == ""
+    else:
+        ok = run.returncode == 1 and finding in run.stdout and run.stdout.count("\n") == 1
+    if not ok:
+        print(f"FAILED {added}: expected {finding}, got status {run.returncode}\n{run.stdout}{run.stderr}")
+    return ok
+
+
+results = [holds(*case) for case in CASES]
+print(f"{results.count(True)} passed, {results.count(False)} failed")
+sys.exit(0 if all(results) else 1)
