@@ -1,6 +1,7 @@
 /* The store tool on directories of the Go server: what it says of them is what that server says, it names
  * damage precisely, it never changes a byte, and what it salvages the Go server opens. */
 #include "go_server.h"
+#include "server/store/config.h"
 #include "store_fixture.h"
 #include <midge/value.h>
 #include <stdarg.h>
@@ -574,10 +575,29 @@ static void test_repair_consumers(void)
     fixture_shell("rm -rf '%s'%s", dir, "");
 }
 
+/* What a newer server has written must not cost a stream its limits, nor the tool its access. */
+static void test_newer_configuration(void)
+{
+    struct stream_config c;
+    char why[CODEC_JSON_ERROR_MAX];
+    CU_ASSERT_TRUE(config_read(SLICE_LIT("{\"name\":\"S\",\"persist_mode\":\"new word\",\"new_member\":1,"
+                                         "\"discard\":\"new\",\"compression\":\"s2\",\"max_msgs\":7}"),
+                               &c, why));
+    struct file_store_options o = config_options(&c, false);
+    CU_ASSERT(slice_eq_str(o.name, "S") && o.compress);
+    CU_ASSERT(o.limits.max_msgs == 7 && o.limits.discard == STORE_DISCARD_NEW);
+    stream_config_free(&c);
+    CU_ASSERT_FALSE(config_read(SLICE_LIT("{\"name\":\"S\",\"max_msgs\":\"7\"}"), &c, why));
+    CU_ASSERT_PTR_NOT_NULL(strstr(why, "max_msgs"));
+    CU_ASSERT_FALSE(config_read(SLICE_LIT("{}"), &c, why));
+    CU_ASSERT_STRING_EQUAL(why, "it has no name");
+    stream_config_free(&c);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_golden),        UNIT_TEST(test_previous_key),     UNIT_TEST(test_msgpack),
     UNIT_TEST(test_filters),       UNIT_TEST(test_errors),           UNIT_TEST(test_damage),
-    UNIT_TEST(test_repair_golden), UNIT_TEST(test_repair_consumers),
+    UNIT_TEST(test_repair_golden), UNIT_TEST(test_repair_consumers), UNIT_TEST(test_newer_configuration),
 };
 
 UNIT_MAIN("store tool", tests)
