@@ -265,6 +265,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
                 "out of memory: connections to other servers keep their old ping and write settings");
     imports_publish(&s->imports, accounts, s->host.loops);
     tenants_commit(s->tenants, tenants);
+    claims_reloaded(s->claims);
     tenants_unlock(s->tenants);
     for (size_t i = 0; i < diff->count; i++) {
         if (diff->changes[i].line.len > 0)

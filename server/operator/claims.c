@@ -133,6 +133,7 @@ struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice
     call->task.done = done;
     call->claims = c;
     call->tag = tag;
+    call->resolver = c->resolver.kind;
     call->texts.grow = delivery_text_grow;
     call->account = keep(&at, account);
     call->data = keep(&at, data);
@@ -252,10 +253,10 @@ struct claims *claims_new(struct client_host *host, struct server_info *info, st
     c->host = host;
     c->info = info;
     c->tenants = tenants;
-    c->source.look = claims_look;
     return c;
 }
 
+/* Keeps exactly the subscriptions that this kind of resolver needs. Returns false when out of memory. */
 static bool subscribe(struct claims *c)
 {
     enum { ALL = 1, FOLDER = 2, FULL = 4 };
@@ -278,15 +279,51 @@ static bool subscribe(struct claims *c)
     int mine = ALL | (c->resolver.kind == OPT_RESOLVER_FULL    ? FOLDER | FULL
                       : c->resolver.kind == OPT_RESOLVER_CACHE ? FOLDER
                                                                : 0);
+    bool ok = true;
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
-        if ((wanted[i].who & mine) == 0)
-            continue;
-        c->subs[i] = letterbox_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
-                                         slice_str(wanted[i].queue), wanted[i].tag);
-        if (c->subs[i] == NULL)
-            return false;
+        bool needed = (wanted[i].who & mine) != 0;
+        if (needed && c->subs[i] == NULL) {
+            c->subs[i] = letterbox_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
+                                             slice_str(wanted[i].queue), wanted[i].tag);
+            ok = ok && c->subs[i] != NULL;
+        } else if (!needed && c->subs[i] != NULL) {
+            letterbox_unsubscribe(&c->box, c->account, c->subs[i]);
+            c->subs[i] = NULL;
+        }
     }
-    return true;
+    return ok;
+}
+
+/* Makes the source of missing accounts, the subscriptions and the timers match the configured resolver.
+ * Timers whose settings have not changed keep running, so that frequent reloads cannot postpone them. */
+static void apply_resolver(struct claims *c)
+{
+    const struct opt_resolver *o = &settings_options(client_settings(c->host))->operator.resolver;
+    const struct opt_resolver old = c->resolver;
+    bool new_kind = o->kind != old.kind, url = o->kind == OPT_RESOLVER_URL,
+         full = o->kind == OPT_RESOLVER_FULL, has_dir = full || o->kind == OPT_RESOLVER_CACHE;
+    c->resolver = (struct opt_resolver){
+        .kind = o->kind, .ttl_ns = o->ttl_ns, .interval_ns = o->interval_ns, .timeout_ns = o->timeout_ns};
+    if (new_kind)
+        claims_drop_lookups(c);
+    c->source.look = url ? claims_fetch : claims_look;
+    tenants_set_source(c->tenants, url || (has_dir && c->account != NULL) ? &c->source : NULL);
+    if (c->account == NULL)
+        return;
+    if (!subscribe(c))
+        log_err(c->host->log, "out of memory: requests about accounts get no reply");
+    if (new_kind && has_dir)
+        log_inf(c->host->log, "Managing %s jwt in exclusive directory %.*s", full ? "all" : "some",
+                LOG_SLICE(o->dir));
+    if (!has_dir)
+        net_disarm(c->loop, &c->expiry);
+    else if (new_kind || o->ttl_ns != old.ttl_ns)
+        net_arm(c->loop, &c->expiry, c->loop->now + SECOND, on_expiry, c);
+    if (!full)
+        net_disarm(c->loop, &c->sync);
+    else if (new_kind || o->interval_ns != old.interval_ns)
+        net_arm(c->loop, &c->sync, c->loop->now + (o->interval_ns > 0 ? o->interval_ns : 60 * SECOND),
+                on_sync, c);
 }
 
 void claims_start(struct claims *c)
@@ -297,33 +334,35 @@ void claims_start(struct claims *c)
     uint8_t random[8];
     c->loop = &c->host->loops->loops[0];
     c->delivery = delivery_on(c->host->delivery, c->loop);
-    c->resolver = settings_options(client_settings(c->host))->operator.resolver;
-    if (accounts_trust(t) != NULL && c->resolver.kind == OPT_RESOLVER_URL) {
-        c->source.look = claims_fetch;
-        tenants_set_source(c->tenants, &c->source);
-    }
-    if (accounts_trust(t) == NULL || system == NULL)
+    if (accounts_trust(t) == NULL)
         return;
-    c->account = account_ref(system);
-    env_random(c->host->env, random, sizeof random);
-    snprintf(c->inbox, sizeof c->inbox, "$SYS._INBOX.%8s.", "");
-    for (int i = 0; i < 8; i++)
-        c->inbox[12 + i] = digits[random[i] % 62];
-    letterbox_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
-    if (!subscribe(c))
-        log_err(c->host->log, "out of memory: requests about accounts get no reply");
-    bool full = c->resolver.kind == OPT_RESOLVER_FULL,
-         folder = full || c->resolver.kind == OPT_RESOLVER_CACHE;
-    if (folder) {
-        log_inf(c->host->log, "Managing %s jwt in exclusive directory %.*s", full ? "all" : "some",
-                LOG_SLICE(c->resolver.dir));
-        tenants_set_source(c->tenants, &c->source);
-        net_arm(c->loop, &c->expiry, c->loop->now + SECOND, on_expiry, c);
+    if (system != NULL) {
+        c->account = account_ref(system);
+        env_random(c->host->env, random, sizeof random);
+        snprintf(c->inbox, sizeof c->inbox, "$SYS._INBOX.%8s.", "");
+        for (int i = 0; i < 8; i++)
+            c->inbox[12 + i] = digits[random[i] % 62];
+        letterbox_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
     }
-    if (full)
-        net_arm(c->loop, &c->sync,
-                c->loop->now + (c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND), on_sync,
-                c);
+    c->running = true;
+    apply_resolver(c);
+}
+
+static void on_reload(struct net_task *task, struct net_loop *l)
+{
+    struct claims *c = (struct claims *)(void *)((uint8_t *)task - offsetof(struct claims, reload));
+    (void)l;
+    atomic_store(&c->reload_posted, false);
+    if (c->running)
+        apply_resolver(c);
+}
+
+void claims_reloaded(struct claims *c)
+{
+    if (atomic_exchange(&c->reload_posted, true))
+        return;
+    c->reload.fn = on_reload;
+    net_post(&c->host->loops->loops[0], &c->reload);
 }
 
 static void box_gone(struct letterbox *box)
@@ -333,8 +372,9 @@ static void box_gone(struct letterbox *box)
 
 void claims_stop(struct claims *c)
 {
-    if (c->loop == NULL)
+    if (!c->running)
         return;
+    c->running = false;
     tenants_set_source(c->tenants, NULL);
     claims_drop_lookups(c);
     if (c->account == NULL)

@@ -16,6 +16,9 @@ struct claims;
 struct claims *claims_new(struct client_host *host, struct server_info *info, struct tenants *tenants);
 /* [first loop] Subscribes, in operator mode with a system account. */
 void claims_start(struct claims *c);
+/* [any thread] Applies the resolver of the current settings on the first loop. If its kind has changed, the
+ * lookups in progress fail. */
+void claims_reloaded(struct claims *c);
 void claims_stop(struct claims *c);
 void claims_free(struct claims *c); /* when the loops have ended; NULL is fine */
 

@@ -29,6 +29,9 @@ struct claims {
     struct account *account; /* the system account, a reference; NULL: not started */
     struct sub *subs[CLAIMS_SUBS + 1];
     struct opt_resolver resolver; /* numbers and kind only */
+    bool running;                 /* in operator mode, between claims_start and claims_stop */
+    struct net_task reload;
+    _Atomic bool reload_posted;
     struct net_timer sync, expiry;
     struct claims_lookup *lookups;
     /* Requests to an account server, by account_wish.background: how many are under way, and which wait. */
@@ -45,7 +48,8 @@ struct claims_call {
     struct tenant_task task; /* first */
     struct claims *claims;
     enum claims_tag tag;
-    slice account, data, reply; /* in `bytes` */
+    enum opt_resolver_kind resolver; /* the kind for which an answer was requested */
+    slice account, data, reply;      /* in `bytes` */
     /* What came of it: a sentence and perhaps why it failed ... */
     bool told;
     char about[CODEC_NKEY_PUBLIC + 1];

@@ -134,8 +134,10 @@ static void fetched(void *ctx)
                                                      slice_make(f->text, f->len), SLICE_EMPTY);
     if (f->text == NULL)
         log_wrn(c->host->log, "Account fetch failed: %s", f->err);
-    if (call != NULL)
+    if (call != NULL) {
         call->wish = f->wish;
+        call->resolver = OPT_RESOLVER_URL;
+    }
     if (call == NULL || !tenants_ask(c->tenants, &call->task)) {
         free(call);
         tenants_grant(c->tenants, f->wish);

@@ -279,7 +279,8 @@ static void run_answer(struct claims_call *c, struct tenant_work *w)
 {
     char err[TOKEN_ERROR_MAX] = "";
     struct log *log = c->claims->host->log;
-    slice rest = c->data;
+    /* A late answer must not add an account from a resolver that a reload has replaced. */
+    slice rest = c->resolver == resolver_kind(w->resolver) ? c->data : SLICE_EMPTY;
     while (rest.len > 0) {
         const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
         slice line = end == NULL ? rest : slice_first(rest, (size_t)(end - rest.ptr));

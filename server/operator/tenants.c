@@ -154,8 +154,25 @@ static bool bootstrap(struct tenant_set *s, const struct options *o)
     return ok;
 }
 
-static bool load_system(struct tenant_set *s, struct resolver *r, const struct options *o, int64_t now,
-                        char err[SETTINGS_ERROR_MAX])
+/* Copies an account's JWT from the running set into `s`. Returns false if the account is not loaded, has only
+ * the bootstrap JWT, or is no longer trusted. */
+static bool carry_over(const struct tenants *t, struct tenant_set *s, slice account, int64_t now)
+{
+    struct token *was = t->now == NULL ? NULL : tenant_set_find(t->now, account);
+    if (was == NULL || (t->now->bootstrapping && slice_eq_str(account, t->now->system)))
+        return false;
+    return tenant_set_put(s, was, now) == NULL;
+}
+
+/* A cache evicts the JWTs of accounts that still exist, so a missing file does not remove the account. */
+static bool keep_uncached(const struct tenants *t, struct tenant_set *s, const struct resolver *r,
+                          slice account, int64_t now)
+{
+    return resolver_kind(r) == OPT_RESOLVER_CACHE && carry_over(t, s, account, now);
+}
+
+static bool load_system(const struct tenants *t, struct tenant_set *s, struct resolver *r,
+                        const struct options *o, int64_t now, char err[SETTINGS_ERROR_MAX])
 {
     char why[RESOLVER_ERROR_MAX];
     if (s->system[0] == '\0')
@@ -163,7 +180,7 @@ static bool load_system(struct tenant_set *s, struct resolver *r, const struct o
     if (tenant_set_find(s, slice_str(s->system)) != NULL)
         return true;
     const char *fault = tenant_set_load(s, r, slice_str(s->system), now, why);
-    if (fault == NULL || bootstrap(s, o))
+    if (fault == NULL || keep_uncached(t, s, r, slice_str(s->system), now) || bootstrap(s, o))
         return true;
     snprintf(err, SETTINGS_ERROR_MAX, "error resolving system account: %.400s", fault);
     return false;
@@ -216,7 +233,8 @@ static void keep_loaded(struct tenants *t, struct tenant_set *s, struct resolver
     char why[RESOLVER_ERROR_MAX];
     for (size_t i = 0; t->now != NULL && i < t->now->count; i++) {
         struct token *was = t->now->list[i];
-        if (tenant_set_find(s, was->subject) == NULL && tenant_set_load_again(s, r, was, now, why) != NULL)
+        if (tenant_set_find(s, was->subject) == NULL && tenant_set_load_again(s, r, was, now, why) != NULL &&
+            !keep_uncached(t, s, r, was->subject, now))
             log_inf(s->log, "Reloaded: deleting account [removed]: \"%.*s\"", LOG_SLICE(was->subject));
     }
 }
@@ -239,8 +257,8 @@ static void ask_server(struct tenants *t, struct tenant_set *s, const struct url
     char err[TOKEN_ERROR_MAX];
     size_t len;
     for (size_t i = 0; t->now != NULL && i < t->now->count; i++)
-        tenant_set_put(s, t->now->list[i], now);
-    if (t->now != NULL || s->system[0] == '\0')
+        carry_over(t, s, t->now->list[i]->subject, now);
+    if (s->system[0] == '\0' || tenant_set_find(s, slice_str(s->system)) != NULL)
         return;
     uint8_t *text = url_resolver_get(url, s->system, &len, err);
     struct token *token = text == NULL ? NULL : token_read_kind(slice_make(text, len), TOKEN_ACCOUNT, err);
@@ -300,7 +318,7 @@ bool tenants_prepare(struct tenants *t, const struct options *o, struct tenant_s
         snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
     if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
         ask_server(t, s, t->next_url, now);
-    if (r == NULL || !load_system(s, r, o, now, err)) {
+    if (r == NULL || !load_system(t, s, r, o, now, err)) {
         resolver_close(r);
         tenant_set_free(s);
         return false;

@@ -11,7 +11,7 @@ import { createServer } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { certs, freePort, load, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
+import { certs, freePort, isMidge, load, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
 import { accountToken, creds, FREE, sign } from './tokens.mjs';
 
 const { credsAuthenticator } = load('@nats-io/transport-node');
@@ -140,6 +140,88 @@ async function aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt() {
     operator.close();
 }
 
+async function reload(peer, config) {
+    writeFileSync(peer.config, config);
+    peer.output = '';
+    peer.child.kill('SIGHUP');
+    await peer.logs(/Reloaded server configuration/);
+}
+
+// The walk contains each of the twelve changes from one kind to another once. Each step logs in to a new account that only
+// the new resolver has.
+async function aReloadChangesTheKindOfResolver() {
+    const walk = 'memory url memory full memory cache url full url cache full cache memory'.split(' ');
+    const [operator, system, user] = [createOperator(), createAccount(), createUser()];
+    const login = (account) => ({ authenticator: creds(user, sign(account, { sub: user.getPublicKey(), nats: FREE })) });
+    const dir = mkdtempSync(join(tmpdir(), 'resolvers-'));
+    const served = {};
+    const server = createServer((request, response) => response.end(served[request.url.slice(1)] ?? '')).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const head = `operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { type: 'operator', version: 2 } })}
+        system_account: ${system.getPublicKey()}\n`;
+    const preload = (...all) => `resolver_preload { ${all.map((a) => `${a.getPublicKey()}: ${accountToken(operator, a)}`)} }`;
+    const ask = (nc, subject, body) => nc.request(`$SYS.REQ.${subject}`, body, { timeout: WAIT_MS });
+    let peer, previous;
+    for (const [step, kind] of walk.entries()) {
+        const account = createAccount();
+        const [key, jwt] = [account.getPublicKey(), accountToken(operator, account)];
+        const config = head + {
+            memory: `resolver: MEMORY\n${preload(system, account)}`,
+            url: `resolver: URL("http://127.0.0.1:${server.address().port}/")`,
+            full: `resolver { type: full, dir: "${dir}/${step}" }\n${preload(system)}`,
+            cache: `resolver { type: cache, dir: "${dir}/${step}", timeout: "${WAIT_MS}ms" }`,
+        }[kind];
+        if (peer)
+            await reload(peer, config);
+        else
+            peer = await Peer.start(config);
+        if (kind === 'url' || kind === 'cache') {
+            await previous.flush();
+            await previous.close();
+        } else {
+            await previous?.closed();
+        }
+        const admin = await peer.connect(login(system));
+        if (kind === 'full' || kind === 'cache')
+            assert.ok((await ask(admin, 'CLAIMS.LIST')).json().server);
+        else
+            await assert.rejects(ask(admin, 'CLAIMS.LIST'), /no responders/i);
+        if (kind === 'full')
+            assert.equal((await ask(admin, 'CLAIMS.UPDATE', jwt)).json().data.code, 200);
+        else
+            await assert.rejects(ask(admin, `ACCOUNT.${key}.CLAIMS.LOOKUP`), /no responders/i);
+        if (kind === 'url')
+            served[key] = jwt;
+        if (kind === 'cache')
+            admin.subscribe(`$SYS.REQ.ACCOUNT.${key}.CLAIMS.LOOKUP`, { callback: (_, request) => request.respond(jwt) });
+        await admin.flush();
+        previous = await peer.connect(login(account));
+        await admin.close();
+    }
+    await previous.close();
+    await peer.close();
+    server.close();
+    rmSync(dir, { recursive: true });
+}
+
+async function aReloadChangesTheSyncInterval() {
+    const operator = new Operator();
+    const config = (interval) => `operator: ${operator.token('operator.jwt')}
+        resolver: { type: full, dir: "${operator.folder}/jwt", interval: "${interval}" }
+        resolver_preload: { ${operator.key('SYS')}: ${operator.token('SYS/account.jwt')} }`;
+    const peer = await Peer.start(config('1h'));
+    const admin = await peer.connect(operator.creds('SYS', 'admin'));
+    const syncs = admin.subscribe('$SYS.REQ.CLAIMS.PACK', { max: 2 });
+    await admin.flush();
+    await reload(peer, config('100ms'));
+    for await (const request of syncs)
+        assert.equal(request.data.length, 32);
+    assert.equal(syncs.getReceived(), 2);
+    await admin.close();
+    await peer.close();
+    operator.close();
+}
+
 async function whoHasAllAccountsIsSentNone() {
     const operator = new Operator();
     const peer = await Peer.start(`operator: ${operator.token('operator.jwt')}
@@ -207,7 +289,13 @@ async function serversOfAClusterAgree() {
     operator.close();
 }
 
+// The Go server never starts a directory resolver that a reload brings.
+const probe = await Peer.start();
+const onMidge = await isMidge(probe.port);
+await probe.close();
+
 await runAll({
     whoHasAllAccountsIsSentNone, anAccountServerIsAsked, theOperatorNamesTheAccountServer, serversOfAClusterAgree,
     resolverTlsIsAnOrdinaryTlsBlock, aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt,
+    ...(onMidge && { aReloadChangesTheKindOfResolver, aReloadChangesTheSyncInterval }),
 });
