@@ -75,7 +75,7 @@ configure() {
         tests=OFF
         flags=(-DCMAKE_BUILD_TYPE=Release -DCMAKE_INSTALL_PREFIX=/usr
             "-DCMAKE_INSTALL_LIBDIR=lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)"
-            "-DCMAKE_C_FLAGS_RELEASE=-O2 -fstack-protector-strong -Wformat -Werror=format-security -D_FORTIFY_SOURCE=2"
+            "-DCMAKE_C_FLAGS_RELEASE=-O2 -g1 -fstack-protector-strong -Wformat -Werror=format-security -D_FORTIFY_SOURCE=2"
             -DCMAKE_{EXE,SHARED}_LINKER_FLAGS="-Wl,-z,relro -Wl,-z,now")
         ;;
     *) die "unknown build type '$type' (release, debug, asan, tsan, fuzz, coverage, deb)" ;;
@@ -103,7 +103,8 @@ cmd_build() {
     case $* in programs | product | midge) tests=OFF ;; esac
     configure "$type" "$tests"
     say "building $type${1:+: $*}"
-    ninja -C "build/$type" -j "$(nproc)" "$@" >&2
+    # Huge pages save the compiler page faults, and one extra job keeps the processors busy while ninja starts the next.
+    GLIBC_TUNABLES=${GLIBC_TUNABLES-glibc.malloc.hugetlb=1} ninja -C "build/$type" -j "$(($(nproc) + 1))" "$@" >&2
     [ "$type" != release ] || ln -sf midge build/release/nats-server
 }
 

@@ -32,7 +32,8 @@ if(MIDGE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
-    add_compile_options(-g1 -ffunction-sections)
+    # With -fPIC alone, gcc inlines no exported function, because another library might replace it.
+    add_compile_options(-pipe -ffunction-sections -fno-semantic-interposition)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
         # gcc clears and copies structs by `rep stos` and `rep movs`, whose start alone takes longer than 200 bytes
         # in a loop: 13 of the 55 ns that a message took.
@@ -41,12 +42,16 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release")
     endif()
 endif()
 
+include(${CMAKE_CURRENT_LIST_DIR}/build_time.cmake)
+
 set_source_files_properties(${GEN_SOURCES} PROPERTIES COMPILE_OPTIONS "${MIDGE_GEN_WARNINGS}")
+midge_lower_optimization(${GEN_SOURCES})
 
 function(midge_warnings_for)
     foreach(src ${ARGN})
         set_source_files_properties(${src} PROPERTIES COMPILE_OPTIONS "${MIDGE_WARNINGS}")
     endforeach()
+    midge_lower_optimization(${ARGN})
 endfunction()
 
 # The public library: runtime/codec and the grammars, without the configuration language. Its objects export only the
@@ -75,6 +80,7 @@ macro(midge_codec_library)
     add_library(midge-codec STATIC ${base_sources} ${GEN_DIR}/config.c $<TARGET_OBJECTS:midge-codec-objects>)
     target_include_directories(midge-codec PUBLIC runtime/include runtime)
     target_link_libraries(midge-codec PUBLIC Threads::Threads m)
+    midge_precompile(midge-codec)
 endmacro()
 
 # midge_module(NAME DEPENDS targets... LINK libraries...): runtime/NAME as a static library midge-NAME.
@@ -86,6 +92,7 @@ function(midge_module name)
         add_library(midge-${name} STATIC ${sources})
         target_include_directories(midge-${name} PUBLIC runtime)
         target_link_libraries(midge-${name} PUBLIC ${M_DEPENDS} ${M_LINK})
+        midge_precompile(midge-${name})
     else()
         add_library(midge-${name} INTERFACE)
         target_link_libraries(midge-${name} INTERFACE ${M_DEPENDS} ${M_LINK})
@@ -118,6 +125,7 @@ function(midge_program name folder)
         add_library(midge-${folder} STATIC ${sources})
         target_include_directories(midge-${folder} PUBLIC ${CMAKE_SOURCE_DIR} runtime)
         target_link_libraries(midge-${folder} PUBLIC ${M_DEPENDS})
+        midge_precompile(midge-${folder})
     else()
         add_library(midge-${folder} INTERFACE)
         target_link_libraries(midge-${folder} INTERFACE ${M_DEPENDS})

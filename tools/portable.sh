@@ -23,7 +23,8 @@ if ! command -v "${compiler[0]}" >/dev/null || [ ! -f "$headers/stdio.h" ]; then
 fi
 read -ra warnings < <(sed -n '/^set(MIDGE_WARNINGS/,/)/p' cmake/modules.cmake | grep -o -- '-W[a-z-]*' | xargs)
 if "${compiler[@]}" -fsyntax-only -std=c17 -D_GNU_SOURCE -DMIDGE_VERSION='"0"' "${warnings[@]}" -Werror -I. -Iruntime \
-    -Iruntime/include -Iserver/embed/include -idirafter /usr/include -idirafter "/usr/include/$(gcc -print-multiarch)" "${files[@]}"; then
+    -include cmake/system_headers.h -Iruntime/include -Iserver/embed/include -idirafter /usr/include \
+    -idirafter "/usr/include/$(gcc -print-multiarch)" "${files[@]}"; then
     echo '1 passed, 0 failed'
 else
     printf 'FAIL the sources do not compile cleanly for %s\n0 passed, 1 failed\n' "$target"

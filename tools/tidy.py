@@ -38,7 +38,8 @@ def clang_commands(folder: str) -> str:
     commands = pathlib.Path(folder, "compile_commands.json").read_text()
     to = pathlib.Path("build/lint/tidy")
     to.mkdir(parents=True, exist_ok=True)
-    (to / "compile_commands.json").write_text(re.sub(r" -mmem(cpy|set)-strategy=\S+", "", commands))
+    gcc_only = r" -mmem(cpy|set)-strategy=\S+| -Winvalid-pch -include \S+"
+    (to / "compile_commands.json").write_text(re.sub(gcc_only, "", commands))
     return str(to)
 
 

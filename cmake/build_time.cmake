@@ -1,0 +1,54 @@
+# What shortens a release build without slowing the path of a message.
+
+# Regular expressions for the source files that run for no message: start-up, configuration, handshakes, administration,
+# reports and tools. They are compiled with -O1, which takes a fifth less time. Any other file gets the build's own level.
+set(MIDGE_COLD_SOURCES
+    "gen/(config|http)\\.c"
+    "server/[a-z_]+\\.c"
+    "server/(config|creds|decode|http|monitor|ocsp|operator|process|store|system|wiring)/"
+    "runtime/account/(auth|callout|certmap|claimed|dn|login|proxies|share_build)\\.c"
+    "runtime/base/(config_|zone)"
+    "runtime/client/client_(info|view)\\.c"
+    "runtime/fabric/.*(auth|dial|door|hello|login|remotes|urls|view)\\.c"
+    "runtime/identity/"
+    "runtime/jetstream/.*(info|repair|view)[a-z_]*\\.c"
+    "runtime/jetstream/api/(account|cluster|consumer|list|stream|system|transfer)_calls\\.c"
+    "runtime/jetstream/cluster/metagroup/"
+    "runtime/jetstream/config/(consumer_|document|fields|metadata|stream_)"
+    "runtime/jetstream/meta/"
+    "runtime/jetstream/node/(backup|clustered|recovery)/"
+    "runtime/mqtt/(login|migrate)"
+    "runtime/net/tls_(context|error|name|staple|verify)\\.c"
+    "runtime/store/backup_"
+    "runtime/store/file/repair")
+
+# midge_lower_optimization(SOURCE...): adds -O1 to the options of those sources that are cold.
+function(midge_lower_optimization)
+    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release")
+        return()
+    endif()
+    foreach(source ${ARGN})
+        cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
+        cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
+        foreach(pattern ${MIDGE_COLD_SOURCES})
+            if(path MATCHES "^${pattern}")
+                set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O1)
+                break()
+            endif()
+        endforeach()
+    endforeach()
+endfunction()
+
+# midge_precompile(LIBRARY): lets the library use the precompiled system headers. ccache does not cache a
+# compilation that uses them, so a build with a compiler launcher does without.
+function(midge_precompile library)
+    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU" OR CMAKE_C_COMPILER_LAUNCHER)
+        return()
+    endif()
+    if(NOT TARGET midge-system-headers)
+        file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/system_headers.c CONTENT "")
+        add_library(midge-system-headers OBJECT ${PROJECT_BINARY_DIR}/system_headers.c)
+        target_precompile_headers(midge-system-headers PRIVATE ${PROJECT_SOURCE_DIR}/cmake/system_headers.h)
+    endif()
+    target_precompile_headers(${library} REUSE_FROM midge-system-headers)
+endfunction()
