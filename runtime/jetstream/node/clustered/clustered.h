@@ -17,13 +17,13 @@
  *     clustered_api.c     requests, and who answers them
  *     clustered_accounts.c  requests and assignments of accounts that are not loaded yet
  *     clustered_decide.c  what the leader is asked to decide
- *     clustered_early.c   ... before all servers are there, or before an earlier delete is committed
+ *     clustered_deferred.c   ... before all servers are there, or before an earlier delete is committed
  *     clustered_result.c  what could not be done
- *     clustered_ask.c     what others know, for lists
+ *     clustered_query.c     what others know, for lists
  *     clustered_backup.c  ... of the consumers of a stream that is saved
- *     clustered_converge.c  groups on their way to other servers; clustered_steps.c: their steps;
- *                         clustered_way.c: what is told of them
- *     clustered_mirrors.c  streams that stand in for others
+ *     clustered_converge.c  groups on their way to other servers; clustered_converge_steps.c: their steps;
+ *                         clustered_converge_info.c: what is told of them
+ *     clustered_alternates.c  streams that stand in for others
  *     clustered_usage.c   what accounts use on all servers
  *     clustered_adopt.c   the streams of a server that was alone
  *     clustered_restored.c  streams that a backup has brought here
@@ -160,7 +160,7 @@ void js_clustered_task_done(struct js_clustered *, struct js_task *, const struc
 void js_clustered_report(struct js_clustered *, slice subject, slice body);
 void js_clustered_result(struct js_clustered *, slice body); /* clustered_result.c: one of them */
 
-/* ---- clustered_early.c ---- */
+/* ---- clustered_deferred.c ---- */
 
 /* There is no place for what a task wants. true: the last servers of a new cluster may still come, and it is
  * tried again; false: refuse it. */
@@ -170,7 +170,7 @@ bool js_clustered_wait_for_others(struct js_clustered *, struct js_task *);
 void js_clustered_refuse_delete(struct js_clustered *, struct js_task *, enum js_error not_found);
 void js_clustered_forget_early(struct js_clustered *);
 
-/* ---- clustered_ask.c ---- */
+/* ---- clustered_query.c ---- */
 
 /* Ask who runs it, for a list. */
 void js_clustered_ask(struct js_clustered *, struct js_task *);
@@ -199,7 +199,8 @@ void js_clustered_forget_backups(struct js_clustered *);
 
 /* For people; NULL: it is not on its way, or another server brings it there. */
 const char *js_converge_doing(const struct js_clustered *, slice account, slice stream, const char **type);
-/* clustered_way.c: into `cluster` of a stream's info, an object that is whole: where it is going. */
+/* clustered_converge_info.c: into `cluster` of a stream's info, an object that is whole: where it is going.
+ */
 void js_converge_show(const struct js_clustered *, slice account, slice stream, struct codec_out *cluster);
 /* It is on its way, or has arrived. */
 void js_converge_follow(struct js_clustered *, const struct meta_change *);
@@ -226,7 +227,7 @@ void js_clustered_usage_told(struct js_clustered *, slice subject, slice body);
 void js_clustered_usage_add(const struct js_clustered *, slice account, struct js_usage *);
 void js_clustered_usage_free(struct js_clustered *);
 
-/* ---- clustered_mirrors.c ---- */
+/* ---- clustered_alternates.c ---- */
 
 /* For struct js_sink. */
 void js_clustered_put_alternates(void *node, slice account, slice stream, slice asker,

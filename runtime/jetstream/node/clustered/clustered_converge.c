@@ -4,7 +4,7 @@
  *     [the stream's]             '--> raft group --'                                 '--> raft group
  *
  * One walk at a time for each; the assignment is only read on meta's loop, the group only on its own. */
-#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_converge_private.h"
 
 #include "jetstream/config/document.h"
 #include "jetstream/node/replica/peer_state.h"

@@ -3,7 +3,7 @@
 #include "jetstream/cluster/metagroup/assignment_draft.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/recovery/preload.h"
 
 #include "base/arena.h"

@@ -195,7 +195,7 @@ struct consumer_waiter {
     void (*fn)(struct consumer_waiter *, struct hosted_consumer *); /* NULL: the consumer is gone */
 };
 
-/* consumer_seat.h */
+/* consumer_instance.h */
 struct consumer_seat {
     struct consumer_store *state;
     struct stream_member *member;

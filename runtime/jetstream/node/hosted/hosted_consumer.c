@@ -4,7 +4,7 @@
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/node_i.h"
 #include "store/format/bytes.h"
 

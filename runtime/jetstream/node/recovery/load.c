@@ -1,6 +1,6 @@
 /* What the store directory holds of an account. Metadata is read on meta's loop, a few streams a turn; then
  * each stream opens on its own loop, and is served as soon as it is ready. */
-#include "jetstream/node/recovery/load_read.h"
+#include "jetstream/node/recovery/load_read_private.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/view.h"
 

@@ -1,5 +1,5 @@
 /* What the folders of streams and consumers say of them. */
-#include "jetstream/node/recovery/load_read.h"
+#include "jetstream/node/recovery/load_read_private.h"
 
 #include "jetstream/config/metadata.h"
 #include "jetstream/node/node_i.h"

@@ -4,7 +4,7 @@
 #include "jetstream/cluster/groups/group_load.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/node_i.h"
 #include "jetstream/node/hosted/open_job.h"
 #include "jetstream/node/replica/replica.h"

@@ -4,7 +4,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/replica/group_advise.h"
 #include "jetstream/node/node_i.h"
 

@@ -1,4 +1,4 @@
-#include "jetstream/node/hosted/consumer_seat.h"
+#include "jetstream/node/hosted/consumer_instance.h"
 
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/config/document.h"

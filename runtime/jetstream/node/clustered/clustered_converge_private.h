@@ -1,6 +1,6 @@
-/* clustered_converge.h: one stream or consumer on its way to other servers, between meta's loop, which
- * decides (clustered_converge.c), and the stream's, which has its raft group (clustered_steps.c). For these
- * two. */
+/* clustered_converge_private.h: one stream or consumer on its way to other servers, between meta's loop,
+ * which decides (clustered_converge.c), and the stream's, which has its raft group
+ * (clustered_converge_steps.c). For these two. */
 #ifndef JETSTREAM_NODE_CLUSTERED_CONVERGE_H
 #define JETSTREAM_NODE_CLUSTERED_CONVERGE_H
 

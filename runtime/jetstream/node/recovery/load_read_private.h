@@ -1,5 +1,5 @@
-/* load_read.h: the documents of streams and consumers in the store directory. What is wrong with one stands
- * in the log, in the words of the Go server. For load.c; owner: meta's loop. */
+/* load_read_private.h: the documents of streams and consumers in the store directory. What is wrong with one
+ * stands in the log, in the words of the Go server. For load.c; owner: meta's loop. */
 #ifndef JETSTREAM_LOAD_READ_H
 #define JETSTREAM_LOAD_READ_H
 

@@ -1,6 +1,6 @@
 /* Steps of streams and consumers on their way to other servers: what their raft group looks like, and what is
  * done to it. On the stream's loop. */
-#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_converge_private.h"
 #include "jetstream/node/replica/consumer_replica.h"
 
 static struct raft_group *group_of(const struct converging *g)

@@ -1,4 +1,4 @@
-/* consumer_seat.h: what each server that has a consumer keeps of it, whoever delivers its messages: its
+/* consumer_instance.h: what each server that has a consumer keeps of it, whoever delivers its messages: its
  * state, with the files, and its place among the stream's consumers. For node/.
  *
  * Owner: the stream's loop. */
