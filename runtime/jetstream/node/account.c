@@ -1,15 +1,18 @@
-/* Accounts on meta's loop: how requests come in from them, and what becomes of them when the configuration
- * changes. */
-#include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/account.h"
 
 #include "account/share.h"
-#include "identity/claims.h"
+#include "base/container_of.h"
 #include "delivery/client_info.h"
 #include "delivery/import.h"
+#include "identity/claims.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/recovery/start.h"
 
 #include <midge/subject.h>
-
 #include <stdlib.h>
 
 #define REQUESTS_MAX       100000
@@ -35,7 +38,7 @@ static bool uses_another(const struct js_account *a)
     return false;
 }
 
-/* Who asks, for advisories; empty when it is the server itself. */
+/* Writes the requester's info for advisories, or nothing for a request of the server itself. */
 static void describe(const struct js_account *a, const struct origin *from, const struct message *m,
                      struct codec_out *json)
 {
@@ -51,22 +54,22 @@ static void describe(const struct js_account *a, const struct origin *from, cons
         json->len = 0;
 }
 
-/* [the requester's loop] A letter has no place of its own for who asks. That of the shown subject is free:
- * nobody shows a request. */
-static enum delivery_verdict let_in(struct delivery_service *door, struct delivery *d, struct origin *from,
-                                    struct message *m)
+/* [the requester's loop] A queued message has no field for the requester's info, so that travels in `shown`,
+ * which a request does not use. */
+static enum delivery_verdict on_request(struct delivery_service *ingress, struct delivery *d,
+                                        struct origin *from, struct message *m)
 {
-    struct js_account *a = (struct js_account *)((char *)door - offsetof(struct js_account, door));
+    struct js_account *a = CONTAINER_OF(ingress, struct js_account, ingress);
     struct codec_out json = js_out();
     bool has_none = !atomic_load(&a->has_jetstream);
     if (!is_for_api(m->subject) || (has_none && uses_another(a)))
         return DELIVERY_NO;
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
-        return DELIVERY_YES; /* somebody may answer who is behind a leaf connection: we are silent */
+        return DELIVERY_YES; /* a server beyond a leaf connection may reply, so this one does not */
     describe(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);
-    enum delivery_verdict v = letterbox_ops.take(d, from, a->letter, m);
+    enum delivery_verdict v = letterbox_ops.take(d, from, a->enqueue_sub, m);
     m->shown = shown;
     free(json.ptr);
     return v;
@@ -91,23 +94,23 @@ static bool read_request(struct letterbox *box, const struct letter *l)
 
 static bool enter(struct js_account *a)
 {
-    struct epoch_reader *r = &a->node->home->reader;
-    a->asked = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->door);
-    if (a->asked == NULL)
+    struct epoch_reader *r = &a->node->api_loop->reader;
+    a->api_sub = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->ingress);
+    if (a->api_sub == NULL)
         return false;
-    delivery_set_kind(a->asked, DELIVERY_SERVICE);
-    if (sublist_insert(a->account->sublist, r, a->asked) == 0)
+    delivery_set_kind(a->api_sub, DELIVERY_SERVICE);
+    if (sublist_insert(a->account->sublist, r, a->api_sub) == 0)
         return true;
-    sub_free(a->asked);
-    a->asked = NULL;
+    sub_free(a->api_sub);
+    a->api_sub = NULL;
     return false;
 }
 
 static void leave(struct js_account *a)
 {
-    if (a->asked != NULL)
-        sublist_remove(a->account->sublist, &a->node->home->reader, a->asked);
-    a->asked = NULL;
+    if (a->api_sub != NULL)
+        sublist_remove(a->account->sublist, &a->node->api_loop->reader, a->api_sub);
+    a->api_sub = NULL;
 }
 
 /* ---- JetStream for an account ---- */
@@ -166,14 +169,15 @@ static bool set_limits(struct js_account *a, const struct account_jetstream *js)
 
 void js_account_loaded(struct js_account *a)
 {
+    JS_ASSERT_API_LOOP(a->node);
     a->state = JS_ACCOUNT_ON;
-    js_account_follow(a); /* the configuration may have changed meanwhile */
-    js_start_go_on(a->node);
+    js_account_apply_config(a); /* the configuration may have changed meanwhile */
+    js_start_check_ready(a->node);
 }
 
 /* ---- the configuration ---- */
 
-/* `account` NULL: it has gone from the configuration. What takes longer ends in js_account_follow.
+/* `account` NULL: it has gone from the configuration. What takes longer ends in js_account_apply_config.
  */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
@@ -181,7 +185,7 @@ static bool follow(struct js_account *a, struct account *account, const struct a
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
     if (a->state == JS_ACCOUNT_ON && (!wanted || account != a->account)) {
-        js_account_end(a);
+        js_account_disable(a);
         return true;
     }
     if (account != a->account)
@@ -189,11 +193,11 @@ static bool follow(struct js_account *a, struct account *account, const struct a
     if (account == NULL)
         return true;
     if (account != a->account) { /* another one of that name */
-        account_unref(a->account, &a->node->home->reader);
+        account_unref(a->account, &a->node->api_loop->reader);
         a->account = account_ref(account);
     }
     bool clustered = a->node->cluster != NULL; /* then requests come by the system account */
-    if (a->asked == NULL && !clustered && !enter(a))
+    if (a->api_sub == NULL && !clustered && !enter(a))
         return false;
     if (!wanted)
         return true;
@@ -210,25 +214,25 @@ static bool follow(struct js_account *a, struct account *account, const struct a
     return js_load_begin(a);
 }
 
-/* One without JetStream is told so when it asks. */
+/* An account without JetStream has a record too, so that its requests get an error. */
 static struct js_account *add(struct js_node *n, struct account *account)
 {
     struct js_account *a = calloc(1, sizeof *a + account->name.len);
     if (a == NULL)
         return NULL;
     slice name = slice_make(memcpy(a->name, account->name.ptr, account->name.len), account->name.len);
-    a->letter = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->box);
-    if (a->letter == NULL || !names_put(&n->accounts_by_name, name, a)) {
-        if (a->letter != NULL)
-            sub_free(a->letter);
+    a->enqueue_sub = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->box);
+    if (a->enqueue_sub == NULL || !names_put(&n->accounts_by_name, name, a)) {
+        if (a->enqueue_sub != NULL)
+            sub_free(a->enqueue_sub);
         free(a);
         return NULL;
     }
-    delivery_set_kind(a->letter, DELIVERY_MAILBOX);
+    delivery_set_kind(a->enqueue_sub, DELIVERY_MAILBOX);
     a->node = n;
-    a->door.take = let_in;
+    a->ingress.take = on_request;
     a->account = account_ref(account);
-    letterbox_init(&a->box, n->home_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
+    letterbox_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
     a->next = n->accounts;
     n->accounts = a;
     return a;
@@ -236,23 +240,26 @@ static struct js_account *add(struct js_node *n, struct account *account)
 
 struct js_account *js_account_find(const struct js_node *n, slice name)
 {
+    JS_ASSERT_API_LOOP(n);
     return names_get(&n->accounts_by_name, name);
 }
 
-void js_account_follow(struct js_account *a)
+void js_account_apply_config(struct js_account *a)
 {
+    JS_ASSERT_API_LOOP(a->node);
     const struct js_node *n = a->node;
     const struct accounts *t = accounts_now(n->options.accounts);
     struct account *account = n->off ? NULL : accounts_find(t, a->account->name);
-    if (!n->home_shard->stopped && !follow(a, account, accounts_jetstream_of(t, a->account->name)))
+    if (!n->api_shard->stopped && !follow(a, account, accounts_jetstream_of(t, a->account->name)))
         log_err(n->options.log, "out of memory for JetStream");
 }
 
-void js_accounts_follow(struct js_node *n)
+void js_accounts_apply_config(struct js_node *n)
 {
+    JS_ASSERT_API_LOOP(n);
     const struct accounts *t = accounts_now(n->options.accounts);
     bool ok = true;
-    if (n->home_shard->stopped)
+    if (n->api_shard->stopped)
         return;
     for (struct js_account *a = n->accounts; a != NULL; a = a->next) {
         if (n->off || accounts_find(t, a->account->name) == NULL)
@@ -278,6 +285,7 @@ static void box_gone(struct letterbox *box)
 
 void js_account_close(struct js_account *a, struct net_loop *l)
 {
+    JS_ASSERT_API_LOOP(a->node);
     leave(a);
     letterbox_close(&a->box, box_gone);
     account_unref(a->account, &l->reader);
@@ -286,8 +294,8 @@ void js_account_close(struct js_account *a, struct net_loop *l)
 void js_account_free(struct js_account *a)
 {
     js_load_end(a);
-    js_load_regained(a, SLICE_EMPTY);
-    sub_free(a->letter);
+    js_load_mark_recovered(a, SLICE_EMPTY);
+    sub_free(a->enqueue_sub);
     free(a->streams.items);
     free(a);
 }

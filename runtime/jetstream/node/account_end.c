@@ -1,6 +1,11 @@
-/* All streams of an account are closed: it has no JetStream any more, or is to lose what it has. */
-#include "jetstream/node/node_i.h"
-
+/* Closes or deletes all streams of an account; see account.h. */
+#include "jetstream/api/api.h"
+#include "jetstream/meta/meta.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/slow_open.h"
 #include "store/files.h"
 
 #include <stdio.h>
@@ -15,8 +20,8 @@ struct closing {
     enum store_rc rc;
 };
 
-/* The folder with what no stream knows of. */
-static enum store_rc remove_folder(const struct js_node *n, slice account)
+/* The directory with what no stream knows of. */
+static enum store_rc remove_account_dir(const struct js_node *n, slice account)
 {
     char dir[DISK_PATH_MAX];
     if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s", n->dir, LOG_SLICE(account)) >= sizeof dir)
@@ -30,7 +35,7 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
     struct js_failure why = {0};
     struct js_answer answer = {.failure = NULL};
     if (rc == STORE_OK)
-        rc = remove_folder(n, task->account);
+        rc = remove_account_dir(n, task->account);
     if (rc != STORE_OK) {
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
         answer.failure = &why;
@@ -51,7 +56,7 @@ static void one_closed(struct js_account *a, enum store_rc rc)
     a->purge = NULL;
     if (purge != NULL)
         answer_purge(n, purge, a->closing_rc);
-    js_account_follow(a);
+    js_account_apply_config(a);
 }
 
 static void run_closed(struct net_task *t, struct net_loop *l)
@@ -62,7 +67,7 @@ static void run_closed(struct net_task *t, struct net_loop *l)
     free(c);
 }
 
-/* [the stream's loop] */
+/* [stream's loop] */
 static void run_close(struct net_task *t, struct net_loop *l)
 {
     struct closing *c = (struct closing *)t;
@@ -74,7 +79,7 @@ static void run_close(struct net_task *t, struct net_loop *l)
         hosted_stream_release(c->stream);
     }
     c->post.fn = run_closed;
-    net_post(c->account->node->home, &c->post);
+    net_post(c->account->node->api_loop, &c->post);
 }
 
 static void close_all(struct js_account *a, bool destroy)
@@ -96,8 +101,9 @@ static void close_all(struct js_account *a, bool destroy)
     one_closed(a, STORE_OK);
 }
 
-void js_account_end(struct js_account *a)
+void js_account_disable(struct js_account *a)
 {
+    JS_ASSERT_API_LOOP(a->node);
     a->state = JS_ACCOUNT_ENDING;
     atomic_store(&a->has_jetstream, false);
     meta_account_drop(a->node->meta, a->account->name);
@@ -106,6 +112,7 @@ void js_account_end(struct js_account *a)
 
 void js_account_purge(struct js_node *n, struct js_task *task)
 {
+    JS_ASSERT_API_LOOP(n);
     struct js_account *a = js_account_find(n, task->account);
     if (a == NULL || a->state != JS_ACCOUNT_ON) {
         answer_purge(n, task, STORE_OK);

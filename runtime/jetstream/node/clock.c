@@ -1,8 +1,14 @@
 #include "jetstream/node/clock.h"
 
 #include "jetstream/cluster/replication/clock_step.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 #include "jetstream/stream/clock_step.h"
 
 #include <stdlib.h>
@@ -52,14 +58,15 @@ static void move_deadlines(struct hosted_stream *h, int64_t step)
 
 void js_clock_follow(struct js_shard *s)
 {
+    JS_ASSERT_OWNER(s);
     int64_t error, step = measure(s->loop->env, &error) - atomic_load(&s->clock_offset);
     if (llabs(step) <= STEP_MIN_NS + error)
         return;
     atomic_fetch_add(&s->clock_offset, step);
-    if (s == s->node->home_shard && llabs(step) >= STEP_LOGGED_NS)
+    if (s == s->node->api_shard && llabs(step) >= STEP_LOGGED_NS)
         log_wrn(s->node->options.log, "The system clock was stepped by %+.3f s", (double)step / 1e9);
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
-        if (h->open)
+        if (hosted_stream_is_open(h))
             move_deadlines(h, step);
     }
 }

@@ -10,19 +10,11 @@
 #ifndef JETSTREAM_CLOCK_H
 #define JETSTREAM_CLOCK_H
 
-#include <stdint.h>
-
-struct hosted_stream;
 struct js_shard;
 
 /* Sets the offset of a shard that has no streams yet. */
 void js_clock_start(struct js_shard *);
 /* Follows a step of the wall clock, if there was one. Must not be called from inside an engine. */
 void js_clock_follow(struct js_shard *);
-
-/* hosted_source.c: moves the deadlines of a stream's mirror or sources. */
-void hosted_source_clock_stepped(struct hosted_stream *, int64_t step);
-/* replica.c: the same for a stream that has a replica. */
-void replica_clock_stepped(struct hosted_stream *, int64_t step);
 
 #endif

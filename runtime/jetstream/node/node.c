@@ -1,9 +1,25 @@
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/node.h"
 
 #include "account/mapping.h"
 #include "account/share.h"
 #include "base/arena.h"
+#include "base/container_of.h"
+#include "jetstream/cluster/groups/host.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/backup/restore.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_alternates.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_decide.h"
+#include "jetstream/node/clustered/clustered_usage.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/start.h"
+#include "jetstream/node/recovery/store_dir.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/node/task.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -13,10 +29,10 @@
 #define ATOMIC_BATCHES 1000
 #define FAST_BATCHES   50000
 
-struct js_shard *js_node_place(struct js_node *n)
+struct js_shard *js_node_next_shard(struct js_node *n)
 {
+    JS_ASSERT_API_LOOP(n);
     return &n->shards[n->placed++ % (n->shard_count - 1)]; /* The last one is the API loop. */
-    ;
 }
 
 /* ---- what the API needs ---- */
@@ -33,14 +49,14 @@ static void api_send(void *ctx, slice account, slice subject, slice hdr, slice d
     const struct js_outgoing out = {
         .to = subject, .hdr = hdr, .data = data, .after = after.len > 0 ? find_account(n, after) : NULL};
     if (a != NULL)
-        js_shard_send(n->home_shard, a, &out);
+        js_shard_send(n->api_shard, a, &out);
 }
 
 static bool api_interest(void *ctx, slice account, slice subject)
 {
     struct js_node *n = ctx;
     struct account *a = find_account(n, account);
-    return a != NULL && sublist_has_interest(a->sublist, subject, n->home_shard->delivery->scratch);
+    return a != NULL && sublist_has_interest(a->sublist, subject, n->api_shard->delivery->scratch);
 }
 
 static bool api_all_mapped(void *ctx, slice account, slice subject, bool (*fn)(void *, slice), void *fn_ctx)
@@ -70,22 +86,22 @@ static void api_random(void *ctx, void *buf, size_t len)
 
 static void api_log(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct js_node *)ctx)->home_shard, level, line);
+    js_shard_log(((struct js_node *)ctx)->api_shard, level, line);
 }
 
-/* [meta's loop] */
+/* [API loop] */
 static void run_start(struct net_task *task, struct net_loop *l)
 {
-    struct js_node *n = (struct js_node *)((char *)task - offsetof(struct js_node, start));
+    struct js_node *n = CONTAINER_OF(task, struct js_node, start);
     (void)l;
     js_start_begin(n);
-    js_accounts_follow(n);
+    js_accounts_apply_config(n);
     if (n->cluster != NULL)
         js_clustered_start(n);
-    js_start_go_on(n);
+    js_start_check_ready(n);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool make_engines(struct js_node *n)
 {
@@ -108,7 +124,7 @@ static bool make_engines(struct js_node *n)
                                                .usage = api_usage,
                                                .random = api_random,
                                                .log = api_log,
-                                               .whose = js_clustered_whose,
+                                               .whose = js_clustered_responder,
                                                .alternates = js_clustered_put_alternates},
                                       .server = o->server,
                                       .version = o->version,
@@ -163,7 +179,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     return !arena_failed(arena);
 }
 
-/* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_follow. */
+/* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_reload. */
 static void publish_limits(struct js_node *n, const struct js_node_limits *l)
 {
     ledger_set_limit(&n->atomic_batches, l->batches.total > 0 ? l->batches.total : ATOMIC_BATCHES);
@@ -191,15 +207,15 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .no_stale_reads = o->clustering.no_stale_reads});
-    if (!keep_options(n, o) || !make_dir_name(n) || !js_folder_open(n, err) ||
+    if (!keep_options(n, o) || !make_dir_name(n) || !js_store_dir_open(n, err) ||
         !js_writer_open(&n->writer, o, n->dir, err) || !make_shards(n) || !make_engines(n) ||
         !js_clustered_open(n, err)) {
         js_node_free(n);
         return NULL;
     }
-    js_folder_tell_sync(n);
-    n->home = &o->loops->loops[o->loops->count - 1];
-    n->home_shard = &n->shards[o->loops->count - 1];
+    js_store_dir_log_fsync(n);
+    n->api_loop = &o->loops->loops[o->loops->count - 1];
+    n->api_shard = &n->shards[o->loops->count - 1];
     return n;
 }
 
@@ -215,7 +231,7 @@ static void begin_shard(struct net_loop *l, void *ctx)
 static void all_begun(void *ctx)
 {
     struct js_node *n = ctx;
-    net_post(n->home, &n->start);
+    net_post(n->api_loop, &n->start);
 }
 
 void js_node_start(struct js_node *n, void (*ready)(void *ctx), void *ctx)
@@ -271,7 +287,7 @@ static void run_limit(struct net_task *task, struct net_loop *l)
     atomic_store(&n->max_memory, t->limits.max_memory);
     atomic_store(&n->max_storage, t->limits.max_storage);
     js_meta_limit(n->meta, &t->limits.server, t->limits.max_memory, t->limits.max_storage);
-    js_accounts_follow(n);
+    js_accounts_apply_config(n);
     free(task);
 }
 
@@ -282,28 +298,30 @@ bool js_node_limit(struct js_node *n, const struct js_node_limits *limits)
         return false;
     *t = (struct limit_task){.post = {.fn = run_limit}, .node = n, .limits = *limits};
     publish_limits(n, limits);
-    net_post(n->home, &t->post);
+    net_post(n->api_loop, &t->post);
     return true;
 }
 
 void js_node_loop_reloaded(struct js_node *n, struct net_loop *l)
 {
-    if (l == n->home)
-        js_accounts_follow(n);
+    JS_ASSERT_OWNER(&n->shards[l->index]);
+    if (l == n->api_loop)
+        js_accounts_apply_config(n);
     if (n->cluster != NULL)
         js_cluster_reloaded(n->cluster, l->index);
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next)
-        hosted_stream_follow(h);
+        hosted_stream_reload(h);
 }
 
 void js_node_loop_stop(struct js_node *n, struct net_loop *l)
 {
-    if (l == n->home)
+    JS_ASSERT_OWNER(&n->shards[l->index]);
+    if (l == n->api_loop)
         js_clustered_stop(n, l);
     js_shard_stop(&n->shards[l->index]);
     if (n->cluster != NULL) /* whose groups the streams have left */
         js_cluster_stop(n->cluster, l->index);
-    if (l != n->home)
+    if (l != n->api_loop)
         return;
     js_restores_stop(n);
     js_start_end(n);

@@ -1,8 +1,12 @@
 #include "jetstream/node/shard.h"
 
+#include "base/container_of.h"
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clock.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/zones.h"
 #include "store/files.h"
 
@@ -18,7 +22,7 @@
 
 static void run_groups(struct net_task *task, struct net_loop *l)
 {
-    struct js_writer *w = (struct js_writer *)((char *)task - offsetof(struct js_writer, groups.run));
+    struct js_writer *w = CONTAINER_OF(task, struct js_writer, groups.run);
     epoch_leave(&l->reader); /* The storage reads nothing shared, and a stalled disk shall hold no garbage. */
     atomic_store(&w->groups.posted, false);
     while (storage_run(w->storage))
@@ -27,7 +31,7 @@ static void run_groups(struct net_task *task, struct net_loop *l)
 
 static void run_bulk(struct net_task *task, struct net_loop *l)
 {
-    struct js_writer *w = (struct js_writer *)((char *)task - offsetof(struct js_writer, bulk.run));
+    struct js_writer *w = CONTAINER_OF(task, struct js_writer, bulk.run);
     epoch_leave(&l->reader);
     atomic_store(&w->bulk.posted, false);
     while (storage_run_bulk(w->storage))
@@ -41,7 +45,7 @@ static void write_now(void *ctx)
 }
 
 /* [any] */
-static void wake(struct js_hand *h)
+static void wake(struct js_storage_thread *h)
 {
     if (!atomic_exchange(&h->posted, true))
         net_post(h->loop, &h->run);
@@ -98,7 +102,7 @@ void js_writer_close(struct js_writer *w)
 
 static void run_poll(struct net_task *task, struct net_loop *l)
 {
-    struct js_shard *s = (struct js_shard *)((char *)task - offsetof(struct js_shard, poll));
+    struct js_shard *s = CONTAINER_OF(task, struct js_shard, poll);
     (void)l;
     atomic_store(&s->poll_posted, false);
     storage_poll(s->host.port);
@@ -116,6 +120,7 @@ static void notify(void *ctx)
 
 void js_shard_arm(struct js_shard *s, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx)
 {
+    JS_ASSERT_OWNER(s);
     int64_t wait = at - js_shard_now(s);
     int64_t now = env_mono_ns(s->loop->env);
     if (wait < 0)
@@ -126,7 +131,7 @@ void js_shard_arm(struct js_shard *s, struct net_timer *t, int64_t at, void (*fn
 static struct store_status status_of(const struct hosted_stream *h)
 {
     struct store_status st = {.failure = STORE_OK};
-    if (h->open)
+    if (hosted_stream_is_open(h))
         store_status(stream_store(h->engine), &st);
     return st;
 }
@@ -193,10 +198,11 @@ static void on_tick(void *ctx)
 
 void js_shard_begin(struct js_shard *s)
 {
+    JS_ASSERT_OWNER(s);
     on_tick(s);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void random_bytes(void *ctx, void *buf, size_t len)
 {
@@ -211,6 +217,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     s->node = node;
     s->loop = &o->loops->loops[index];
     s->delivery = delivery_on(o->delivery, s->loop);
+    s->checked = o->loops->config.served->config.abort_on_blocking;
     s->poll.fn = run_poll;
     js_clock_start(s);
     s->host = (struct store_host){.disk = o->env->disk,
@@ -234,6 +241,7 @@ void js_shard_close(struct js_shard *s)
 
 void js_shard_stop(struct js_shard *s)
 {
+    JS_ASSERT_OWNER(s);
     s->stopped = true;
     atomic_store(&s->over, true);
     net_disarm(s->loop, &s->tick);
@@ -252,9 +260,10 @@ void js_shard_stop(struct js_shard *s)
 
 enum delivery_verdict js_shard_send(struct js_shard *s, struct account *a, const struct js_outgoing *out)
 {
+    JS_ASSERT_OWNER(s);
     struct message_sizes sizes;
     struct origin from = {
-        .from = FROM_INTERNAL, .patient = out->patient, .client = out->client, .after = out->after};
+        .from = FROM_INTERNAL, .patient = out->may_retry, .client = out->client, .after = out->after};
     struct message m = {
         .subject = out->to, .shown = out->shown, .reply = out->reply, .hdr = out->hdr, .data = out->data};
     message_sizes(&m, &sizes);

@@ -1,8 +1,11 @@
-/* shard.h: the part of JetStream that lives on one loop. For node/.
+/* shard.h: the JetStream state of one worker loop, and the storage threads that all shards share.
  *
- * Owner: that loop, but where it says "any". */
-#ifndef JETSTREAM_SHARD_H
-#define JETSTREAM_SHARD_H
+ * A shard owns a set of streams with their consumers, a read cache, and a port to the storage threads. Once a
+ * second it lets its stores compact, compress and retry failed writes.
+ *
+ * Owner thread: the shard's loop. The open and close functions run while that loop does not use the shard. */
+#ifndef JETSTREAM_NODE_SHARD_H
+#define JETSTREAM_NODE_SHARD_H
 
 #include "base/container_of.h"
 #include "base/long_work.h"
@@ -13,13 +16,12 @@
 
 struct hosted_stream;
 struct js_view_walk;
-struct js_found;
-
+struct js_store_opening;
 struct js_open_job;
 
-/* open_job.h */
+/* A shard's queue for open_job.h. */
 struct js_open_jobs {
-    struct js_open_job *first, *last; /* those that wait */
+    struct js_open_job *first, *last; /* jobs that have not started */
     unsigned running;
 };
 
@@ -27,73 +29,82 @@ struct js_shard {
     struct js_node *node;
     struct net_loop *loop;
     struct delivery *delivery;
+    bool checked; /* violations abort the process; checks.h */
     struct store_host host;
-    struct net_task poll; /* completions of the storage wait */
+    struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
     _Atomic int64_t clock_offset;  /* [any] clock.h */
     struct names zones;            /* zones.h */
-    struct net_timer round;        /* for the next step of a store's backlog of maintenance */
-    struct hosted_stream *streams; /* all of this loop */
+    struct net_timer round;        /* runs the next step of `upkeep` */
+    struct hosted_stream *streams; /* all that were prepared and are not released */
     struct hosted_stream *next_maintained;
-    struct js_view_walk *walks; /* over the streams, under way: view.h */
-    struct long_work upkeep;    /* of the stores that have a backlog */
-    bool stopped;               /* nothing is opened any more */
-    atomic_bool over;           /* the same for the jobs that open stores */
-    unsigned leaving;           /* raft groups whose files are about to go */
-    unsigned opening;           /* stores, by jobs: slow_open.c's, as the next */
+    struct js_view_walk *walks; /* iterations over `streams` in progress; view.h */
+    struct long_work upkeep;    /* the stores that have a backlog of maintenance */
+    bool stopped;               /* all streams are released, and nothing may be opened */
+    atomic_bool over;           /* the same, for jobs on other threads */
+    unsigned leaving;           /* closed Raft groups whose files are not deleted yet */
+    unsigned opening;           /* recovery jobs that run; slow_open.h */
     struct js_open_jobs open_jobs;
-    struct js_found *to_open; /* those that wait: the first one */
+    struct js_store_opening *to_open; /* recovery jobs that have not started */
 };
 
-/* A thread that works for the storage. */
-struct js_hand {
+struct js_storage_thread {
     struct net_loop *loop;
     struct net_task run;
     atomic_bool posted;
 };
 
-/* The storage threads of all shards. */
+/* The storage of all shards, with the threads that write and fsync for it. */
 struct js_writer {
-    struct dir_lock lock;          /* on the store directory: taken first (folder.c), released last */
+    struct dir_lock lock;          /* on the store directory; taken first (store_dir.h), released last */
     struct store_cache_pool cache; /* the budget that the shards' read caches share */
-    struct net_loops *loops;       /* one each */
+    struct net_loops *loops;
     struct storage *storage;
-    struct js_hand groups, bulk; /* storage_run, storage_run_bulk */
+    struct js_storage_thread groups, bulk; /* they call storage_run and storage_run_bulk */
 };
 
+/* Starts the storage threads and opens the journal in `dir`. Returns false with a message in `err`. Call
+ * js_writer_close in either case. */
 bool js_writer_open(struct js_writer *, const struct js_node_options *, const char *dir, char err[256]);
+/* Joins the threads, closes the journal and unlocks the store directory. Close all shards first. */
 void js_writer_close(struct js_writer *);
 
+/* Initializes a zeroed shard for the worker loop `index`. Returns false on allocation failure. Call
+ * js_shard_close in either case. */
 bool js_shard_open(struct js_shard *, struct js_node *, const struct js_node_options *, struct js_writer *,
                    unsigned index);
 void js_shard_close(struct js_shard *);
-/* [loop] Begin the once-a-second work. */
+/* Starts the periodic maintenance. */
 void js_shard_begin(struct js_shard *);
-/* [loop] Close all streams. */
+/* Closes and releases all streams, and keeps their files. A task that arrives later must test `stopped`
+ * before it touches its stream. */
 void js_shard_stop(struct js_shard *);
 
-/* [any] Nanoseconds of the Unix epoch; clock.h says how it follows the wall clock. */
+/* [any] Returns nanoseconds of the Unix epoch. clock.h says how they follow the wall clock. */
 static inline int64_t js_shard_now(const struct js_shard *s)
 {
     return env_mono_ns(s->loop->env) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
 }
-/* Run fn at that time of the Unix epoch, or soon after. */
+/* Arms the timer to call `fn` when js_shard_now reaches `at`. A time in the past fires as soon as possible.
+ */
 void js_shard_arm(struct js_shard *, struct net_timer *, int64_t at, void (*fn)(void *ctx), void *ctx);
 
-/* What the server itself publishes. */
+/* A message that the server itself publishes. */
 struct js_outgoing {
     slice to;
-    slice shown; /* empty: `to` */
+    slice shown; /* the subject that the subscriber sees; empty: `to` */
     slice reply;
     slice hdr;
     slice data;
-    bool patient;                       /* it can come again later */
-    const struct origin_client *client; /* who asks, for services of other accounts; or NULL */
+    bool may_retry;                     /* a subscriber with a full outbox may refuse it for now */
+    const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */
 };
+/* Publishes a copy of the message in the account. Returns DELIVERY_YES if a subscriber took it,
+ * DELIVERY_NOT_NOW if none did because of backpressure, and otherwise DELIVERY_NO. */
 enum delivery_verdict js_shard_send(struct js_shard *, struct account *, const struct js_outgoing *);
-
-void js_shard_log(struct js_shard *, int level, const char *line); /* levels of store_hooks.log */
+/* [any] Logs a line at level 0 (debug), 1 (notice), 2 (warning) or 3 (error). */
+void js_shard_log(struct js_shard *, int level, const char *line);
 
 #endif

@@ -1,15 +1,33 @@
-/* What the API wants done, carried out on the loop of the stream. */
+#include "jetstream/node/task.h"
 
+#include "base/container_of.h"
 #include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/backup/refill.h"
+#include "jetstream/node/backup/restore.h"
+#include "jetstream/node/backup/snapshot.h"
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_decide.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_system.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/leader_check.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* A task on its way to the stream and, with what came of it, back. */
+/* A task as it is posted to the stream's loop, and back with its result. */
 struct work {
     struct net_task post; /* first */
     struct js_node *node;
@@ -19,13 +37,13 @@ struct work {
     struct js_account *account;
     struct js_failure failure;
     bool failed;
-    bool elsewhere; /* somebody else answers: who leads it, or its log */
+    bool elsewhere; /* the leader replies, or the server that applies the log entry */
     struct codec_out state, mirror, sources, object, cluster;
     uint64_t count;
     struct consumer_waiter counted;
     struct leader_waiter checked;
     bool stale;                 /* no quorum has confirmed that the info is current */
-    struct js_restore *restore; /* who hears of it instead of the API, or NULL */
+    struct js_restore *restore; /* gets the result instead of the API; or NULL */
     struct found_consumer *consumers;
     struct js_preload *preload;      /* of a consumer that it creates; or NULL */
     struct js_saved_consumer *saved; /* for a backup */
@@ -40,7 +58,7 @@ static struct work *work_of(struct net_task *t)
     return (struct work *)t;
 }
 
-/* ---- the way back ---- */
+/* ---- returning the result ---- */
 
 struct release {
     struct net_task post; /* first */
@@ -61,7 +79,7 @@ static void run_release(struct net_task *t, struct net_loop *l)
 static void forget_stream(const struct work *w)
 {
     struct hosted_stream *h = names_get(&w->account->streams, w->task->stream);
-    if (h != w->stream || h->making > 0)
+    if (h != w->stream || h->pending_creates > 0)
         return;
     names_take(&w->account->streams, w->task->stream);
     struct release *r = calloc(1, sizeof *r);
@@ -78,13 +96,13 @@ static void free_work(struct work *w)
     free(w->sources.ptr);
     free(w->object.ptr);
     free(w->cluster.ptr);
-    js_load_forget(w->consumers);
+    js_load_free_consumers(w->consumers);
     js_saved_free(w->saved);
     free(w);
 }
 
 /* Nobody has asked the API for what the cluster wants. */
-static void tell(struct js_node *n, struct js_task *t, const struct js_answer *answer)
+static void complete_task(struct js_node *n, struct js_task *t, const struct js_answer *answer)
 {
     if (t->call == NULL)
         js_clustered_done(n, t, answer);
@@ -99,7 +117,7 @@ static void run_done(struct net_task *t, struct net_loop *l)
     (void)l;
     struct work *w = work_of(t);
     if (w->cluster.len > 0)
-        js_converge_show(w->node->clustered, w->task->account, w->task->stream, &w->cluster);
+        js_converge_add_info(w->node->clustered, w->task->account, w->task->stream, &w->cluster);
     const struct js_answer answer = {.failure = w->failed ? &w->failure : NULL,
                                      .state = codec_out_slice(&w->state),
                                      .mirror = codec_out_slice(&w->mirror),
@@ -111,17 +129,17 @@ static void run_done(struct net_task *t, struct net_loop *l)
                                      .count = w->count};
     enum js_task_kind kind = w->task->kind;
     if (kind == JS_STREAM_CREATE && names_get(&w->account->streams, w->task->stream) == w->stream)
-        w->stream->making--;
+        w->stream->pending_creates--;
     if (kind == JS_STREAM_CREATE && !w->failed)
-        js_load_regained(w->account, w->task->stream);
+        js_load_mark_recovered(w->account, w->task->stream);
     if (kind == JS_STREAM_DELETE || (kind == JS_STREAM_CREATE && w->failed))
         forget_stream(w);
     if (w->restore != NULL)
         js_restore_opened(w->restore, &answer, w->consumers);
     else
-        tell(w->node, w->task, &answer);
+        complete_task(w->node, w->task, &answer);
     if (kind == JS_STREAM_SNAPSHOT && !w->failed)
-        js_snapshot_go(w->stream);
+        js_snapshot_start_sending(w->stream);
     free_work(w);
 }
 
@@ -144,9 +162,10 @@ static void strike(struct work *w)
     w->listed = false;
 }
 
-/* [the stream's loop] */
+/* [stream's loop] */
 static void finish(struct work *w)
 {
+    JS_ASSERT_OWNER(w->shard);
     strike(w);
     if (!codec_out_ok(&w->state) || !codec_out_ok(&w->object) || !codec_out_ok(&w->mirror) ||
         !codec_out_ok(&w->sources) || !codec_out_ok(&w->cluster)) {
@@ -154,7 +173,7 @@ static void finish(struct work *w)
         w->failed = !js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     w->post.fn = run_done;
-    net_post(w->node->home, &w->post);
+    net_post(w->node->api_loop, &w->post);
 }
 
 static void finish_as(struct work *w, bool ok)
@@ -163,7 +182,7 @@ static void finish_as(struct work *w, bool ok)
     finish(w);
 }
 
-/* The server ends: whoever asks in its next life, or another server, hears more. */
+/* The server is stopping, so it sends no reply. Another server may. */
 static void give_up(struct work *w)
 {
     w->elsewhere = true;
@@ -172,13 +191,14 @@ static void give_up(struct work *w)
 
 void js_task_abandon(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     while (h->works != NULL) {
         struct work *w = h->works;
         if (!h->shard->stopped) {
             finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
             continue;
         }
-        h->works = w->next; /* the API ends, too, and with it every task */
+        h->works = w->next; /* the API frees the tasks when it ends */
         free_work(w);
     }
 }
@@ -226,7 +246,7 @@ static void write_state(struct work *w, const struct stream_info_options *o)
         replica_write(w->stream, &w->cluster);
 }
 
-/* What fills it is known. */
+/* Completes the task after the mirror or sources have settled. */
 static void stream_made(void *ctx)
 {
     struct work *w = ctx;
@@ -241,9 +261,9 @@ static void open_created(void *ctx)
     struct hosted_stream *h = w->stream;
     bool ok = hosted_stream_open(h, &w->task->stream_config, w->task->created, &w->failure);
     if (ok) {
-        js_load_open(h, w->consumers);
+        js_load_open_consumers(h, w->consumers);
         hosted_group_set(&h->group, w->task->group);
-        h->fresh = true;
+        h->just_created = true;
         hosted_stream_run(h);
     } else {
         strike(w); /* it does not end with the stream */
@@ -251,7 +271,7 @@ static void open_created(void *ctx)
     }
     h->restored = NULL;
     if (ok)
-        hosted_source_when_asked(h, stream_made, w);
+        hosted_source_when_settled(h, stream_made, w);
     else
         finish_as(w, false);
 }
@@ -287,7 +307,7 @@ static void create_stream(struct work *w)
 {
     struct hosted_stream *h = w->stream;
     const struct stream_config *c = &w->task->stream_config;
-    h->restored = w->restore != NULL ? js_restore_place(w->restore) : NULL;
+    h->restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL;
     if (c->storage == STORE_FILE) {
         open_file(w);
         return;
@@ -316,7 +336,7 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
     bool ok = (hosted_source_update(w->stream, now_of(w)) && hosted_stream_subscribe(w->stream)) ||
               js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (ok)
-        hosted_source_when_asked(w->stream, stream_made, w);
+        hosted_source_when_settled(w->stream, stream_made, w);
     else
         finish_as(w, false);
 }
@@ -349,7 +369,7 @@ static void stream_listed(void *ctx, const struct js_failure *failure, const str
     when_done(w, failure, failure == NULL ? lists->matches : 0);
 }
 
-static void tell_stream(struct work *w)
+static void list_stream(struct work *w)
 {
     const struct js_info_request *r = &w->task->info;
     const struct stream_list_options o = {r->deleted, r->subjects, r->offset, r->limit};
@@ -450,7 +470,7 @@ static void delete_message(struct work *w)
 
 static void step_down(struct work *w, struct raft_group *g)
 {
-    /* Who alone has it leads it again at once. */
+    /* The only replica would be elected again at once. */
     finish_as(w, g == NULL || js_clustered_step_down(w->node->cluster, g, &w->task->step_down, &w->failure));
 }
 
@@ -465,16 +485,16 @@ static void write_consumer(struct work *w, struct hosted_consumer *c)
         consumer_replica_write(c->replica, &cluster);
     codec_json_object(&json);
     (asks ? consumer_info_write : consumer_made_write)(
-        &json, c->engine, c->replica != NULL ? codec_out_slice(&cluster) : js_clustered_alone(w->node),
+        &json, c->engine, c->replica != NULL ? codec_out_slice(&cluster) : js_clustered_r1_info(w->node),
         now_of(w));
     codec_json_object_end(&json);
     free(cluster.ptr);
 }
 
-static void tell_consumer(struct consumer_waiter *waiter, struct hosted_consumer *c)
+static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_consumer *c)
 {
-    struct work *w = (struct work *)((char *)waiter - offsetof(struct work, counted));
-    if (c != NULL && asks_for_info(w) && !accept_info(w, replica_is_led(w->stream->replica)))
+    struct work *w = CONTAINER_OF(waiter, struct work, counted);
+    if (c != NULL && asks_for_info(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
         return;
     if (c != NULL)
         write_consumer(w, c);
@@ -503,7 +523,7 @@ static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
             return;
         }
     }
-    w->counted.fn = tell_consumer;
+    w->counted.fn = on_consumer_counted;
     hosted_consumer_when_counted(c, &w->counted);
 }
 
@@ -580,14 +600,14 @@ static void ask_consumer(struct work *w)
 static void answer_info(struct work *w)
 {
     if (w->task->kind == JS_STREAM_INFO)
-        tell_stream(w);
+        list_stream(w);
     else
         ask_consumer(w);
 }
 
 static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict verdict)
 {
-    struct work *w = (struct work *)((char *)waiter - offsetof(struct work, checked));
+    struct work *w = CONTAINER_OF(waiter, struct work, checked);
     bool moved =
         w->task->kind == JS_CONSUMER_INFO && hosted_consumer_find(w->stream, w->task->consumer) == NULL;
     if (verdict == LEADER_CLOSED && w->shard->stopped)
@@ -617,7 +637,7 @@ static void check_leader_for_info(struct work *w)
         answer_info(w);
 }
 
-/* ---- the way there ---- */
+/* ---- posting a task ---- */
 
 static void carry_out(struct work *w)
 {
@@ -669,7 +689,7 @@ static struct js_preload *preload_of(struct work *w)
     return w->preload;
 }
 
-/* [the stream's loop] */
+/* [stream's loop] */
 static void run_work(struct net_task *t, struct net_loop *l)
 {
     struct work *w = work_of(t);
@@ -681,8 +701,8 @@ static void run_work(struct net_task *t, struct net_loop *l)
         /* it comes again */
     } else if (h->engine == NULL && w->task->kind != JS_STREAM_CREATE) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
-    } else if (h->engine != NULL && !h->open) {
-        net_post(l, t); /* behind the task that opens it */
+    } else if (h->state == HOSTED_STREAM_PREPARED) {
+        net_post(l, t); /* after the task that opens it */
     } else {
         struct js_preload *preload = w->preload; /* The API loop may free `w` before carry_out returns. */
         w->preload = NULL;
@@ -690,7 +710,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
         enlist(w);
         carry_out(w);
         js_preload_end(&preload);
-        if (h->open)
+        if (hosted_stream_is_open(h))
             hosted_stream_wake(h);
     }
 }
@@ -709,8 +729,8 @@ static struct hosted_stream *stream_for(struct js_node *n, struct js_account *a,
     struct hosted_stream *h = names_get(&a->streams, t->stream);
     if (t->kind != JS_STREAM_CREATE)
         return h;
-    if (h == NULL) { /* else one of that name is still being removed, and its folder, too */
-        h = hosted_stream_new(js_node_place(n), a, t->stream);
+    if (h == NULL) { /* else one of that name is still being removed, and its directory, too */
+        h = hosted_stream_new(js_node_next_shard(n), a, t->stream);
         if (h == NULL)
             return NULL;
         if (!names_put(&a->streams, slice_str(h->name), h)) {
@@ -718,7 +738,7 @@ static struct hosted_stream *stream_for(struct js_node *n, struct js_account *a,
             return NULL;
         }
     }
-    h->making++;
+    h->pending_creates++;
     return h;
 }
 
@@ -735,16 +755,17 @@ static uint64_t count_consumers(const struct js_node *n, const struct js_task *t
     return count;
 }
 
-/* What a task brings along. */
-struct luggage {
+/* The objects that are passed with a task. */
+struct attachments {
     struct js_restore *restore;
     struct found_consumer *consumers;
     struct js_saved_consumer *saved;
 };
 
-/* On its way to the stream, which takes the luggage over; NULL: there is none, or no memory. */
+/* Posts the task to its stream, which takes ownership of the attachments. Returns NULL if there is no such
+ * stream, or on allocation failure. */
 static struct work *start(struct js_node *n, struct js_account *a, struct js_task *t,
-                          const struct luggage *with)
+                          const struct attachments *with)
 {
     struct hosted_stream *h = a != NULL ? stream_for(n, a, t) : NULL;
     struct work *w = h != NULL ? calloc(1, sizeof *w) : NULL;
@@ -772,6 +793,7 @@ static struct work *start(struct js_node *n, struct js_account *a, struct js_tas
 void js_task_run(void *ctx, struct js_task *t)
 {
     struct js_node *n = ctx;
+    JS_ASSERT_API_LOOP(n);
     struct js_account *a = js_account_find(n, t->account);
     struct js_failure f = {0};
     const struct js_answer refused = {.failure = &f};
@@ -783,37 +805,39 @@ void js_task_run(void *ctx, struct js_task *t)
         js_restore_begin(n, a, t);
         return;
     }
-    if (start(n, a, t, &(struct luggage){.restore = NULL}) != NULL)
+    if (start(n, a, t, &(struct attachments){.restore = NULL}) != NULL)
         return;
     if (t->kind == JS_STREAM_DELETE && a != NULL && !n->options.clustering.on &&
         js_load_remove(a, t->stream)) {
-        tell(n, t, &(struct js_answer){0}); /* it could not run here */
+        complete_task(n, t, &(struct js_answer){0}); /* it could not run here */
         return;
     }
     js_fail(&f, t->kind != JS_STREAM_CREATE ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_INSUFFICIENT_RESOURCES);
-    tell(n, t, &refused);
+    complete_task(n, t, &refused);
 }
 
-void js_task_restored(struct js_node *n, struct js_task *t, struct js_restore *restore,
-                      struct found_consumer *consumers)
+void js_task_create_restored(struct js_node *n, struct js_task *t, struct js_restore *restore,
+                             struct found_consumer *consumers)
 {
+    JS_ASSERT_API_LOOP(n);
     struct js_failure f = {0};
     const struct js_answer refused = {.failure = &f};
-    const struct luggage with = {.restore = restore, .consumers = consumers};
+    const struct attachments with = {.restore = restore, .consumers = consumers};
     if (start(n, js_account_find(n, t->account), t, &with) != NULL)
         return;
-    js_load_forget(consumers);
+    js_load_free_consumers(consumers);
     js_fail(&f, JS_ERR_INSUFFICIENT_RESOURCES);
     js_restore_opened(restore, &refused, NULL);
 }
 
 void js_task_snapshot(struct js_node *n, struct js_task *t, struct js_saved_consumer *saved)
 {
+    JS_ASSERT_API_LOOP(n);
     struct js_failure f = {0};
-    const struct luggage with = {.saved = saved};
+    const struct attachments with = {.saved = saved};
     if (start(n, js_account_find(n, t->account), t, &with) != NULL)
         return;
     js_saved_free(saved);
     js_fail(&f, JS_ERR_STREAM_NOT_FOUND);
-    tell(n, t, &(struct js_answer){.failure = &f});
+    complete_task(n, t, &(struct js_answer){.failure = &f});
 }

@@ -1,10 +1,20 @@
 #include "jetstream/node/view.h"
 
+#include "jetstream/cluster/metagroup/assignment.h"
+#include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/js_time.h"
+#include "jetstream/meta/meta.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +23,7 @@
 
 struct net_loop *js_view_home(const struct js_node *n)
 {
-    return n->home;
+    return n->api_loop;
 }
 
 static uint64_t bytes_of(const _Atomic int64_t *used)
@@ -25,6 +35,7 @@ static uint64_t bytes_of(const _Atomic int64_t *used)
 void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx)
 {
+    JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
         const struct meta_account *m = meta_account(n->meta, a->account->name);
         if (m == NULL)
@@ -45,6 +56,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
 
 size_t js_view_waiting(struct js_node *n)
 {
+    JS_ASSERT_API_LOOP(n);
     size_t count = 0;
     for (struct js_account *a = n->accounts; a != NULL; a = a->next)
         count += mailbox_count(&a->box.mail);
@@ -63,6 +75,7 @@ static bool is_absent(const struct js_clustered *c, slice account, slice stream,
 
 enum js_view_missing js_view_missing(const struct js_node *n, slice account, slice stream, slice consumer)
 {
+    JS_ASSERT_API_LOOP(n);
     const struct meta_account *a = account.len == 0 ? NULL : meta_account(n->meta, account);
     if (account.len == 0 || (a != NULL && stream.len == 0))
         return JS_VIEW_ALL_THERE;
@@ -96,17 +109,18 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[128])
 void js_view_behind(const struct js_node *n, const struct net_loop *l,
                     void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
 {
+    JS_ASSERT_OWNER(&n->shards[l->index]);
     char text[128];
     for (const struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         struct js_view_name name = {.account = h->account->name, .stream = slice_str(h->name)};
         const char *why = NULL;
         if (h->engine == NULL) /* it ends */
             continue;
-        if (!h->open || !stream_ready(h->engine))
+        if (!hosted_stream_is_open(h) || !stream_ready(h->engine))
             why = n->clustered != NULL ? "stream not found" : NULL;
         else if (h->replica != NULL)
-            why = replica_trouble(h->replica);
-        if (why == NULL && h->open)
+            why = replica_health_error(h->replica);
+        if (why == NULL && hosted_stream_is_open(h))
             why = stream_trouble(h, text);
         if (why != NULL) {
             fn(ctx, &name, why);
@@ -115,7 +129,7 @@ void js_view_behind(const struct js_node *n, const struct net_loop *l,
         for (const struct consumer_replica *c = h->consumer_replicas; c != NULL;
              c = consumer_replica_next(c)) {
             name.consumer = consumer_replica_name(c);
-            if ((why = consumer_replica_trouble(c)) != NULL)
+            if ((why = consumer_replica_health_error(c)) != NULL)
                 fn(ctx, &name, why);
         }
     }
@@ -125,6 +139,7 @@ void js_view_behind(const struct js_node *n, const struct net_loop *l,
 
 void js_view_begin(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 {
+    JS_ASSERT_OWNER(&n->shards[l->index]);
     struct js_shard *s = &n->shards[l->index];
     *w = (struct js_view_walk){.at = s->streams, .next = s->walks};
     s->walks = w;
@@ -133,7 +148,7 @@ void js_view_begin(struct js_node *n, struct net_loop *l, struct js_view_walk *w
 struct hosted_stream *js_view_next(struct js_view_walk *w)
 {
     struct hosted_stream *h = w->at;
-    while (h != NULL && !h->open) /* not open, or not any more */
+    while (h != NULL && !hosted_stream_is_open(h)) /* not open, or not any more */
         h = h->next;
     w->at = h == NULL ? NULL : h->next;
     return h;
@@ -141,6 +156,7 @@ struct hosted_stream *js_view_next(struct js_view_walk *w)
 
 void js_view_end(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 {
+    JS_ASSERT_OWNER(&n->shards[l->index]);
     struct js_view_walk **at = &n->shards[l->index].walks;
     while (*at != w)
         at = &(*at)->next;
@@ -159,6 +175,7 @@ void js_view_pass(struct js_view_walk *walks, const struct hosted_stream *h)
 
 void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct store_state st;
     store_state(stream_store(h->engine), &st);
     *v = (struct js_stream_view){.account = h->account->name,
@@ -233,7 +250,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
     }
     for (const struct consumer_replica *r = direct ? NULL : h->consumer_replicas; r != NULL;
          r = consumer_replica_next(r)) {
-        if (!consumer_replica_is_elsewhere(r))
+        if (!consumer_replica_is_follower(r))
             continue;
         begin_consumer(w, key, &any);
         consumer_replica_view(r, w, config);
@@ -272,7 +289,7 @@ static void put_consumer_group(struct codec_json_writer *w, slice name, slice gr
     codec_json_object_end(w);
 }
 
-/* The raft groups; in a cluster the table has one for whatever runs on one server alone, too. */
+/* The Raft groups; in a cluster the table has one for whatever runs on one server alone, too. */
 static void write_groups(const struct hosted_stream *h, struct codec_json_writer *w, bool consumers)
 {
     bool any = false;
@@ -295,6 +312,7 @@ static void write_groups(const struct hosted_stream *h, struct codec_json_writer
 void js_view_groups(const struct hosted_stream *h,
                     void (*fn)(void *ctx, slice name, const struct raft_group *), void *ctx)
 {
+    JS_ASSERT_OWNER(h->shard);
     if (replica_group(h->replica) != NULL)
         fn(ctx, replica_group_name(h->replica), replica_group(h->replica));
     for (const struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r)) {
@@ -305,6 +323,7 @@ void js_view_groups(const struct hosted_stream *h,
 
 void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int parts)
 {
+    JS_ASSERT_OWNER(h->shard);
     codec_json_object(w);
     codec_json_put_string(w, "name", slice_str(h->name));
     js_time_put(w, "created", stream_created(h->engine));

@@ -1,8 +1,12 @@
 #include "jetstream/node/view_assignments.h"
 
+#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/config/js_time.h"
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/view.h"
 
 /* Entry 0 is the stream, and its consumers follow. Returns false for an entry that monitoring does not list:
  * one that is being removed, or the consumer of a mirror or source. */
@@ -30,6 +34,7 @@ static bool read_entry(const struct asset_stream *s, size_t entry, struct js_ass
 bool js_view_next_assignment(const struct js_node *n, struct js_assignment_cursor *at,
                              struct js_assignment_view *v)
 {
+    JS_ASSERT_API_LOOP(n);
     if (n->clustered == NULL || n->clustered->table == NULL)
         return false;
     const struct names *accounts = meta_engine_accounts(n->clustered->table);
@@ -48,6 +53,7 @@ bool js_view_next_assignment(const struct js_node *n, struct js_assignment_curso
 
 size_t js_view_meta_members(const struct js_node *n, raft_id *ids, size_t room)
 {
+    JS_ASSERT_API_LOOP(n);
     const struct js_cluster *c = js_node_cluster(n);
     const struct raft_group *meta = c == NULL ? NULL : js_cluster_meta(c);
     struct raft_status status;

@@ -1,5 +1,6 @@
 #include "jetstream/node/zones.h"
 
+#include "base/names.h"
 #include "base/zone.h"
 #include "jetstream/node/shard.h"
 

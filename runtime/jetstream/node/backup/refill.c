@@ -1,17 +1,18 @@
-/* A restored backup lies in files. Streams and consumers that live in memory take from there what they are to
- * hold. */
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/backup/refill.h"
 
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "store/mem_store.h"
 #include "store/msg_ttl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BATCH       256
-#define PIECE_MSGS  2048
-#define PIECE_BYTES (4u << 20)
+#define BATCH      256
+#define STEP_MSGS  2048
+#define STEP_BYTES (4u << 20)
 
 struct js_refill {
     struct store *from; /* NULL: all is there, or it has failed */
@@ -39,11 +40,11 @@ static enum store_rc copy_message(struct js_refill *f, const struct store_msg *m
 }
 
 /* STORE_OK: there are more. */
-static enum store_rc copy_piece(struct js_refill *f)
+static enum store_rc copy_step(struct js_refill *f)
 {
     struct store_msg batch[BATCH];
     enum store_rc rc = STORE_OK;
-    for (size_t msgs = 0, bytes = 0; rc == STORE_OK && msgs < PIECE_MSGS && bytes < PIECE_BYTES;) {
+    for (size_t msgs = 0, bytes = 0; rc == STORE_OK && msgs < STEP_MSGS && bytes < STEP_BYTES;) {
         size_t n = 0;
         rc = store_batch(f->from, STORE_ALL, f->at, batch, BATCH, &n, &f->at);
         enum store_rc copied = STORE_OK;
@@ -68,16 +69,16 @@ static enum store_rc copy_end(struct js_refill *f)
 static void close_source(struct hosted_stream *h)
 {
     if (h->refill->from != NULL)
-        store_close(h->refill->from, js_shard_now(h->shard)); /* whoever restores removes the folder */
+        store_close(h->refill->from, js_shard_now(h->shard)); /* whoever restores removes the directory */
     h->refill->from = NULL;
 }
 
-void js_refill_piece(struct hosted_stream *h)
+void js_refill_step(struct hosted_stream *h)
 {
     struct js_refill *f = h->refill;
     if (f == NULL || f->from == NULL)
         return;
-    f->rc = copy_piece(f);
+    f->rc = copy_step(f);
     if (f->rc == STORE_AGAIN) /* it wakes the stream when it has read more */
         return;
     if (f->rc == STORE_OK) {
@@ -119,6 +120,7 @@ static enum store_rc open_source(struct hosted_stream *h, const struct stream_co
 bool js_refill_begin(struct hosted_stream *h, const struct stream_config *c, void (*fn)(void *ctx), void *ctx,
                      struct js_failure *why)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct store_state st;
     struct mem_store_options m = {
         .limits = stream_store_limits(c), .first_seq = c->first_seq, .track_subjects = true};
@@ -167,6 +169,7 @@ void js_refill_end(struct hosted_stream *h)
 
 enum store_rc js_refill_consumer(struct hosted_stream *h, slice name, struct consumer_store *to)
 {
+    JS_ASSERT_OWNER(h->shard);
     char dir[DISK_PATH_MAX], why[64];
     struct consumer_store *from;
     struct consumer_state state = {0};

@@ -1,18 +1,26 @@
-/* A backup that comes in chunks. Its bytes are unpacked and stored by a job, one at a time. */
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/backup/restore.h"
 
+#include "base/container_of.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/node/task.h"
 #include "store/backup.h"
 #include "store/files.h"
 #include "store/meta_file.h"
-#include <midge/quote.h>
 
 #include <limits.h>
+#include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,12 +33,12 @@
 /* Chunks that were taken, and who is to be told when they are stored. */
 struct chunks {
     struct byte_buf data;
-    struct byte_buf replies; /* each behind its length, a u32 */
+    struct byte_buf replies; /* each after its length, a u32 */
 };
 
 /* What the jobs have for themselves. */
-struct workshop {
-    char root[DISK_PATH_MAX]; /* folder of this restore, with the two below */
+struct unpacker {
+    char root[DISK_PATH_MAX]; /* directory of this restore, with the two below */
     char staging[DISK_PATH_MAX];
     char place[DISK_PATH_MAX]; /* where the stream is found in the end */
     struct codec_out meta;
@@ -58,7 +66,7 @@ struct js_restore {
     uint64_t bytes;
     int64_t start;
     struct net_timer stall;
-    struct workshop shop;
+    struct unpacker unpacker;
     struct js_task task; /* to open it in the end */
     bool busy;           /* a job is out, or the stream is being opened */
     bool complete;       /* all chunks are here */
@@ -74,7 +82,7 @@ struct js_restore {
 
 /* ---- jobs: on a thread of the pool ---- */
 
-static enum store_rc open_shop(struct workshop *s)
+static enum store_rc open_unpacker(struct unpacker *s)
 {
     char journal[DISK_PATH_MAX];
     const struct storage_options so = {.disk = s->host.disk, .dir = journal, .journal_above = UINT_MAX};
@@ -91,7 +99,7 @@ static enum store_rc open_shop(struct workshop *s)
     return restore_new(&s->options, &s->restore);
 }
 
-static void close_shop(struct workshop *s)
+static void close_unpacker(struct unpacker *s)
 {
     restore_free(s->restore);
     if (s->host.port != NULL)
@@ -108,7 +116,7 @@ static void close_shop(struct workshop *s)
 
 /* An old backup brings its own metadata: its time of creation counts, the configuration is that of the
  * request. */
-static enum store_rc settle_meta(struct workshop *s)
+static enum store_rc settle_meta(struct unpacker *s)
 {
     const struct restore_options *o = &s->options;
     const struct hash_key key = hash_key_of(o->store.name);
@@ -140,9 +148,9 @@ static enum store_rc settle_meta(struct workshop *s)
 static void work(void *ctx)
 {
     struct js_restore *r = ctx;
-    struct workshop *s = &r->shop;
+    struct unpacker *s = &r->unpacker;
     if (s->rc == STORE_OK && s->storage == NULL)
-        s->rc = open_shop(s);
+        s->rc = open_unpacker(s);
     if (s->rc == STORE_OK && r->working.data.len > 0)
         s->rc = restore_feed(s->restore, buf_view(&r->working.data));
     if (s->rc == STORE_OK && r->finish)
@@ -154,14 +162,14 @@ static void work(void *ctx)
                  s->restore != NULL && restore_why(s->restore)[0] != 0 ? restore_why(s->restore)
                                                                        : store_rc_text(s->rc));
     if (r->finish || s->rc != STORE_OK)
-        close_shop(s);
+        close_unpacker(s);
 }
 
 static void clean(void *ctx)
 {
     struct js_restore *r = ctx;
-    close_shop(&r->shop);
-    files_remove_tree(r->shop.host.disk, r->shop.root);
+    close_unpacker(&r->unpacker);
+    files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
 }
 
 /* [job] Is there room for so much? */
@@ -183,12 +191,12 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 
 static void free_restore(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct js_restore, dead));
+    free(CONTAINER_OF(n, struct js_restore, dead));
 }
 
 static void run_last(struct net_task *task, struct net_loop *l)
 {
-    struct js_restore *r = (struct js_restore *)((char *)task - offsetof(struct js_restore, last));
+    struct js_restore *r = CONTAINER_OF(task, struct js_restore, last);
     epoch_retire(&l->reader, &r->dead, free_restore);
 }
 
@@ -210,14 +218,14 @@ static void cleaned(void *ctx)
     stream_config_free(&r->config);
     free(r->last_reply.ptr);
     free(r->client.ptr);
-    free(r->shop.meta.ptr);
+    free(r->unpacker.meta.ptr);
     letterbox_close(&r->box, box_gone);
 }
 
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
 {
     const struct env_job job = {.work = fn, .done = done, .ctx = r, .disk = true};
-    if (env_job(r->node->home->el, &job) < 0) { /* the pool is full: rather late than never */
+    if (env_job(r->node->api_loop->el, &job) < 0) { /* the pool is full: rather late than never */
         fn(r);
         done(r);
     }
@@ -233,7 +241,7 @@ static void release(struct js_restore *r)
     if (r->sub != NULL)
         letterbox_unsubscribe(&r->box, r->account->account, r->sub);
     r->sub = NULL;
-    net_disarm(r->node->home, &r->stall);
+    net_disarm(r->node->api_loop, &r->stall);
     run_job(r, clean, cleaned);
 }
 
@@ -248,7 +256,7 @@ static void end(struct js_restore *r, slice state)
                                   .start = r->start,
                                   .reply = codec_out_slice(&r->last_reply),
                                   .answer = &answer,
-                                  .created = r->shop.created,
+                                  .created = r->unpacker.created,
                                   .bytes = r->bytes};
     if (failed)
         log_wrn(n->options.log, "Restore for stream '%.*s > %s' failed: %s",
@@ -287,32 +295,34 @@ static void on_stall(void *ctx)
 
 static void watch(struct js_restore *r)
 {
-    struct net_loop *l = r->node->home;
+    struct net_loop *l = r->node->api_loop;
     net_arm(l, &r->stall, l->now + STALL_NS, on_stall, r);
 }
 
 /* ---- opening what has come ---- */
 
-const char *js_restore_place(const struct js_restore *r)
+const char *js_restore_dir(const struct js_restore *r)
 {
-    return r->shop.place;
+    return r->unpacker.place;
 }
 
 void js_restore_opened(struct js_restore *r, const struct js_answer *answer,
                        const struct found_consumer *consumers)
 {
+    JS_ASSERT_API_LOOP(r->node);
     r->busy = false;
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
-        files_remove_tree(r->shop.host.disk, r->shop.place);
+        files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
     } else if (r->node->clustered != NULL) {
         js_clustered_restored(r->node->clustered, r->account, slice_str(r->name), consumers);
     }
     end(r, answer->state);
 }
 
-bool js_restore_runs(const struct js_node *n, slice account, slice stream)
+bool js_restore_is_running(const struct js_node *n, slice account, slice stream)
 {
+    JS_ASSERT_API_LOOP(n);
     const struct js_restore *r = n->restores;
     while (r != NULL && !(slice_eq_str(stream, r->name) && slice_eq(r->account->account->name, account)))
         r = r->next;
@@ -325,7 +335,7 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
 {
     struct account *a = r->account->account;
     for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = js_load_next(f)) {
-        const struct consumer_config *c = js_load_named(f).config;
+        const struct consumer_config *c = js_load_describe(f).config;
         if (js_screen_allows_restore(codec_out_slice(&r->client), a, c, why) && r->node->clustered != NULL &&
             consumer_needs_midge(c) &&
             !js_clustered_on_midge(r->node->clustered, a->name, slice_str(r->name)))
@@ -345,10 +355,10 @@ static void open_stream(struct js_restore *r)
         return;
     }
     struct js_failure why = {0};
-    struct found_consumer *consumers = js_load_consumers(r->account, m, r->shop.place, &why);
+    struct found_consumer *consumers = js_load_restored_consumers(r->account, m, r->unpacker.place, &why);
     check_settings(r, consumers, &why);
     if (why.error != JS_OK) {
-        js_load_forget(consumers);
+        js_load_free_consumers(consumers);
         js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);
         return;
     }
@@ -357,13 +367,13 @@ static void open_stream(struct js_restore *r)
                                .account = account,
                                .stream = slice_str(r->name),
                                .stream_config = r->config,
-                               .created = r->shop.created};
-    js_task_restored(r->node, &r->task, r, consumers);
+                               .created = r->unpacker.created};
+    js_task_create_restored(r->node, &r->task, r, consumers);
 }
 
 static void note_failure(struct js_restore *r)
 {
-    const struct workshop *s = &r->shop;
+    const struct unpacker *s = &r->unpacker;
     if (s->rc == STORE_OK || r->failure.error != JS_OK)
         return;
     if (s->rc == STORE_MAX_BYTES)
@@ -384,7 +394,7 @@ static void acknowledge(struct js_restore *r)
     struct byte_reader in = byte_reader_of(buf_view(&r->working.replies));
     while (reader_left(&in) > 0) {
         const struct js_outgoing out = {.to = take_bytes(&in, take_u32(&in))};
-        js_shard_send(r->node->home_shard, r->account->account, &out);
+        js_shard_send(r->node->api_shard, r->account->account, &out);
     }
     r->working.replies.len = r->working.data.len = 0;
 }
@@ -421,7 +431,7 @@ static void begin_job(struct js_restore *r)
     r->waiting = t;
     r->busy = true;
     r->finish = r->complete;
-    net_disarm(r->node->home, &r->stall);
+    net_disarm(r->node->api_loop, &r->stall);
     run_job(r, work, job_done);
 }
 
@@ -457,7 +467,7 @@ static bool read_chunk(struct letterbox *box, const struct letter *l)
 
 static bool name_places(struct js_restore *r)
 {
-    struct workshop *s = &r->shop;
+    struct unpacker *s = &r->unpacker;
     char account[DISK_PATH_MAX];
     const char *dir = r->node->dir;
     slice name = r->account->account->name;
@@ -473,14 +483,14 @@ static bool name_places(struct js_restore *r)
 
 static bool prepare(struct js_restore *r, const struct js_task *t)
 {
-    struct workshop *s = &r->shop;
+    struct unpacker *s = &r->unpacker;
     const struct js_node_options *o = &r->node->options;
     if (!stream_config_copy(&r->config, &t->stream_config) || !name_places(r))
         return false;
     s->created = t->created;
     s->assigned = t->call == NULL;
     stream_meta_write(&s->meta, t->created, &r->config);
-    s->host = r->node->home_shard->host;
+    s->host = r->node->api_shard->host;
     s->host.port = NULL;
     s->host.cache = NULL;
     s->options = (struct restore_options){.store = {.host = &s->host,
@@ -520,11 +530,11 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
     r->start = t->created;
     r->client = js_out();
     r->last_reply = js_out();
-    r->shop.meta = js_out();
+    r->unpacker.meta = js_out();
     codec_out_put(&r->client, t->client);
     snprintf(r->name, sizeof r->name, "%.*s", LOG_SLICE(t->stream));
     js_id(&sink, r->id);
-    letterbox_init(&r->box, n->home_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
+    letterbox_init(&r->box, n->api_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
     r->next = n->restores;
     n->restores = r;
     return r;
@@ -532,6 +542,7 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
 
 void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t)
 {
+    JS_ASSERT_API_LOOP(n);
     struct js_restore *r = make(n, a, t);
     struct js_failure why = {0};
     char subject[JS_NAME_MAX + 64];
@@ -564,13 +575,14 @@ void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t
 
 void js_restores_stop(struct js_node *n)
 {
+    JS_ASSERT_API_LOOP(n);
     while (n->restores != NULL) {
         struct js_restore *r = n->restores;
         n->restores = r->next;
         r->over = r->stopped = true;
         if (r->sub != NULL)
             letterbox_unsubscribe(&r->box, r->account->account, r->sub);
-        net_disarm(n->home, &r->stall);
+        net_disarm(n->api_loop, &r->stall);
         if (r->busy)
             continue;
         clean(r);

@@ -1,15 +1,18 @@
-/* A stream as a backup, sent in chunks. */
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/backup/snapshot.h"
 
+#include "base/container_of.h"
 #include "jetstream/api/advisory.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Without an ack the receiver has stalled. He waits 5 s for the news. */
+/* Without an ack the receiver has stalled. Clients wait 5 s for that error. */
 #define ACK_WAIT_NS      INT64_C(4990000000)
 #define INTEREST_WAIT_NS INT64_C(2000000000) /* for somebody to subscribe */
 #define FIRST_LOOK_NS    INT64_C(10000000)   /* between checks for that subscription */
@@ -43,7 +46,7 @@ struct js_snapshot {
     char id[JS_ID_LEN];
 };
 
-/* ---- what meta's loop tells ---- */
+/* ---- the advisory, on the API loop ---- */
 
 struct ended {
     struct net_task post; /* first */
@@ -67,7 +70,7 @@ static void run_ended(struct net_task *t, struct net_loop *l)
     free(e);
 }
 
-static void tell_ended(const struct js_snapshot *s, const char *error)
+static void post_ended(const struct js_snapshot *s, const char *error)
 {
     struct hosted_stream *h = s->stream;
     struct ended *e = calloc(1, sizeof *e);
@@ -82,19 +85,19 @@ static void tell_ended(const struct js_snapshot *s, const char *error)
     codec_out_put(&e->client, codec_out_slice(&s->client));
     snprintf(e->stream, sizeof e->stream, "%s", h->name);
     snprintf(e->error, sizeof e->error, "%s", error != NULL ? error : "");
-    net_post(h->shard->node->home, &e->post);
+    net_post(h->shard->node->api_loop, &e->post);
 }
 
 /* ---- the end ---- */
 
 static void free_snapshot(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct js_snapshot, dead));
+    free(CONTAINER_OF(n, struct js_snapshot, dead));
 }
 
 static void run_last(struct net_task *task, struct net_loop *l)
 {
-    struct js_snapshot *s = (struct js_snapshot *)((char *)task - offsetof(struct js_snapshot, last));
+    struct js_snapshot *s = CONTAINER_OF(task, struct js_snapshot, last);
     if (s->queued)
         net_post(l, task);
     else
@@ -144,7 +147,7 @@ static void end(struct js_snapshot *s, const char *status, const char *error)
         status = "204";
     int n = status == NULL ? 0 : snprintf(hdr, sizeof hdr, "NATS/1.0 %s\r\n\r\n", status);
     publish(s, SLICE_EMPTY, slice_make(hdr, (size_t)n), SLICE_EMPTY);
-    tell_ended(s, error);
+    post_ended(s, error);
     if (error != NULL)
         log_wrn(log, "Snapshot for stream '%.*s > %s' failed: %s", LOG_SLICE(h->account->name), h->name,
                 error);
@@ -182,7 +185,7 @@ static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
         queue_run(s);
 }
 
-/* The next piece of the backup. false: not now. */
+/* Encodes the next step of the backup. Returns false if it has to wait or has failed. */
 static bool write_more(struct js_snapshot *s)
 {
     if (s->sent > 0) {
@@ -214,10 +217,10 @@ static void send_chunk(struct js_snapshot *s)
     s->heard = s->stream->shard->loop->now;
 }
 
-/* All chunks that may leave, and at most one piece of the backup more. */
+/* All chunks that may leave, and at most one step of the backup more. */
 static void run(struct net_task *task, struct net_loop *l)
 {
-    struct js_snapshot *s = (struct js_snapshot *)((char *)task - offsetof(struct js_snapshot, run));
+    struct js_snapshot *s = CONTAINER_OF(task, struct js_snapshot, run);
     (void)l;
     s->queued = false;
     if (s->backup == NULL || s->fetching)
@@ -338,8 +341,9 @@ static void run_go(struct net_task *t, struct net_loop *l)
     free(g);
 }
 
-void js_snapshot_go(struct hosted_stream *h)
+void js_snapshot_start_sending(struct hosted_stream *h)
 {
+    JS_ASSERT_API_LOOP(h->shard->node);
     struct go *g = calloc(1, sizeof *g);
     if (g == NULL)
         return;
@@ -350,6 +354,7 @@ void js_snapshot_go(struct hosted_stream *h)
 
 void js_snapshots_end(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     while (h->snapshots != NULL)
         fail(h->snapshots, store_rc_text(STORE_CLOSED));
 }
@@ -387,7 +392,7 @@ void js_saved_free(struct js_saved_consumer *list)
     }
 }
 
-/* What is led here is known best here. Those of mirrors and sources that are made anew whenever they are
+/* What is led here is known best here. Those of mirrors and sources that are created again whenever they are
  * needed stay here. */
 static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
 {
@@ -433,6 +438,7 @@ static bool subscribe_acks(struct js_snapshot *s)
 bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
                        struct js_failure *why)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct js_snapshot_request *r = &t->snapshot;
     const struct js_api_sink sink = {.random = random_bytes, .ctx = h->shard->loop->env};
     struct js_snapshot *s = calloc(1, sizeof *s);

@@ -1,5 +1,14 @@
-/* A server in a cluster: its raft groups beside its streams. */
 #include "jetstream/node/clustered/clustered.h"
+
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_accounts.h"
+#include "jetstream/node/clustered/clustered_adopt.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_usage.h"
+#include "jetstream/node/node.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/view.h"
 
 #include <errno.h>
@@ -9,9 +18,9 @@
 
 #define CATCHUPS_MAX (INT64_C(64) << 20)
 
-slice js_clustered_alone(const struct js_node *n)
+slice js_clustered_r1_info(const struct js_node *n)
 {
-    return n->clustered == NULL ? SLICE_EMPTY : slice_make(n->clustered->alone, n->clustered->alone_len);
+    return n->clustered == NULL ? SLICE_EMPTY : slice_make(n->clustered->r1_info, n->clustered->r1_info_len);
 }
 
 static bool make_clustered(struct js_node *n)
@@ -20,7 +29,7 @@ static bool make_clustered(struct js_node *n)
     struct js_clustered *c = n->clustered = calloc(1, sizeof(*c));
     if (c == NULL)
         return false;
-    struct codec_out out = codec_out_on(c->alone, sizeof(c->alone));
+    struct codec_out out = codec_out_on(c->r1_info, sizeof(c->r1_info));
     struct codec_json_writer w = codec_json_writer_on(&out);
     c->node = n;
     ledger_init(&c->catchups, CATCHUPS_MAX);
@@ -28,7 +37,7 @@ static bool make_clustered(struct js_node *n)
     codec_json_put_string(&w, "name", o->clustering.name);
     codec_json_put_string(&w, "leader", o->server);
     codec_json_object_end(&w);
-    c->alone_len = codec_out_ok(&out) ? out.len : 0;
+    c->r1_info_len = codec_out_ok(&out) ? out.len : 0;
     return true;
 }
 
@@ -42,12 +51,12 @@ static int find_key(void *found, const char *name, bool is_dir)
 /* Without the table of streams this server would join the others as a new one. */
 static bool is_locked(const struct js_node *n)
 {
-    static const char *const folders[] = {"", "/msgs"};
+    static const char *const dirs[] = {"", "/msgs"};
     char path[DISK_PATH_MAX];
     bool found = false;
     for (size_t i = 0; i < 2 && n->options.keys.key.len == 0 && !found; i++) {
         int len = snprintf(path, sizeof path, "%s/%.*s/_js_/_meta_%s", n->dir,
-                           LOG_SLICE(n->options.system_account), folders[i]);
+                           LOG_SLICE(n->options.system_account), dirs[i]);
         if (len > 0 && (size_t)len < sizeof path) /* there may be none yet */
             (void)disk_list(n->options.env->disk, path, find_key, &found);
     }
@@ -110,6 +119,7 @@ bool js_node_joins(struct js_node *n, bool same_domain)
 
 void js_clustered_start(struct js_node *n)
 {
+    JS_ASSERT_API_LOOP(n);
     struct log *log = n->options.log;
     if (!js_clustered_open_table(n->clustered) || !js_clustered_listen(n->clustered)) {
         log_err(log, "out of memory, or no system account, for JetStream in a cluster");

@@ -1,12 +1,11 @@
-/* Accounts that a request or an assignment names before this server has loaded them (operator mode).
- *
- * A request waits, with the later requests of its account, until the resolver has answered; it is then served
- * as any other. An assignment stays in the table: js_clustered_account runs it when the account arrives, and
- * the account is requested again for as long as it has streams. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_accounts.h"
 
 #include "account/loader.h"
 #include "codec/bytes.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
@@ -63,7 +62,7 @@ static void on_fetched(struct net_task *task, struct net_loop *l)
 {
     struct awaited_account *a = (struct awaited_account *)task;
     net_enter(l);
-    release(a->clustered, a, !a->clustered->ended && !a->clustered->gone);
+    release(a->clustered, a, !a->clustered->ended && !a->clustered->expelled);
 }
 
 static struct awaited_account *fetch(struct js_clustered *c, slice account)
@@ -78,7 +77,7 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
         free(a);
         return NULL;
     }
-    if (accounts_fetch(accounts_of(c), account, &a->wish, c->node->home, on_fetched))
+    if (accounts_fetch(accounts_of(c), account, &a->wish, c->node->api_loop, on_fetched))
         return a;
     release(c, a, false);
     return NULL;
@@ -107,6 +106,7 @@ static bool hold(struct js_clustered *c, struct awaited_account *a, const struct
 
 bool js_clustered_hold_request(struct js_clustered *c, slice account, const struct letter *l)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct awaited_account *a = names_get(&c->fetching, account);
     if (a == NULL && !is_missing(c, account))
         return false;
@@ -131,7 +131,7 @@ static void retry(void *ctx)
             free(names_take(&c->unresolved, account));
     }
     if (c->unresolved.count > 0)
-        net_arm(c->node->home, &c->resolve, c->node->home->now + ACCOUNTS_RETRY_NS, retry, c);
+        net_arm(c->node->api_loop, &c->resolve, c->node->api_loop->now + ACCOUNTS_RETRY_NS, retry, c);
 }
 
 static void keep_requesting(struct js_clustered *c, slice account)
@@ -145,11 +145,12 @@ static void keep_requesting(struct js_clustered *c, slice account)
     if (name == NULL || !names_put(&c->unresolved, slice_make(name, account.len), name))
         free(name); /* the next request or assignment of the account tries again */
     if (c->resolve.slot == 0)
-        net_arm(c->node->home, &c->resolve, c->node->home->now + ACCOUNTS_RETRY_NS, retry, c);
+        net_arm(c->node->api_loop, &c->resolve, c->node->api_loop->now + ACCOUNTS_RETRY_NS, retry, c);
 }
 
 bool js_clustered_lacks_account(struct js_clustered *c, slice account)
 {
+    JS_ASSERT_API_LOOP(c->node);
     if (!is_missing(c, account))
         return false;
     keep_requesting(c, account);

@@ -1,14 +1,14 @@
-/* A server that comes into a cluster brings the streams that it had alone.
- *
- * Others do not know them: so it asks the leader to give them to it, and after them their consumers, until
- * the table has them. Only what lies there at its first start in a cluster is meant; later a stream that the
- * table does not have was removed while this server was away. A file remembers it until all is done. */
-#include "jetstream/cluster/metagroup/assignment_draft.h"
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/clustered/clustered_adopt.h"
 
+#include "jetstream/cluster/metagroup/assignment_draft.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
 #include "store/files.h"
 
 #include <stdio.h>
@@ -52,10 +52,10 @@ static void ask(struct js_clustered *c, const struct found *f, struct codec_out 
 
 static size_t adopt_consumers(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
 {
-    struct found_consumer *all = js_load_found(a, s->name);
+    struct found_consumer *all = js_load_read_consumers(a, s->name);
     size_t left = 0;
     for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
-        struct found_named named = js_load_named(f);
+        struct found_consumer_info named = js_load_describe(f);
         struct codec_out body = js_out();
         if (named.config->direct || meta_engine_consumer(s, named.name) != NULL)
             continue;
@@ -66,7 +66,7 @@ static size_t adopt_consumers(struct js_clustered *c, struct js_account *a, cons
                                  codec_out_slice(&body));
         free(body.ptr);
     }
-    js_load_forget(all);
+    js_load_free_consumers(all);
     return left;
 }
 
@@ -76,7 +76,7 @@ static size_t adopt_stream(struct js_clustered *c, struct js_account *a, const c
     struct stream_config config;
     int64_t created = js_load_stream(a, slice_str(name), &config);
     if (created == STORE_TIME_NONE)
-        return 0; /* the log has said why it can not be read */
+        return 0; /* the log has said why it cannot be read */
     size_t left = 1;
     if (s == NULL) {
         struct codec_out json = js_out();
@@ -129,11 +129,12 @@ static void adopt(void *ctx)
             disk_unlink(n->options.env->disk, mark);
         return;
     }
-    net_arm(n->home, &c->adopt, n->home->now + AGAIN, adopt, c);
+    net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
 }
 
 void js_clustered_adopt(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct js_node *n = c->node;
     struct disk *d = n->options.env->disk;
     char mark[DISK_PATH_MAX], peers[DISK_PATH_MAX];
@@ -152,13 +153,14 @@ void js_clustered_adopt(struct js_clustered *c)
         }
         disk_close(f);
     }
-    net_arm(n->home, &c->adopt, n->home->now + AGAIN, adopt, c);
+    net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
 }
 
 /* ---- the leader ---- */
 
-void js_clustered_asked_to_adopt(struct js_clustered *c, slice body)
+void js_clustered_on_adopt_request(struct js_clustered *c, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct found f = {0};
     struct stream_config config;
     struct js_failure why = {0};

@@ -1,9 +1,10 @@
-/* Which streams can stand in for another one: a reader may choose what is near. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_alternates.h"
 
 #include "delivery/client_info.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/node_state.h"
 
-/* How far that cluster is from who asks: his own is 0, then those that he can be sent to. */
+/* Ranks a cluster for the client: its own is 0, and its alternates follow in order. */
 static size_t distance(const struct client_info *client, slice cluster)
 {
     size_t i = 0;

@@ -1,7 +1,22 @@
-/* Requests in a cluster: they come by the system account, each to all servers. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_api.h"
 
 #include "delivery/client_info.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_accounts.h"
+#include "jetstream/node/clustered/clustered_backup.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_decide.h"
+#include "jetstream/node/clustered/clustered_deferred.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_query.h"
+#include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/clustered/clustered_system.h"
+#include "jetstream/node/clustered/clustered_usage.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 
 #include <midge/headers.h>
 #include <stdio.h>
@@ -46,7 +61,8 @@ bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice st
 /* Since then, if not 0. */
 static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
 {
-    return since != 0 && c->node->home->now - since > (quorum ? CLUSTERED_PATIENCE : CLUSTERED_ALONE);
+    return since != 0 &&
+           c->node->api_loop->now - since > (quorum ? CLUSTERED_LEADERLESS_NS : CLUSTERED_NO_QUORUM_NS);
 }
 
 /* Nobody leads the cluster, and that will last. */
@@ -64,7 +80,7 @@ static bool is_leaderless(const struct js_clustered *c)
     return has_waited(c, c->leaderless, online >= s.quorum);
 }
 
-enum api_part js_clustered_part(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
+enum api_part js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
 {
     const struct js_clustered *c = ctx;
     const struct asset_group *g = a != NULL ? &a->now->group : &s->now->group;
@@ -85,15 +101,15 @@ enum api_part js_clustered_part(void *ctx, const struct asset_stream *s, const s
     return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
 }
 
-enum js_share js_clustered_whose(void *node, enum js_asked asked, slice account, slice stream, slice consumer,
-                                 struct js_failure *why)
+enum js_share js_clustered_responder(void *node, enum js_asked asked, slice account, slice stream,
+                                     slice consumer, struct js_failure *why)
 {
     struct js_clustered *c = ((struct js_node *)node)->clustered;
     const struct api_scene scene = {.table = js_clustered_table(c),
                                     .leader = c->lead != NULL,
                                     .leaderless = is_leaderless(c),
                                     .ctx = c,
-                                    .part = js_clustered_part,
+                                    .part = js_clustered_role,
                                     .online = js_clustered_is_online};
     return api_whose(&scene, asked, account, stream, consumer, why);
 }
@@ -103,10 +119,10 @@ enum js_share js_clustered_whose(void *node, enum js_asked asked, slice account,
 static void tick(void *ctx)
 {
     struct js_clustered *c = ctx;
-    int64_t next = js_api_tick(c->node->api, env_wall_ns(c->node->options.env), c->node->home->now);
-    net_disarm(c->node->home, &c->late);
+    int64_t next = js_api_tick(c->node->api, env_wall_ns(c->node->options.env), c->node->api_loop->now);
+    net_disarm(c->node->api_loop, &c->late);
     if (next != INT64_MAX)
-        net_arm(c->node->home, &c->late, next, tick, c);
+        net_arm(c->node->api_loop, &c->late, next, tick, c);
 }
 
 /* Of the system account itself only some may be asked by anybody; for the rest the server answers that the
@@ -127,6 +143,7 @@ static bool has_leafs(const struct js_clustered *c, slice account)
 
 void js_clustered_request(struct js_clustered *c, const struct letter *l, bool may_wait)
 {
+    JS_ASSERT_API_LOOP(c->node);
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
     struct js_api_request r = {.account = c->system->name,
@@ -159,7 +176,7 @@ void js_clustered_request(struct js_clustered *c, const struct letter *l, bool m
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct js_clustered *c = (struct js_clustered *)box;
-    if (c->gone)
+    if (c->expelled)
         return true;
     switch (l->tag) {
     case TAG_API:
@@ -167,31 +184,33 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
         break;
     case TAG_STREAM_INFO:
     case TAG_CONSUMER_INFO:
-        js_clustered_asked(c, l, l->tag == TAG_CONSUMER_INFO);
+        js_clustered_on_query(c, l, l->tag == TAG_CONSUMER_INFO);
         break;
     case TAG_REPORT:
         js_clustered_report(c, l->subject, l->data);
         break;
     case TAG_USAGE:
-        js_clustered_usage_told(c, l->subject, l->data);
+        js_clustered_usage_receive(c, l->subject, l->data);
         break;
     default:
-        js_clustered_answered(c, l->subject, l->data);
+        js_clustered_on_reply(c, l->subject, l->data);
     }
     return true;
 }
 
 void js_clustered_publish(struct js_clustered *c, slice subject, slice reply, slice data)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct js_outgoing out = {.to = subject, .reply = reply, .data = data};
     if (!c->ended)
-        js_shard_send(c->node->home_shard, c->system, &out);
+        js_shard_send(c->node->api_shard, c->system, &out);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool js_clustered_listen(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     char inbox[40];
     snprintf(inbox, sizeof(inbox), "$SYS._INBOX.%s.*", c->self);
     const char *const subjects[CLUSTERED_SUBS] = {"$JS.API.>",  "$JSC.SI.>", "$JSC.CI.>",
@@ -201,7 +220,7 @@ bool js_clustered_listen(struct js_clustered *c)
     if (system == NULL)
         return false;
     c->system = account_ref(system);
-    letterbox_init(&c->box, c->node->home_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+    letterbox_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
     for (uint32_t i = 0; i < CLUSTERED_SUBS; i++) {
         c->subs[i] = letterbox_subscribe(&c->box, c->system, slice_str(subjects[i]), SLICE_EMPTY, i);
         if (c->subs[i] == NULL)
@@ -218,16 +237,17 @@ static void box_gone(struct letterbox *box)
 
 void js_clustered_end(struct js_clustered *c, struct net_loop *l)
 {
+    JS_ASSERT_API_LOOP(c->node);
     c->ended = true;
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);
     net_disarm(l, &c->adopt);
     net_disarm(l, &c->resolve);
     js_clustered_close_table(c);
-    js_clustered_forget_asks(c);
-    js_clustered_forget_backups(c);
-    js_clustered_forget_early(c);
-    js_clustered_forget_restored(c);
+    js_clustered_drop_queries(c);
+    js_clustered_drop_backups(c);
+    js_clustered_drop_deferred(c);
+    js_clustered_drop_restored(c);
     js_converge_end(c);
     if (c->system == NULL)
         return;

@@ -1,17 +1,18 @@
-/* A backup has all consumers of its stream. Those that other servers lead are asked first where they are.
- *
- * They tell how far they are, not which messages wait for an ack: with such messages they come back at their
- * ack floor, and deliver some once more. */
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/clustered/clustered_backup.h"
 
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/node/backup/snapshot.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_query.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/task.h"
 
 #include <stdlib.h>
 
-#define PATIENCE INT64_C(4000000000)
+#define TIMEOUT INT64_C(4000000000)
 
 struct clustered_backup {
     struct clustered_backup *next;
@@ -61,7 +62,7 @@ static void take_out(struct clustered_backup *b)
     while (*at != b)
         at = &(*at)->next;
     *at = b->next;
-    net_disarm(b->clustered->node->home, &b->timer);
+    net_disarm(b->clustered->node->api_loop, &b->timer);
 }
 
 /* With all that is known by now. */
@@ -83,12 +84,14 @@ static bool ask(struct clustered_backup *b, const struct asset_stream *s, const 
     if (js_saved_consumer(&b->consumers, k->name, &k->now->config) == NULL)
         return false;
     b->missing++;
-    js_clustered_ask_leader(c, b->token, &(struct clustered_whom){s->account, s->name, k->name}, SLICE_EMPTY);
+    js_clustered_send_query(c, b->token, &(struct clustered_asset){s->account, s->name, k->name},
+                            SLICE_EMPTY);
     return true;
 }
 
 void js_clustered_backup(struct js_clustered *c, struct js_task *t)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s =
         t->snapshot.no_consumers ? NULL : meta_engine_stream(c->table, t->account, t->stream);
     struct clustered_backup *b = calloc(1, sizeof *b);
@@ -100,7 +103,7 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     *b = (struct clustered_backup){.next = c->backups, .clustered = c, .task = t};
     c->backups = b;
     js_clustered_token(c, b->token);
-    net_arm(c->node->home, &b->timer, c->node->home->now + PATIENCE, run, b);
+    net_arm(c->node->api_loop, &b->timer, c->node->api_loop->now + TIMEOUT, run, b);
     for (size_t i = 0; ok && s != NULL && i < s->consumers.count; i++)
         ok = ask(b, s, s->consumers.items[i].value);
     if (!ok) {
@@ -129,8 +132,9 @@ static void note(struct clustered_backup *b, const struct told *t)
         run(b);
 }
 
-bool js_clustered_backup_told(struct js_clustered *c, slice token, slice body)
+bool js_clustered_backup_on_reply(struct js_clustered *c, slice token, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct told t = {.name = SLICE_EMPTY};
     struct js_failure unread = {0};
     struct clustered_backup *b = c->backups;
@@ -143,12 +147,13 @@ bool js_clustered_backup_told(struct js_clustered *c, slice token, slice body)
     return true;
 }
 
-void js_clustered_forget_backups(struct js_clustered *c)
+void js_clustered_drop_backups(struct js_clustered *c)
 {
-    while (c->backups != NULL) { /* the API ends, too, and with it every task */
+    JS_ASSERT_API_LOOP(c->node);
+    while (c->backups != NULL) { /* the API frees the tasks when it ends */
         struct clustered_backup *b = c->backups;
         c->backups = b->next;
-        net_disarm(c->node->home, &b->timer);
+        net_disarm(c->node->api_loop, &b->timer);
         js_saved_free(b->consumers);
         free(b);
     }

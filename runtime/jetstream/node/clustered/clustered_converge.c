@@ -1,14 +1,24 @@
-/* Streams and consumers on their way to other servers: what this one leads of them it brings there.
+/* The decisions of a migration. Each migration has one step in flight at a time.
  *
- *     [meta's loop]  timer --> look                 decide (cluster/metagroup/converge.h) --> act
- *     [the stream's]             '--> raft group --'                                 '--> raft group
- *
- * One walk at a time for each; the assignment is only read on meta's loop, the group only on its own. */
-#include "jetstream/node/clustered/clustered_converge_private.h"
+ *     [API loop]       timer --> inspect                 decide (cluster/metagroup/converge.h) --> act
+ *     [stream's loop]               '--> Raft group --'                                     '--> Raft group
+ */
+#include "jetstream/node/clustered/clustered_converge.h"
 
-#include "jetstream/config/document.h"
-#include "jetstream/node/replica/peer_state.h"
 #include "codec/bytes.h"
+#include "jetstream/cluster/groups/host.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_converge_private.h"
+#include "jetstream/node/clustered/clustered_query.h"
+#include "jetstream/node/clustered/clustered_reopen.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/replica/peer_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,13 +32,13 @@
 #define STALLED   (6 * SECOND)  /* without progress: most of the new servers are enough */
 #define SILENT    (10 * SECOND) /* longer than an election takes, in which all that are there speak */
 
-/* ---- on meta's loop ---- */
+/* ---- on the API loop ---- */
 
 static void begin(void *ctx);
 
 static void again(struct converging *g, int64_t wait)
 {
-    struct net_loop *l = g->clustered->node->home;
+    struct net_loop *l = g->clustered->node->api_loop;
     net_disarm(l, &g->timer);
     net_arm(l, &g->timer, l->now + wait, begin, g);
 }
@@ -43,7 +53,7 @@ static void go_there(struct converging *g, int what)
     }
     g->act = what;
     g->away = true;
-    g->post.fn = js_converge_there;
+    g->post.fn = js_converge_run_step;
     net_post(g->stream->shard->loop, &g->post);
 }
 
@@ -59,7 +69,7 @@ static void begin(void *ctx)
 static void ask(struct converging *g)
 {
     struct js_clustered *c = g->clustered;
-    int64_t now = c->node->home->now;
+    int64_t now = c->node->api_loop->now;
     if (g->asked != 0 && now - g->asked < ASK / 5)
         return;
     if (g->asked == 0) {
@@ -67,7 +77,7 @@ static void ask(struct converging *g)
         g->moved = now;
     }
     g->asked = now;
-    js_clustered_ask_leader(c, g->token, &(struct clustered_whom){g->account, g->name, SLICE_EMPTY},
+    js_clustered_send_query(c, g->token, &(struct clustered_asset){g->account, g->name, SLICE_EMPTY},
                             SLICE_LIT("{\"state\":true}"));
 }
 
@@ -84,12 +94,13 @@ static void note(struct converging *g, const struct peer_state *told)
         g->holder_count++;
     }
     if (told->last > h->last)
-        g->moved = g->clustered->node->home->now;
+        g->moved = g->clustered->node->api_loop->now;
     h->last = told->last;
 }
 
-bool js_converge_told(struct js_clustered *c, slice token, slice body)
+bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct peer_state told;
     struct converging *g = c->converging;
     while (g != NULL && !slice_eq(slice_make(g->token, CLUSTERED_TOKEN), token))
@@ -149,7 +160,7 @@ static void see_holders(const struct converging *g, struct scene *to)
             peer_set_add(&to->holders, slice_make(g->holders[i].id, 8));
     }
     to->s.holders = &to->holders;
-    to->s.patient = g->clustered->node->home->now - g->moved < STALLED;
+    to->s.patient = g->clustered->node->api_loop->now - g->moved < STALLED;
 }
 
 static bool lacks_word(const struct scene *s)
@@ -218,7 +229,7 @@ static bool is_gone(const struct converging *g, slice id)
     while (p < g->view.peers + g->view.count && !slice_eq(slice_make(p->id, 8), id))
         p++;
     bool silent = p == g->view.peers + g->view.count || p->silent >= SILENT;
-    return !known || (silent && g->clustered->node->home->now - g->leaderless >= SILENT);
+    return !known || (silent && g->clustered->node->api_loop->now - g->leaderless >= SILENT);
 }
 
 /* Nobody leads, and too few are left who could elect: those who were removed for good do not count. */
@@ -229,7 +240,7 @@ static bool evict(struct converging *g, const struct asset_group *group)
     if (!g->view.leaderless)
         g->leaderless = 0;
     else if (g->leaderless == 0)
-        g->leaderless = g->clustered->node->home->now;
+        g->leaderless = g->clustered->node->api_loop->now;
     for (size_t i = 0; g->leaderless != 0 && group->has_desired && i < gone->count && i < PEER_SET_MAX; i++) {
         if (gone->items[i].len == 8 && is_gone(g, gone->items[i]))
             g->peers[g->peer_count++] = raft_id_of((const char *)gone->items[i].ptr);
@@ -281,7 +292,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     free(to);
 }
 
-void js_converge_back(struct net_task *task, struct net_loop *l)
+void js_converge_step_done(struct net_task *task, struct net_loop *l)
 {
     struct converging *g = (struct converging *)task;
     struct js_clustered *c = g->clustered;
@@ -306,7 +317,7 @@ void js_converge_back(struct net_task *task, struct net_loop *l)
         decide(g, s, a);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct converging **find(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
@@ -321,7 +332,7 @@ static void end(struct js_clustered *c, struct converging **at)
 {
     struct converging *g = *at;
     *at = g->next;
-    net_disarm(c->node->home, &g->timer);
+    net_disarm(c->node->api_loop, &g->timer);
     g->gone = true;
     if (!g->away)
         free(g);
@@ -346,8 +357,9 @@ static void add(struct js_clustered *c, slice account, slice stream, slice consu
     again(g, SOON);
 }
 
-void js_converge_follow(struct js_clustered *c, const struct meta_change *m)
+void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct stream_assignment *s = m->stream;
     slice consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
     const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &s->group;
@@ -370,8 +382,9 @@ void js_converge_follow(struct js_clustered *c, const struct meta_change *m)
 
 void js_converge_end(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     for (struct converging *g = c->converging; g != NULL; g = g->next)
-        net_disarm(c->node->home, &g->timer);
+        net_disarm(c->node->api_loop, &g->timer);
     js_reopen_end(c);
 }
 
@@ -384,7 +397,7 @@ void js_converge_free(struct js_clustered *c)
     }
 }
 
-const char *js_converge_doing(const struct js_clustered *c, slice account, slice stream, const char **type)
+const char *js_converge_status(const struct js_clustered *c, slice account, slice stream, const char **type)
 {
     const struct converging *g = c->converging;
     while (g != NULL && !(g->consumer.len == 0 && slice_eq(g->name, stream) && slice_eq(g->account, account)))

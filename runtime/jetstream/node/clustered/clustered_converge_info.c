@@ -1,7 +1,12 @@
-/* What others are told of streams on their way to other servers. */
-#include "jetstream/node/clustered/clustered.h"
-
+/* Reports a migration: to clients in a stream's info, and to the group's leader as this replica's state. */
+#include "jetstream/cluster/groups/host.h"
 #include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,8 +44,8 @@ static void put_origin(struct codec_json_writer *w, const struct group_origin *o
     codec_json_object_end(w);
 }
 
-static void put_way(const struct js_clustered *c, struct codec_json_writer *w, const struct group_desired *d,
-                    const char *doing, const char *type)
+static void put_desired(const struct js_clustered *c, struct codec_json_writer *w,
+                        const struct group_desired *d, const char *doing, const char *type)
 {
     codec_json_object(w);
     js_time_put(w, "created", js_time_ns(d->created));
@@ -65,22 +70,23 @@ static void put_way(const struct js_clustered *c, struct codec_json_writer *w, c
     codec_json_object_end(w);
 }
 
-void js_converge_show(const struct js_clustered *c, slice account, slice stream, struct codec_out *cluster)
+void js_converge_add_info(const struct js_clustered *c, slice account, slice stream,
+                          struct codec_out *cluster)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
-    const char *type = NULL, *doing = js_converge_doing(c, account, stream, &type);
-    struct codec_out way = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&way);
+    const char *type = NULL, *doing = js_converge_status(c, account, stream, &type);
+    struct codec_out desired = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&desired);
     if (s == NULL || s->now == NULL || !s->now->group.has_desired || cluster->len < 2)
         return;
-    put_way(c, &w, &s->now->group.desired, doing, type);
-    if (codec_out_ok(&way)) {
+    put_desired(c, &w, &s->now->group.desired, doing, type);
+    if (codec_out_ok(&desired)) {
         cluster->len--; /* its brace */
         codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
-        codec_out_put(cluster, codec_out_slice(&way));
+        codec_out_put(cluster, codec_out_slice(&desired));
         codec_out_byte(cluster, '}');
     }
-    free(way.ptr);
+    free(desired.ptr);
 }
 
 /* ---- what others ask ---- */
@@ -103,7 +109,7 @@ static void run_question(struct net_task *task, struct net_loop *l)
     const struct stream_info_options plain = {0};
     char self[9];
     (void)l;
-    if (!h->shard->stopped && h->open && stream_ready(h->engine) && system != NULL) {
+    if (!h->shard->stopped && hosted_stream_is_open(h) && stream_ready(h->engine) && system != NULL) {
         raft_id_text(js_cluster_self(n->cluster), self);
         codec_json_object(&w);
         codec_json_put_string(&w, "peer", slice_str(self));
@@ -118,15 +124,16 @@ static void run_question(struct net_task *task, struct net_loop *l)
     free(q);
 }
 
-bool js_converge_asked(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
+bool js_converge_on_query(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_account *a = js_account_find(c->node, s->account);
     struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->name);
     struct question *q;
     if (!slice_eq_str(body, "{\"state\":true}"))
         return false;
     if (h == NULL || (q = calloc(1, sizeof *q + reply.len)) == NULL)
-        return true; /* he asks again */
+        return true; /* the leader repeats its query */
     *q = (struct question){.post = {.fn = run_question}, .stream = h, .len = reply.len};
     memcpy(q->reply, reply.ptr, reply.len);
     net_post(h->shard->loop, &q->post);

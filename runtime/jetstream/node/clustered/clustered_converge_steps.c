@@ -1,7 +1,9 @@
-/* Steps of streams and consumers on their way to other servers: what their raft group looks like, and what is
- * done to it. On the stream's loop. */
+/* The steps of a migration that run on the stream's loop, where they inspect or change the Raft group. */
 #include "jetstream/node/clustered/clustered_converge_private.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica.h"
 
 static struct raft_group *group_of(const struct converging *g)
 {
@@ -68,7 +70,7 @@ static void act(const struct converging *g, struct raft_group *group)
                                                   .peers = {.count = g->peer_count, .ids = g->peers}});
 }
 
-void js_converge_there(struct net_task *task, struct net_loop *l)
+void js_converge_run_step(struct net_task *task, struct net_loop *l)
 {
     struct converging *g = (struct converging *)task;
     struct hosted_stream *h = g->stream;
@@ -76,7 +78,7 @@ void js_converge_there(struct net_task *task, struct net_loop *l)
     (void)l;
     if (h->shard->stopped)
         return; /* it is freed with the node */
-    struct raft_group *group = h->open && stream_ready(h->engine) ? group_of(g) : NULL;
+    struct raft_group *group = hosted_stream_is_open(h) && stream_ready(h->engine) ? group_of(g) : NULL;
     bool acts = g->act != CONVERGE_WAIT;
     g->view = (struct converge_view){.leaderless = false};
     if (group != NULL && acts)
@@ -87,6 +89,6 @@ void js_converge_there(struct net_task *task, struct net_loop *l)
         store_state(stream_store(h->engine), &st);
         g->view.last = st.last;
     }
-    g->post.fn = js_converge_back;
-    net_post(h->shard->node->home, &g->post);
+    g->post.fn = js_converge_step_done;
+    net_post(h->shard->node->api_loop, &g->post);
 }

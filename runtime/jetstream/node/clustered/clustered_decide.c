@@ -1,8 +1,18 @@
-/* What changes streams and consumers: the leader of the cluster decides it. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_decide.h"
 
 #include "delivery/client_info.h"
 #include "jetstream/config/document.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_adopt.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_backup.h"
+#include "jetstream/node/clustered/clustered_deferred.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_query.h"
+#include "jetstream/node/clustered/clustered_result.h"
+#include "jetstream/node/clustered/clustered_system.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/task.h"
 
 static void answer(const struct js_clustered *c, struct js_task *t, const struct js_answer *a)
 {
@@ -105,7 +115,7 @@ static void ask_leader(struct js_clustered *c, struct js_task *t)
         ask_for(t, &client, &ask, &subject);
     bool ok = decide(c, t, &ask, &why);
     free(subject.ptr);
-    if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_wait_for_others(c, t))
+    if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_await_servers(c, t))
         return;
     if (removes && (why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
         js_clustered_refuse_delete(c, t, why.error);
@@ -152,13 +162,14 @@ static bool is_here(struct js_clustered *c, const struct js_task *t)
         (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||
          slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.LIST."))))
         return false;
-    return s == NULL || js_clustered_part(c, s, a) != API_ABSENT;
+    return s == NULL || js_clustered_role(c, s, a) != API_ABSENT;
 }
 
 void js_clustered_task(void *node, struct js_task *t)
 {
     struct js_node *n = node;
     struct js_clustered *c = n->clustered;
+    JS_ASSERT_API_LOOP(n);
     switch (t->kind) {
     case JS_CONSUMER_CREATE:
     case JS_CONSUMER_UPDATE:
@@ -195,12 +206,13 @@ void js_clustered_task(void *node, struct js_task *t)
         if (is_here(c, t))
             js_task_run(n, t);
         else
-            js_clustered_ask(c, t);
+            js_clustered_query(c, t);
     }
 }
 
 void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_answer *a)
 {
+    JS_ASSERT_API_LOOP(c->node);
     bool missing = a->failure != NULL && a->failure->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
     const struct asset_stream *s =
         missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
@@ -216,6 +228,7 @@ void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const str
 
 void js_clustered_report(struct js_clustered *c, slice subject, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     int64_t now = env_wall_ns(c->node->options.env);
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
@@ -227,7 +240,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, true, body, now, &why);
     else if (slice_eq_str(what, "STREAM.ASSIGNMENT.ADOPT"))
-        js_clustered_asked_to_adopt(c, body);
+        js_clustered_on_adopt_request(c, body);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.CREATE"))
         ok = meta_lead_adopt_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.DELETE"))

@@ -1,19 +1,20 @@
-/* Requests that the meta leader cannot refuse yet, and holds for a moment.
- *
- * A new cluster has a leader as soon as most of its servers are there, and can place little until the last
- * one is. And the leader's table includes its proposals, so what it lacks can return after an election. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_deferred.h"
+
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_decide.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
-#define PATIENCE INT64_C(4000000000) /* after the election; who asks waits five seconds, as a rule */
-#define AGAIN    INT64_C(100000000)
+#define TIMEOUT INT64_C(4000000000) /* after the election; who asks waits five seconds, as a rule */
+#define AGAIN   INT64_C(100000000)
 
 #define COMMIT_POLL    INT64_C(10000000)
 #define COMMIT_TIMEOUT INT64_C(4000000000)
 
-struct clustered_early {
-    struct clustered_early *next;
+struct clustered_deferred {
+    struct clustered_deferred *next;
     struct js_clustered *clustered;
     struct js_task *task;
     struct net_timer timer;
@@ -23,7 +24,7 @@ struct clustered_early {
 
 /* Is there a server that has not yet told what room it has, or that only the configuration names? Whoever was
  * here and has gone is not waited for: who asks is to hear that. */
-static bool is_somebody_to_come(const struct js_clustered *c)
+static bool expects_more_servers(const struct js_clustered *c)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     struct raft_status s;
@@ -36,20 +37,20 @@ static bool is_somebody_to_come(const struct js_clustered *c)
     return s.peers.count < c->node->options.clustering.expected;
 }
 
-/* Returns NULL without memory. */
-static struct clustered_early *hold(struct js_clustered *c, struct js_task *t)
+/* Returns NULL on allocation failure. */
+static struct clustered_deferred *hold(struct js_clustered *c, struct js_task *t)
 {
-    struct clustered_early *e = malloc(sizeof *e);
+    struct clustered_deferred *e = malloc(sizeof *e);
     if (e == NULL)
         return NULL;
-    *e = (struct clustered_early){.next = c->early, .clustered = c, .task = t};
-    c->early = e;
+    *e = (struct clustered_deferred){.next = c->deferred, .clustered = c, .task = t};
+    c->deferred = e;
     return e;
 }
 
-static void unlist(const struct clustered_early *e)
+static void unlist(const struct clustered_deferred *e)
 {
-    struct clustered_early **at = &e->clustered->early;
+    struct clustered_deferred **at = &e->clustered->deferred;
     while (*at != e)
         at = &(*at)->next;
     *at = e->next;
@@ -57,18 +58,19 @@ static void unlist(const struct clustered_early *e)
 
 static void again(void *ctx)
 {
-    struct clustered_early *e = ctx;
+    struct clustered_deferred *e = ctx;
     unlist(e);
     js_clustered_task(e->clustered->node, e->task);
     free(e);
 }
 
-bool js_clustered_wait_for_others(struct js_clustered *c, struct js_task *t)
+bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
 {
-    struct net_loop *l = c->node->home;
-    if (l->now - c->led_since >= PATIENCE || !is_somebody_to_come(c))
+    JS_ASSERT_API_LOOP(c->node);
+    struct net_loop *l = c->node->api_loop;
+    if (l->now - c->led_since >= TIMEOUT || !expects_more_servers(c))
         return false;
-    struct clustered_early *e = hold(c, t);
+    struct clustered_deferred *e = hold(c, t);
     if (e == NULL)
         return false;
     net_arm(l, &e->timer, l->now + AGAIN, again, e);
@@ -90,9 +92,9 @@ static void fail_task(const struct js_clustered *c, struct js_task *t, enum js_e
 
 static void poll_commit(void *ctx)
 {
-    struct clustered_early *e = ctx;
+    struct clustered_deferred *e = ctx;
     struct js_clustered *c = e->clustered;
-    struct net_loop *l = c->node->home;
+    struct net_loop *l = c->node->api_loop;
     bool committed = !has_target(c->table, e->task);
     if (!committed && !has_target(js_clustered_table(c), e->task) && l->now < e->deadline) {
         net_arm(l, &e->timer, l->now + COMMIT_POLL, poll_commit, e);
@@ -105,9 +107,10 @@ static void poll_commit(void *ctx)
 
 void js_clustered_refuse_delete(struct js_clustered *c, struct js_task *t, enum js_error not_found)
 {
-    struct net_loop *l = c->node->home;
+    JS_ASSERT_API_LOOP(c->node);
+    struct net_loop *l = c->node->api_loop;
     bool committed = !has_target(c->table, t);
-    struct clustered_early *e = committed ? NULL : hold(c, t);
+    struct clustered_deferred *e = committed ? NULL : hold(c, t);
     if (e == NULL) {
         fail_task(c, t, committed ? not_found : JS_ERR_CLUSTER_NOT_AVAIL);
         return;
@@ -117,12 +120,13 @@ void js_clustered_refuse_delete(struct js_clustered *c, struct js_task *t, enum 
     net_arm(l, &e->timer, l->now + COMMIT_POLL, poll_commit, e);
 }
 
-void js_clustered_forget_early(struct js_clustered *c)
+void js_clustered_drop_deferred(struct js_clustered *c)
 {
-    while (c->early != NULL) { /* the API ends, too, and with it every task */
-        struct clustered_early *e = c->early;
-        c->early = e->next;
-        net_disarm(c->node->home, &e->timer);
+    JS_ASSERT_API_LOOP(c->node);
+    while (c->deferred != NULL) { /* the API frees the tasks when it ends */
+        struct clustered_deferred *e = c->deferred;
+        c->deferred = e->next;
+        net_disarm(c->node->api_loop, &e->timer);
         free(e);
     }
 }

@@ -1,5 +1,10 @@
-/* The table of assignments and the log that it comes from. */
+#include "jetstream/node/clustered/clustered_meta.h"
+
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_system.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +25,7 @@ static void save(void *ctx);
 static void save_now(struct js_clustered *c, bool force)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
-    struct net_loop *l = c->node->home;
+    struct net_loop *l = c->node->api_loop;
     uint8_t *block;
     size_t len;
     enum raft_rc rc = RAFT_NO_MEMORY;
@@ -55,7 +60,7 @@ static void save(void *ctx)
     if (c->entries > 0 && is_long(c))
         save_now(c, false);
     else
-        net_arm(c->node->home, &c->snapshot, c->node->home->now + SNAPSHOT_EACH, save, c);
+        net_arm(c->node->api_loop, &c->snapshot, c->node->api_loop->now + SNAPSHOT_EACH, save, c);
 }
 
 /* ---- the leader's view ---- */
@@ -63,7 +68,7 @@ static void save(void *ctx)
 /* Servers do not tell how much room they have while they hold no replicas: the leader of a mixed cluster
  * would place some on them. Among themselves each has enough; where another one tells it, streams go there.
  */
-static bool anybody_tells(const struct js_peers *peers)
+static bool any_peer_reports_space(const struct js_peers *peers)
 {
     for (size_t i = 0; i < peers->count; i++) {
         if (peers->list[i].selectable)
@@ -87,7 +92,7 @@ static void look(void *ctx, struct placement_scene *out)
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     struct raft_status s;
-    bool told = anybody_tells(peers);
+    bool told = any_peer_reports_space(peers);
     *out = (struct placement_scene){.members = c->members,
                                     .unique_tag = c->node->options.clustering.unique_tag,
                                     .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
@@ -151,8 +156,9 @@ static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct pee
     c->met_count = count;
 }
 
-void js_clustered_greet(struct js_clustered *c)
+void js_clustered_use_new_servers(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     char texts[PEER_SET_MAX][9];
     struct peer_set joined = {0};
     struct js_failure why = {0};
@@ -169,11 +175,11 @@ static void lead(struct js_clustered *c)
                                         .ctx = c,
                                         .look = look,
                                         .propose = propose,
-                                        .follow = {c, js_clustered_show, NULL}};
+                                        .follow = {c, js_clustered_update_view, NULL}};
     struct js_failure why = {0};
     meta_lead_free(c->lead);
     c->lead = meta_lead_new(&o);
-    c->led_since = c->node->home->now;
+    c->led_since = c->node->api_loop->now;
     if (c->lead == NULL || !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
     char texts[PEER_SET_MAX][9];
@@ -189,22 +195,22 @@ static void follow(struct js_clustered *c)
         return;
     meta_lead_free(c->lead);
     c->lead = NULL;
-    js_clustered_show_all(c, c->table);
+    js_clustered_rebuild_view(c, c->table);
 }
 
 /* ---- the group ---- */
 
 /* A later turn: from inside of the group's calls it may not be called. */
-struct news {
+struct queued_note {
     struct net_task post; /* first */
     struct js_clustered *clustered;
     enum raft_note note;
     raft_id peer;
 };
 
-static void run_news(struct net_task *t, struct net_loop *l)
+static void run_note(struct net_task *t, struct net_loop *l)
 {
-    struct news *n = (struct news *)t;
+    struct queued_note *n = (struct queued_note *)t;
     struct js_clustered *c = n->clustered;
     struct raft_status s;
     (void)l;
@@ -224,11 +230,11 @@ static void run_news(struct net_task *t, struct net_loop *l)
 
 static void later(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
-    struct news *n = malloc(sizeof(*n));
+    struct queued_note *n = malloc(sizeof(*n));
     if (n == NULL)
         return;
-    *n = (struct news){.post = {.fn = run_news}, .clustered = c, .note = note, .peer = peer};
-    net_post(c->node->home, &n->post);
+    *n = (struct queued_note){.post = {.fn = run_note}, .clustered = c, .note = note, .peer = peer};
+    net_post(c->node->api_loop, &n->post);
 }
 
 /* This server would have another table than the others: it says so, and leads no more. */
@@ -298,11 +304,11 @@ static void on_note(void *ctx, const struct raft_effect *note)
         break;
     case RAFT_NOTE_LEADER_LOST:
         if (c->leaderless == 0)
-            c->leaderless = c->node->home->now;
+            c->leaderless = c->node->api_loop->now;
         break;
     case RAFT_NOTE_LOST_QUORUM: /* nor did anybody a while ago */
         if (c->leaderless == 0)
-            c->leaderless = c->node->home->now - CLUSTERED_PATIENCE - 1;
+            c->leaderless = c->node->api_loop->now - CLUSTERED_LEADERLESS_NS - 1;
         break;
     case RAFT_NOTE_CATCHUP:
         meta_engine_stage(c->table, !c->settled);
@@ -339,23 +345,25 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
 const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused}};
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool js_clustered_open_table(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct meta_sink sink = {c, js_clustered_run, NULL};
     c->table = meta_engine_new(slice_str(c->self), &sink);
     if (c->table == NULL)
         return false;
     meta_engine_stage(c->table, true);
-    c->leaderless = c->node->home->now;
-    net_arm(c->node->home, &c->snapshot, c->node->home->now + SNAPSHOT_EACH, save, c);
+    c->leaderless = c->node->api_loop->now;
+    net_arm(c->node->api_loop, &c->snapshot, c->node->api_loop->now + SNAPSHOT_EACH, save, c);
     return true;
 }
 
 void js_clustered_close_table(struct js_clustered *c)
 {
-    net_disarm(c->node->home, &c->snapshot);
+    JS_ASSERT_API_LOOP(c->node);
+    net_disarm(c->node->api_loop, &c->snapshot);
     meta_lead_free(c->lead);
     c->lead = NULL;
 }

@@ -1,38 +1,45 @@
-/* Lists tell of streams and consumers on all servers: the leader asks each, and waits for a while. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_query.h"
 
+#include "jetstream/cluster/groups/host.h"
 #include "jetstream/config/document.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_backup.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/node_state.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND   INT64_C(1000000000)
-#define PATIENCE (4 * SECOND)
+#define SECOND  INT64_C(1000000000)
+#define TIMEOUT (4 * SECOND)
 #define NO_STATE                                                                                        \
     "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
     "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
 
 enum { TOKEN = CLUSTERED_TOKEN };
 
-struct clustered_ask {
-    struct clustered_ask *next;
+struct clustered_query {
+    struct clustered_query *next;
     struct js_clustered *clustered;
     struct js_task *task;
     struct net_timer timer;
     char token[TOKEN];
 };
 
-static void take_out(struct clustered_ask *a)
+static void take_out(struct clustered_query *a)
 {
-    struct clustered_ask **at = &a->clustered->asks;
+    struct clustered_query **at = &a->clustered->queries;
     while (*at != a)
         at = &(*at)->next;
     *at = a->next;
-    net_disarm(a->clustered->node->home, &a->timer);
+    net_disarm(a->clustered->node->api_loop, &a->timer);
 }
 
-static void end(struct clustered_ask *a, const struct js_answer *answer)
+static void end(struct clustered_query *a, const struct js_answer *answer)
 {
     struct js_clustered *c = a->clustered;
     struct js_task *task = a->task;
@@ -57,9 +64,10 @@ void js_clustered_token(const struct js_clustered *c, char text[TOKEN])
         text[i] = digits[random[i] % (sizeof(digits) - 1)];
 }
 
-void js_clustered_ask_leader(struct js_clustered *c, const char token[TOKEN], const struct clustered_whom *w,
+void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], const struct clustered_asset *w,
                              slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct codec_out subject = js_out();
     char reply[48];
     int len = snprintf(reply, sizeof(reply), "$SYS._INBOX.%s.%.*s", c->self, TOKEN, token);
@@ -136,49 +144,53 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     return true;
 }
 
-void js_clustered_ask(struct js_clustered *c, struct js_task *t)
+void js_clustered_query(struct js_clustered *c, struct js_task *t)
 {
+    JS_ASSERT_API_LOOP(c->node);
     if (answer_gone(c, t))
         return;
-    struct clustered_ask *a = calloc(1, sizeof(*a));
+    struct clustered_query *a = calloc(1, sizeof(*a));
     if (a == NULL) {
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
         js_api_done(t, &(struct js_answer){.failure = &why}, env_wall_ns(c->node->options.env));
         return;
     }
-    *a = (struct clustered_ask){.next = c->asks, .clustered = c, .task = t};
-    c->asks = a;
+    *a = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
+    c->queries = a;
     js_clustered_token(c, a->token);
-    net_arm(c->node->home, &a->timer, c->node->home->now + PATIENCE, give_up, a);
-    js_clustered_ask_leader(c, a->token,
-                            &(struct clustered_whom){t->account, t->stream,
-                                                     t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
-                            SLICE_EMPTY);
+    net_arm(c->node->api_loop, &a->timer, c->node->api_loop->now + TIMEOUT, give_up, a);
+    js_clustered_send_query(
+        c, a->token,
+        &(struct clustered_asset){t->account, t->stream,
+                                  t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
+        SLICE_EMPTY);
 }
 
-void js_clustered_answered(struct js_clustered *c, slice subject, slice body)
+void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     slice id = subject.len > TOKEN ? slice_from(subject, subject.len - TOKEN) : SLICE_EMPTY;
-    struct clustered_ask *a = c->asks;
+    struct clustered_query *a = c->queries;
     while (a != NULL && !slice_eq(slice_make(a->token, TOKEN), id))
         a = a->next;
     if (a != NULL)
         end(a, &(struct js_answer){.object = body});
-    else if (!js_clustered_backup_told(c, id, body))
-        js_converge_told(c, id, body);
+    else if (!js_clustered_backup_on_reply(c, id, body))
+        js_converge_on_reply(c, id, body);
 }
 
-void js_clustered_forget_asks(struct js_clustered *c)
+void js_clustered_drop_queries(struct js_clustered *c)
 {
-    struct clustered_ask *next;
-    for (struct clustered_ask *a = c->asks; a != NULL;
-         a = next) { /* the API ends, too, and with it every task */
+    JS_ASSERT_API_LOOP(c->node);
+    struct clustered_query *next;
+    for (struct clustered_query *a = c->queries; a != NULL;
+         a = next) { /* the API frees the tasks when it ends */
         next = a->next;
-        net_disarm(c->node->home, &a->timer);
+        net_disarm(c->node->api_loop, &a->timer);
         free(a);
     }
-    c->asks = NULL;
+    c->queries = NULL;
 }
 
 /* ---- the other side ---- */
@@ -200,15 +212,17 @@ static bool split(slice subject, bool consumer, slice part[3])
     return true;
 }
 
-void js_clustered_asked(struct js_clustered *c, const struct letter *l, bool consumer)
+void js_clustered_on_query(struct js_clustered *c, const struct letter *l, bool consumer)
 {
+    JS_ASSERT_API_LOOP(c->node);
     slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
     if (l->reply.len == 0 || !split(l->subject, consumer, part))
         return;
     const struct asset_stream *s = meta_engine_stream(c->table, part[0], part[1]);
     const struct asset_consumer *a = s == NULL || !consumer ? NULL : names_get(&s->consumers, part[2]);
-    if (s == NULL || (consumer && a == NULL) || (!consumer && js_converge_asked(c, s, l->reply, l->data)) ||
-        js_clustered_part(c, s, a) != API_LEADS)
+    if (s == NULL || (consumer && a == NULL) ||
+        (!consumer && js_converge_on_query(c, s, l->reply, l->data)) ||
+        js_clustered_role(c, s, a) != API_LEADS)
         return;
     const struct js_api_request r = {
         .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};

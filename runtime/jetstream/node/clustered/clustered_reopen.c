@@ -1,5 +1,9 @@
-/* When a replica that could not write, or could not be opened, is tried again. On meta's loop. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_reopen.h"
+
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +34,7 @@ static void drop(struct js_clustered *c, struct clustered_reopen **at)
 {
     struct clustered_reopen *r = *at;
     *at = r->next;
-    net_disarm(c->node->home, &r->timer);
+    net_disarm(c->node->api_loop, &r->timer);
     free(r);
 }
 
@@ -43,12 +47,13 @@ static void on_time(void *ctx)
         return;
     }
     r->due = false;
-    net_arm(c->node->home, &r->timer, c->node->home->now + FORGET, on_time, r);
+    net_arm(c->node->api_loop, &r->timer, c->node->api_loop->now + FORGET, on_time, r);
     js_replicas_probe(r->account, slice_str(r->stream));
 }
 
 void js_reopen_schedule(struct js_clustered *c, struct js_account *a, slice stream, bool failed_again)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct clustered_reopen **at = find(c, a, stream), *r = *at;
     if (c->ended || (r != NULL && r->due))
         return;
@@ -66,12 +71,13 @@ void js_reopen_schedule(struct js_clustered *c, struct js_account *a, slice stre
         memcpy(r->stream, stream.ptr, stream.len < JS_NAME_MAX ? stream.len : JS_NAME_MAX);
     }
     r->due = true;
-    net_disarm(c->node->home, &r->timer);
-    net_arm(c->node->home, &r->timer, c->node->home->now + r->delay, on_time, r);
+    net_disarm(c->node->api_loop, &r->timer);
+    net_arm(c->node->api_loop, &r->timer, c->node->api_loop->now + r->delay, on_time, r);
 }
 
 void js_reopen_end(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     while (c->reopens != NULL)
         drop(c, &c->reopens);
 }

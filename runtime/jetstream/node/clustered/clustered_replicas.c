@@ -1,13 +1,22 @@
-/* What this server runs together with others: made, changed and removed on the loops of the streams. The
- * answer comes from who leads. */
-#include "jetstream/cluster/metagroup/assignment_draft.h"
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
 
 #include "base/arena.h"
+#include "jetstream/cluster/metagroup/assignment_draft.h"
 #include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_reopen.h"
+#include "jetstream/node/clustered/clustered_waiter.h"
+#include "jetstream/node/hosted/consumer_instance.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +39,7 @@ struct order {
     int64_t created;
     bool replicated;
     bool founds;         /* the group's log begins with what is here */
-    bool anew;           /* what had its name has to go first, with all its files */
+    bool reset;          /* what had its name has to go first, with all its files */
     bool writable;       /* the result of PROBE */
     uint64_t meta_index; /* of the meta group's log, when it was given; 0: during a catch-up */
     struct replica_config replica;
@@ -51,12 +60,12 @@ static void free_order(struct order *o)
     free(o);
 }
 
-static void tell(struct order *o, const struct js_failure *why)
+static void reply_to_client(struct order *o, const struct js_failure *why)
 {
     if (o->asked != NULL && why != NULL)
-        js_waiter_answer(o->asked, why, 0);
+        js_waiter_reply_result(o->asked, why, 0);
     else if (o->asked != NULL)
-        js_waiter_tell(o->asked);
+        js_waiter_reply_info(o->asked);
     o->asked = NULL;
 }
 
@@ -76,7 +85,7 @@ static void finish(struct order *o);
 static void not_made(struct order *o, const struct js_failure *why)
 {
     complain(o, "make", why);
-    tell(o, why);
+    reply_to_client(o, why);
     hosted_stream_close(o->stream, false);
     if (o->replicated)
         js_replicas_reopen(o->stream);
@@ -99,7 +108,7 @@ static void open_stream(void *ctx)
         return;
     }
     hosted_stream_run(h);
-    tell(o, NULL);
+    reply_to_client(o, NULL);
     hosted_stream_wake(h);
     finish(o);
 }
@@ -118,7 +127,7 @@ static void make_stream(struct order *o)
     struct hosted_stream *h = o->stream;
     struct js_failure why = {0};
     if (o->replicated) {
-        o->replica.told = o->asked;
+        o->replica.waiter = o->asked;
         h->replica = replica_new(h, &o->replica);
         o->asked = h->replica != NULL ? NULL : o->asked;
     }
@@ -132,7 +141,7 @@ static void make_stream(struct order *o)
     open_files(o);
 }
 
-/* [the stream's loop] Nobody at home knows it any more. */
+/* [stream's loop] The API loop has dropped the stream's name. */
 static void run_release(struct net_task *task, struct net_loop *l)
 {
     struct order *o = (struct order *)task;
@@ -144,17 +153,18 @@ static void run_release(struct net_task *task, struct net_loop *l)
 
 static void probed(const struct order *o);
 
-/* [meta's loop] A stream that has ended keeps its place while another one of its name is to have it. */
+/* [API loop] A stream that has ended keeps its place while another one of its name is to have it. */
 static void run_done(struct net_task *task, struct net_loop *l)
 {
     struct order *o = (struct order *)task;
     struct hosted_stream *h = o->stream;
     (void)l;
     if (o->kind == MAKE)
-        h->making--;
+        h->pending_creates--;
     if (o->kind == PROBE)
         probed(o);
-    if (o->kind != END || h->making > 0 || names_get(&o->account->streams, slice_str(h->name)) != h) {
+    if (o->kind != END || h->pending_creates > 0 ||
+        names_get(&o->account->streams, slice_str(h->name)) != h) {
         free_order(o);
         return;
     }
@@ -165,12 +175,13 @@ static void run_done(struct net_task *task, struct net_loop *l)
 
 static void finish(struct order *o)
 {
+    JS_ASSERT_OWNER(o->shard);
     js_preload_end(&o->preload);
     o->stream->orders_done++;
     if (o->meta_index > o->stream->orders_index)
         o->stream->orders_index = o->meta_index;
     o->post.fn = run_done;
-    net_post(o->node->home, &o->post);
+    net_post(o->node->api_loop, &o->post);
 }
 
 static void stream_changed(void *ctx, const struct js_failure *failure, uint64_t count)
@@ -187,12 +198,12 @@ static void stream_changed(void *ctx, const struct js_failure *failure, uint64_t
     if (!ok)
         complain(o, "change", &why);
     for (struct consumer_replica *r = h->consumer_replicas; ok && r != NULL; r = consumer_replica_next(r))
-        consumer_replica_follow(r);
+        consumer_replica_stream_updated(r);
     if (ok && h->replica != NULL && o->asked != NULL) {
-        replica_tell(h, o->asked);
+        replica_add_waiter(h, o->asked);
         o->asked = NULL;
     }
-    tell(o, ok ? NULL : &why);
+    reply_to_client(o, ok ? NULL : &why);
     finish(o);
 }
 
@@ -202,9 +213,9 @@ static bool regroup(struct order *o)
 {
     struct hosted_stream *h = o->stream;
     struct js_failure why = {0};
-    bool stays = o->replicated && h->replica != NULL && replica_is_of(h->replica, o->replica.group);
+    bool stays = o->replicated && h->replica != NULL && replica_is_in_group(h->replica, o->replica.group);
     if (stays && !o->replica.learner)
-        replica_join(h->replica);
+        replica_promote(h->replica);
     if (stays || (!o->replicated && h->replica == NULL))
         return true;
     if (o->replicated && !o->founds) { /* it was somewhere else meanwhile */
@@ -250,9 +261,9 @@ static void regroup_consumer(const struct order *o)
     struct hosted_stream *h = o->stream;
     struct js_failure why = {0};
     struct consumer_replica *r = consumer_replica_find(h, o->consumer_name);
-    bool stays = r != NULL && o->replicated && consumer_replica_is_of(r, o->replica.group);
+    bool stays = r != NULL && o->replicated && consumer_replica_is_in_group(r, o->replica.group);
     if (stays && !o->replica.learner)
-        consumer_replica_join(r);
+        consumer_replica_promote(r);
     if (stays)
         return;
     if (r != NULL && o->replicated && !o->founds)
@@ -267,12 +278,12 @@ static void regroup_consumer(const struct order *o)
 static struct hosted_consumer *open_alone(const struct order *o, struct js_failure *why)
 {
     struct hosted_stream *h = o->stream;
-    struct consumer_seat seat = {.state = NULL};
+    struct consumer_instance instance = {.state = NULL};
     int64_t now = js_shard_now(h->shard);
-    if (consumer_seat_open(&seat, h, o->consumer_name, &o->consumer, o->created, why) &&
-        consumer_seat_begin(&seat, o->replica.state, now, why))
-        return hosted_consumer_resume(h, o->consumer_name, &o->consumer, o->created, &seat, why);
-    (void)consumer_seat_close(&seat, true, now); /* it has told why */
+    if (consumer_instance_open(&instance, h, o->consumer_name, &o->consumer, o->created, why) &&
+        consumer_instance_set_initial_state(&instance, o->replica.state, now, why))
+        return hosted_consumer_attach(h, o->consumer_name, &o->consumer, o->created, &instance, why);
+    (void)consumer_instance_close(&instance, true, now); /* it has told why */
     return NULL;
 }
 
@@ -285,7 +296,7 @@ static void make_consumer(struct order *o)
     struct consumer_replica *r = consumer_replica_find(h, o->consumer_name);
     bool is_new = c == NULL;
     if (o->replicated) {
-        o->replica.told = o->asked;
+        o->replica.waiter = o->asked;
         o->replica.meta_index = o->meta_index;
         if (r != NULL)
             consumer_replica_update(r, &o->consumer, &o->replica);
@@ -295,7 +306,7 @@ static void make_consumer(struct order *o)
             return;
         }
         complain(o, "make", &why);
-        tell(o, &why);
+        reply_to_client(o, &why);
         js_replicas_reopen(h);
         return;
     }
@@ -306,7 +317,7 @@ static void make_consumer(struct order *o)
         complain(o, "make", &why);
     else if (is_new && o->asked != NULL)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
-    tell(o, ok ? NULL : &why);
+    reply_to_client(o, ok ? NULL : &why);
 }
 
 static void end_consumer(struct order *o)
@@ -323,7 +334,7 @@ static void end_consumer(struct order *o)
     if (c == NULL && !leaderless)
         return; /* who led it answers */
     if (o->asked != NULL)
-        js_waiter_answer(o->asked, NULL, 0);
+        js_waiter_reply_result(o->asked, NULL, 0);
     o->asked = NULL;
 }
 
@@ -338,19 +349,19 @@ static void end_stream(struct order *o)
     if (rc != STORE_OK)
         js_fail_text(&why, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc));
     if (o->asked != NULL && answers)
-        js_waiter_answer(o->asked, rc == STORE_OK ? NULL : &why, 0);
+        js_waiter_reply_result(o->asked, rc == STORE_OK ? NULL : &why, 0);
     else
         js_waiter_free(o->asked);
     o->asked = NULL;
 }
 
-/* What begins anew waits for the end of its old files, and its consumers wait for the stream. */
+/* A stream that is reset waits until its old files are gone, and its consumers wait for the stream. */
 static bool must_wait(const struct order *o)
 {
-    if (o->anew && o->kind == MAKE)
-        o->stream->waits =
+    if (o->reset && o->kind == MAKE)
+        o->stream->awaits_removal =
             o->shard->leaving > 0 || js_cluster_is_closing_groups(o->node->cluster, o->shard->loop->index);
-    return o->anew && o->stream->waits;
+    return o->reset && o->stream->awaits_removal;
 }
 
 /* A store whose write has failed retries in store_maintain. It is only closed when all that it holds is safe.
@@ -358,7 +369,7 @@ static bool must_wait(const struct order *o)
 static bool is_writable(const struct order *o)
 {
     const struct hosted_stream *h = o->stream;
-    if (!h->open)
+    if (!hosted_stream_is_open(h))
         return true;
     struct store *store = stream_store(h->engine);
     return store_maintain(store, js_shard_now(o->shard)) == STORE_OK && store_sync_now(store) == STORE_OK;
@@ -366,7 +377,7 @@ static bool is_writable(const struct order *o)
 
 static struct js_preload *consumer_preload(struct order *o)
 {
-    if (o->preload == NULL && !(o->anew && o->stream->waits))
+    if (o->preload == NULL && !(o->reset && o->stream->awaits_removal))
         o->preload = js_preload_consumer(o->stream, o->consumer_name, &o->consumer, o->created,
                                          o->replicated ? &o->replica : NULL);
     return o->preload;
@@ -392,11 +403,11 @@ static void run_order(struct net_task *task, struct net_loop *l)
         net_post(l, task);
         return;
     }
-    if ((o->kind == MAKE || o->kind == ALONE) && h->open && !regroup(o)) {
+    if ((o->kind == MAKE || o->kind == ALONE) && hosted_stream_is_open(h) && !regroup(o)) {
         net_post(l, task); /* not for long either */
         return;
     }
-    if (o->kind == MAKE && h->open) {
+    if (o->kind == MAKE && hosted_stream_is_open(h)) {
         change_stream(o);
         hosted_stream_wake(h);
         return;
@@ -412,11 +423,11 @@ static void run_order(struct net_task *task, struct net_loop *l)
         o->writable = is_writable(o);
     else if (o->kind == CLOSE)
         (void)hosted_stream_close(h, false); /* what was not saved comes from the log again */
-    else if (o->kind == MAKE_CONSUMER && h->open)
+    else if (o->kind == MAKE_CONSUMER && hosted_stream_is_open(h))
         make_consumer(o);
-    else if (o->kind == END_CONSUMER && h->open)
+    else if (o->kind == END_CONSUMER && hosted_stream_is_open(h))
         end_consumer(o);
-    if (h->open)
+    if (hosted_stream_is_open(h))
         hosted_stream_wake(h);
     finish(o);
 }
@@ -427,13 +438,13 @@ bool js_order_look_ahead(struct net_task *task)
     return task->fn == run_order && o->kind == MAKE_CONSUMER && consumer_preload(o) != NULL;
 }
 
-/* ---- orders, at home ---- */
+/* ---- orders, on the API loop ---- */
 
 static void give(struct order *o)
 {
     if (o == NULL)
         return;
-    atomic_fetch_add(&o->stream->orders_given, 1);
+    atomic_fetch_add(&o->stream->orders_posted, 1);
     o->post.fn = run_order;
     net_post(o->shard->loop, &o->post);
 }
@@ -456,7 +467,7 @@ static struct order *new_order(struct js_node *n, struct js_account *a, enum ord
     return o;
 }
 
-/* Whoever has asked for it, unless that was in an earlier life. */
+/* Returns a waiter for the client that made the request, or NULL if the assignment names none. */
 static struct js_waiter *asker(struct js_node *n, slice account, const struct client_info *client,
                                slice subject, slice reply, slice consumer)
 {
@@ -508,7 +519,7 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
 
 static struct hosted_stream *add_stream(struct js_node *n, struct js_account *a, slice name)
 {
-    struct hosted_stream *h = hosted_stream_new(js_node_place(n), a, name);
+    struct hosted_stream *h = hosted_stream_new(js_node_next_shard(n), a, name);
     if (h == NULL)
         return NULL;
     if (names_put(&a->streams, slice_str(h->name), h))
@@ -530,9 +541,9 @@ static struct js_waiter *stream_asker(struct js_account *a, const struct stream_
                  called_back ? slice_make(back, (size_t)n) : s->subject, s->reply, SLICE_EMPTY);
 }
 
-/* `fresh`: it was assigned just now, in place of `old`. Else it begins anew here. */
+/* `fresh`: it was assigned just now, in place of `old`. Otherwise it is recovered or reset here. */
 static void order_stream(struct js_node *n, struct js_account *a, const struct stream_assignment *s,
-                         const struct stream_assignment *old, bool fresh, bool anew)
+                         const struct stream_assignment *old, bool fresh, bool reset)
 {
     struct hosted_stream *h = names_get(&a->streams, s->config.name);
     if (h == NULL)
@@ -541,7 +552,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
     if (o == NULL)
         return;
     o->created = js_time_ns(s->created);
-    o->anew = anew;
+    o->reset = reset;
     if (fresh && s->restore_state.len == 0) /* else who gets the backup answers */
         o->asked = stream_asker(a, s, old);
     if (!stream_assignment_config(s, &o->config) ||
@@ -556,7 +567,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
             ? NULL
             : meta_engine_stream(n->clustered->table, a->account->name, s->config.name);
     o->replica.consumers = known == NULL ? 0 : known->consumers.count;
-    h->making++;
+    h->pending_creates++;
     give(o);
 }
 
@@ -573,6 +584,7 @@ static void order_end(struct js_node *n, struct js_account *a, slice stream, str
 
 void js_replicas_stream(struct js_clustered *c, const struct meta_change *m)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_account *a = js_account_find(c->node, m->account);
     const struct stream_assignment *s = m->stream;
     if (a == NULL || a->state != JS_ACCOUNT_ON)
@@ -587,25 +599,26 @@ void js_replicas_stream(struct js_clustered *c, const struct meta_change *m)
                   : NULL);
 }
 
-void js_replicas_alone(struct js_account *a, slice stream)
+void js_replicas_leave_group(struct js_account *a, slice stream)
 {
+    JS_ASSERT_API_LOOP(a->node);
     struct hosted_stream *h = names_get(&a->streams, stream);
     if (h != NULL)
         give(new_order(a->node, a, ALONE, h));
 }
 
-static void order_consumer(struct js_clustered *c, const struct meta_change *m, bool anew)
+static void order_consumer(struct js_clustered *c, const struct meta_change *m, bool reset)
 {
     const struct consumer_assignment *k = m->consumer;
     struct js_node *n = c->node;
     struct js_account *a = js_account_find(n, m->account);
     struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, m->stream->config.name);
-    bool make = m->effect == META_RUN, fresh = !m->consumer->recovered && !anew;
+    bool make = m->effect == META_RUN, fresh = !m->consumer->recovered && !reset;
     struct order *o = h == NULL ? NULL : new_order(n, a, make ? MAKE_CONSUMER : END_CONSUMER, h);
     if (o == NULL)
         return;
     o->created = js_time_ns(k->created);
-    o->anew = anew;
+    o->reset = reset;
     o->consumer_name = arena_copy(o->arena, k->name);
     bool step = make && m->old_consumer != NULL && slice_eq(m->old_consumer->reply, k->reply);
     if (fresh && !step && (make || m->effect == META_REMOVED))
@@ -624,10 +637,11 @@ static void order_consumer(struct js_clustered *c, const struct meta_change *m, 
 
 void js_replicas_consumer(struct js_clustered *c, const struct meta_change *m)
 {
+    JS_ASSERT_API_LOOP(c->node);
     order_consumer(c, m, false);
 }
 
-/* ---- a stream that begins anew ---- */
+/* ---- resetting and reopening a stream ---- */
 
 static bool runs_here(const struct js_clustered *c, const struct asset_group *g)
 {
@@ -660,6 +674,7 @@ static const struct asset_stream *assigned_here(const struct js_account *a, slic
 
 void js_replicas_probe(struct js_account *a, slice stream)
 {
+    JS_ASSERT_API_LOOP(a->node);
     struct hosted_stream *h = names_get(&a->streams, stream);
     if (h != NULL && assigned_here(a, stream) != NULL)
         give(new_order(a->node, a, PROBE, h));
@@ -682,17 +697,17 @@ static void probed(const struct order *o)
     again(c, o->account, s, true);
 }
 
-struct anew {
+struct reset {
     struct net_task post; /* first */
     bool keep_files;
     struct js_account *account;
     char stream[JS_NAME_MAX + 1];
 };
 
-/* [meta's loop] */
+/* [API loop] */
 static void run_again(struct net_task *task, struct net_loop *l)
 {
-    struct anew *g = (struct anew *)task;
+    struct reset *g = (struct reset *)task;
     struct js_account *a = g->account;
     struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s =
@@ -709,14 +724,15 @@ static void run_again(struct net_task *task, struct net_loop *l)
 
 static void post_again(struct hosted_stream *h, bool keep_files)
 {
-    struct anew *g = calloc(1, sizeof *g);
+    JS_ASSERT_OWNER(h->shard);
+    struct reset *g = calloc(1, sizeof *g);
     if (g == NULL) {
         log_err(h->shard->node->options.log, "out of memory: stream %s is not reset", h->name);
         return;
     }
-    *g = (struct anew){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->tenant};
+    *g = (struct reset){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->js_account};
     memcpy(g->stream, h->name, sizeof g->stream);
-    net_post(h->shard->node->home, &g->post);
+    net_post(h->shard->node->api_loop, &g->post);
 }
 
 void js_replicas_reset(struct hosted_stream *h)

@@ -1,22 +1,25 @@
-/* A backup has brought a stream to this server. The others of its group get its messages from here. Its
- * consumers are not in the table yet: the leader is asked for them, each with the state that all of its
- * servers begin with, until the table has them. */
-#include "jetstream/cluster/metagroup/assignment_draft.h"
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/clustered/clustered_restored.h"
 
 #include "base/s2.h"
+#include "codec/bytes.h"
+#include "jetstream/cluster/metagroup/assignment_draft.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
-#include "codec/bytes.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
 
 #include <stdlib.h>
 
 #define AGAIN INT64_C(5000000000)
 #define SOON  INT64_C(20000000)
 
-struct clustered_brought {
-    struct clustered_brought *next;
+struct clustered_restored_consumer {
+    struct clustered_restored_consumer *next;
     struct codec_out request;
     int64_t created; /* the stream was */
     slice account, stream, consumer;
@@ -42,7 +45,7 @@ static const struct codec_json_table table =
 
 /* ---- requests ---- */
 
-/* One with a state goes packed, behind a byte 1. */
+/* A request with a state is a byte 1, followed by the compressed JSON. */
 static void pack(struct codec_out *out, slice json)
 {
     struct s2_table *t = malloc(sizeof(*t));
@@ -57,7 +60,7 @@ static void pack(struct codec_out *out, slice json)
 }
 
 void js_clustered_put_consumer(struct codec_out *out, const struct asset_stream *s,
-                               const struct found_named *k, bool with_state)
+                               const struct found_consumer_info *k, bool with_state)
 {
     struct codec_out config = js_out(), json = js_out();
     struct codec_json_writer w = codec_json_writer_on(&config);
@@ -82,15 +85,15 @@ void js_clustered_put_consumer(struct codec_out *out, const struct asset_stream 
 
 /* ---- until they are known ---- */
 
-static void drop(struct clustered_brought **at)
+static void drop(struct clustered_restored_consumer **at)
 {
-    struct clustered_brought *b = *at;
+    struct clustered_restored_consumer *b = *at;
     *at = b->next;
     free(b->request.ptr);
     free(b);
 }
 
-static bool is_missing(const struct js_clustered *c, const struct clustered_brought *b)
+static bool is_missing(const struct js_clustered *c, const struct clustered_restored_consumer *b)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, b->account, b->stream);
     return s != NULL && s->now != NULL && js_time_ns(s->now->created) == b->created &&
@@ -100,7 +103,7 @@ static bool is_missing(const struct js_clustered *c, const struct clustered_brou
 static void ask(void *ctx)
 {
     struct js_clustered *c = ctx;
-    for (struct clustered_brought **at = &c->brought; *at != NULL;) {
+    for (struct clustered_restored_consumer **at = &c->restored_consumers; *at != NULL;) {
         if (!is_missing(c, *at)) {
             drop(at);
             continue;
@@ -109,14 +112,16 @@ static void ask(void *ctx)
                              codec_out_slice(&(*at)->request));
         at = &(*at)->next;
     }
-    net_disarm(c->node->home, &c->missing);
-    if (c->brought != NULL)
-        net_arm(c->node->home, &c->missing, c->node->home->now + AGAIN, ask, c);
+    net_disarm(c->node->api_loop, &c->missing);
+    if (c->restored_consumers != NULL)
+        net_arm(c->node->api_loop, &c->missing, c->node->api_loop->now + AGAIN, ask, c);
 }
 
-static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_named *k)
+static bool remember(struct js_clustered *c, const struct asset_stream *s,
+                     const struct found_consumer_info *k)
 {
-    struct clustered_brought *b = calloc(1, sizeof(*b) + s->account.len + s->name.len + k->name.len);
+    struct clustered_restored_consumer *b =
+        calloc(1, sizeof(*b) + s->account.len + s->name.len + k->name.len);
     if (b == NULL)
         return false;
     uint8_t *to = b->bytes;
@@ -125,18 +130,19 @@ static bool remember(struct js_clustered *c, const struct asset_stream *s, const
     b->stream = bytes_keep(&to, s->name);
     b->consumer = bytes_keep(&to, k->name);
     b->request = js_out();
-    b->next = c->brought;
-    c->brought = b;
+    b->next = c->restored_consumers;
+    c->restored_consumers = b;
     js_clustered_put_consumer(&b->request, s, k, group_has_log(&s->now->group));
     if (codec_out_ok(&b->request))
         return true;
-    drop(&c->brought);
+    drop(&c->restored_consumers);
     return false;
 }
 
 void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice name,
                            const struct found_consumer *consumers)
 {
+    JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
     if (s == NULL || s->now == NULL)
         return; /* its removal is on its way */
@@ -145,7 +151,7 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     if (group_has_log(&s->now->group))
         js_replicas_stream(c, &change);
     for (const struct found_consumer *f = consumers; f != NULL; f = js_load_next(f)) {
-        struct found_named k = js_load_named(f);
+        struct found_consumer_info k = js_load_describe(f);
         if (!remember(c, s, &k))
             log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
                     LOG_SLICE(k.name));
@@ -166,7 +172,7 @@ static void drop_awaited(struct clustered_awaited **at)
 {
     struct clustered_awaited *w = *at;
     *at = w->next;
-    net_disarm(w->clustered->node->home, &w->timer);
+    net_disarm(w->clustered->node->api_loop, &w->timer);
     stream_assignment_free(w->now);
     free(w);
 }
@@ -180,7 +186,7 @@ static void look(void *ctx)
     const struct asset_stream *s = meta_engine_stream(c->table, account, name);
     bool wanted = a != NULL && s != NULL && s->now == w->now;
     if (wanted && names_get(&a->streams, name) != NULL) {
-        net_arm(c->node->home, &w->timer, c->node->home->now + SOON, look, w);
+        net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
         return;
     }
     const struct meta_change change = {
@@ -195,6 +201,7 @@ static void look(void *ctx)
 
 void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct clustered_awaited *w = calloc(1, sizeof(*w));
     if (w == NULL) {
         log_err(c->node->options.log, "out of memory: the backup of stream '%.*s' is not taken",
@@ -205,14 +212,15 @@ void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
     w->now = stream_assignment_share((struct stream_assignment *)(uintptr_t)m->stream);
     w->next = c->awaited;
     c->awaited = w;
-    net_arm(c->node->home, &w->timer, c->node->home->now + SOON, look, w);
+    net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
 }
 
-void js_clustered_forget_restored(struct js_clustered *c)
+void js_clustered_drop_restored(struct js_clustered *c)
 {
+    JS_ASSERT_API_LOOP(c->node);
     while (c->awaited != NULL)
         drop_awaited(&c->awaited);
-    net_disarm(c->node->home, &c->missing);
-    while (c->brought != NULL)
-        drop(&c->brought);
+    net_disarm(c->node->api_loop, &c->missing);
+    while (c->restored_consumers != NULL)
+        drop(&c->restored_consumers);
 }

@@ -1,8 +1,10 @@
-/* A server could not run what it was given: whoever asked for it is told, and the name is free again. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_result.h"
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/node_state.h"
 
 #define SECOND INT64_C(1000000000)
 #define YOUNG  (5 * SECOND) /* later it is not the making that has failed */
@@ -59,6 +61,7 @@ static void stream_failed(struct js_clustered *c, const struct asset_stream *s, 
 
 void js_clustered_result(struct js_clustered *c, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct result r = {0};
     struct js_failure unread = {0};
     int64_t now = env_wall_ns(c->node->options.env);

@@ -1,12 +1,21 @@
-/* What the table says, made true here: what requests see of streams and consumers, and what runs. */
-#include "jetstream/cluster/metagroup/assignment_draft.h"
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/replica.h"
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/clustered/clustered_run.h"
 
-#include "jetstream/config/document.h"
-#include "store/files.h"
 #include "codec/bytes.h"
+#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/backup/restore.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_accounts.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/task.h"
+#include "store/files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,7 +67,7 @@ static void hide(const struct meta_account *a, const struct meta_change *c)
         meta_stream_drop(s);
 }
 
-void js_clustered_show(void *ctx, const struct meta_change *c)
+void js_clustered_update_view(void *ctx, const struct meta_change *c)
 {
     const struct js_clustered *clustered = ctx;
     struct meta_account *a = meta_account(clustered->node->meta, c->account);
@@ -106,8 +115,9 @@ static void show_account(struct meta_account *a, const struct meta_engine *table
     }
 }
 
-void js_clustered_show_all(struct js_clustered *c, const struct meta_engine *table)
+void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine *table)
 {
+    JS_ASSERT_API_LOOP(c->node);
     for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
         struct meta_account *m = meta_account(c->node->meta, a->account->name);
         if (m != NULL)
@@ -161,6 +171,7 @@ static struct order *order_new(enum js_task_kind kind, const struct whose *w)
 
 void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const struct js_failure *why)
 {
+    JS_ASSERT_API_LOOP(c->node);
     bool consumer = t->consumer.len > 0;
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
@@ -194,6 +205,7 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
 
 void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_answer *answer)
 {
+    JS_ASSERT_API_LOOP(n);
     struct order *o = (struct order *)t;
     bool removal = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     struct js_answer told = *answer;
@@ -203,7 +215,7 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_ans
                                      .reply_in = n->options.system_account,
                                      .client = t->client};
     told.known = t->kind == JS_STREAM_UPDATE;
-    told.cluster = slice_make(n->clustered->alone, n->clustered->alone_len);
+    told.cluster = slice_make(n->clustered->r1_info, n->clustered->r1_info_len);
     if (answer->failure != NULL && answer->elsewhere) {
         /* the server ends, and nothing is wrong */
     } else if (answer->failure != NULL && !removal) {
@@ -286,7 +298,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
                             .answer = m->member && !s->recovered};
     if (!here)
         clear(c, &w, runs ? w.created : STORE_TIME_NONE, runs ? INT64_MAX : w.created);
-    if (!here && runs && js_restore_runs(c->node, m->account, s->config.name))
+    if (!here && runs && js_restore_is_running(c->node, m->account, s->config.name))
         return; /* it is looked at when it is whole */
     if (runs && m->old_stream == NULL && gets_backup(c, s)) {
         if (here) /* the one that had its name is still on its way out */
@@ -300,7 +312,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         return;
     }
     if (runs && here && m->old_stream != NULL && group_has_log(&m->old_stream->group))
-        js_replicas_alone(a, s->config.name);
+        js_replicas_leave_group(a, s->config.name);
     if (!runs && !here && !(m->effect == META_REMOVED && w.answer))
         return;
     struct order *o = order_new(!runs ? JS_STREAM_DELETE : here ? JS_STREAM_UPDATE : JS_STREAM_CREATE, &w);
@@ -364,10 +376,11 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
 void js_clustered_run(void *ctx, const struct meta_change *m)
 {
     struct js_clustered *c = ctx;
+    JS_ASSERT_API_LOOP(c->node);
     if (js_clustered_lacks_account(c, m->account))
         return; /* js_clustered_account runs it later */
     if (c->lead == NULL)
-        js_clustered_show(c, m);
+        js_clustered_update_view(c, m);
     if (m->effect == META_STOP) {
         log_wrn(c->node->options.log, "Detected unsupported %s '%.*s > %.*s': %s",
                 m->consumer != NULL ? "consumer" : "stream", LOG_SLICE(m->account),
@@ -380,12 +393,13 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
         run.effect = META_RUN;
     if (!lingers || run.effect == META_RUN)
         (m->consumer != NULL ? run_consumer : run_stream)(c, &run);
-    js_converge_follow(c, m);
+    js_converge_on_change(c, m);
 }
 
 /* An account that had no JetStream until now. */
 void js_clustered_account(struct js_node *n, struct js_account *a)
 {
+    JS_ASSERT_API_LOOP(n);
     struct js_clustered *c = n->clustered;
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
@@ -409,6 +423,7 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
 
 void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)
 {
+    JS_ASSERT_API_LOOP(n);
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);

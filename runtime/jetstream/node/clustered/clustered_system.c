@@ -1,9 +1,12 @@
-/* What operators ask of the meta group. */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_system.h"
 
 #include "delivery/event.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/node_state.h"
 
 #include <strings.h>
 
@@ -103,6 +106,7 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
 /* Answered when it is committed. */
 void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     raft_id id = find(c, &t->replace);
     if (t->replace.wait) {
@@ -135,7 +139,7 @@ static void advise_removal(const struct js_clustered *c)
     const struct js_node_options *o = &c->node->options;
     const struct js_peer *self =
         js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));
-    struct delivery *d = c->node->home_shard->delivery;
+    struct delivery *d = c->node->api_shard->delivery;
     if (!event_is_wanted(d, c->system, subject))
         return;
     struct codec_out out = js_out();
@@ -161,16 +165,17 @@ static void leave(struct js_clustered *c)
         if (s.peers.ids[i] == js_cluster_self(c->node->cluster))
             return; /* it has come back since */
     }
-    if (c->gone)
+    if (c->expelled)
         return;
     log_err(c->node->options.log, "JetStream being DISABLED, our server was removed from the cluster");
     advise_removal(c);
-    c->gone = c->node->off = true;
-    js_accounts_follow(c->node);
+    c->expelled = c->node->off = true;
+    js_accounts_apply_config(c->node);
 }
 
 void js_clustered_server_removed(struct js_clustered *c, raft_id id)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     struct js_task *t = c->removal;
     if (id == js_cluster_self(c->node->cluster))
@@ -185,7 +190,7 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id)
     if (t == NULL || (id != 0 && id != c->removed))
         return;
     c->removal = NULL;
-    if (id == 0) /* we do not lead any more, and can not say what becomes of it */
+    if (id == 0) /* we do not lead any more, and cannot say what becomes of it */
         js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
     answer(c, t, &why);
 }
@@ -215,7 +220,7 @@ static void put_quorum(const struct js_clustered *c, struct codec_json_writer *w
 static void advise_rescue(const struct js_clustered *c, slice id, int64_t before, int64_t now)
 {
     const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.META_RESCUE");
-    struct delivery *d = c->node->home_shard->delivery;
+    struct delivery *d = c->node->api_shard->delivery;
     if (!event_is_wanted(d, c->system, subject))
         return;
     struct codec_out out = js_out();
@@ -262,6 +267,7 @@ static bool rescue(struct js_clustered *c, const struct letter *l, int64_t *befo
 
 void js_clustered_rescue(struct js_clustered *c, const struct letter *l)
 {
+    JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     const struct js_peer *self =
         js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));

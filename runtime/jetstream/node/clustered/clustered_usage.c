@@ -1,8 +1,11 @@
-/* What accounts use on all servers: each tells the others what it has ($JSC.ARU.<account>.<id>, 44 bytes or
- * more, docs/spec/jetstream-cluster.md 7.5). */
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_usage.h"
 
 #include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
@@ -75,8 +78,9 @@ static bool is_member(const struct js_clustered *c, slice peer)
     return false;
 }
 
-void js_clustered_usage_told(struct js_clustered *c, slice subject, slice body)
+void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
 {
+    JS_ASSERT_API_LOOP(c->node);
     slice account, peer;
     if (!split(subject, &account, &peer) || slice_eq_str(peer, c->self))
         return;
@@ -122,7 +126,7 @@ static void put(uint8_t *to, uint64_t v)
         to[i] = (uint8_t)v;
 }
 
-static void tell(struct js_clustered *c, struct js_account *a)
+static void publish_usage(struct js_clustered *c, struct js_account *a)
 {
     const struct meta_account *m = meta_account(c->node->meta, a->account->name);
     uint8_t body[PLAIN] = {0};
@@ -135,10 +139,10 @@ static void tell(struct js_clustered *c, struct js_account *a)
     put(body + 8, (uint64_t)(storage > 0 ? storage : 0));
     put(body + 16, m->requests);
     put(body + 24, m->errors);
-    if (memcmp(body, a->told_usage, LEAST) == 0 && ++a->usage_turns < AGAIN)
+    if (memcmp(body, a->sent_usage, LEAST) == 0 && ++a->usage_turns < AGAIN)
         return;
     a->usage_turns = 0;
-    memcpy(a->told_usage, body, LEAST);
+    memcpy(a->sent_usage, body, LEAST);
     memcpy(id, c->self, 8);
     codec_out_put(&subject, SLICE_LIT("$JSC.ARU."));
     codec_out_put(&subject, a->account->name);
@@ -154,10 +158,10 @@ void js_clustered_usage_tick(void *ctx)
     struct js_clustered *c = ctx;
     for (struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
         if (a->state == JS_ACCOUNT_ON)
-            tell(c, a);
+            publish_usage(c, a);
     }
-    js_clustered_greet(c);
-    net_arm(c->node->home, &c->usage, c->node->home->now + EACH, js_clustered_usage_tick, c);
+    js_clustered_use_new_servers(c);
+    net_arm(c->node->api_loop, &c->usage, c->node->api_loop->now + EACH, js_clustered_usage_tick, c);
 }
 
 void js_clustered_usage_free(struct js_clustered *c)

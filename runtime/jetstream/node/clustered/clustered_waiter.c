@@ -1,7 +1,9 @@
-/* Who waits for something that the log of a group decides: told on meta's loop, which has the API. */
-#include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/clustered/clustered_waiter.h"
+
 #include "codec/bytes.h"
+#include "jetstream/api/api.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +46,7 @@ void js_waiter_free(struct js_waiter *a)
     free(a);
 }
 
-/* [meta's loop] */
+/* [API loop] */
 static void run_tell(struct net_task *task, struct net_loop *l)
 {
     struct js_waiter *a = (struct js_waiter *)task;
@@ -54,20 +56,20 @@ static void run_tell(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-void js_waiter_tell(struct js_waiter *a)
+void js_waiter_reply_info(struct js_waiter *a)
 {
     a->post.fn = run_tell;
-    net_post(a->node->home, &a->post);
+    net_post(a->node->api_loop, &a->post);
 }
 
-void js_waiter_answer(struct js_waiter *a, const struct js_failure *why, uint64_t count)
+void js_waiter_reply_result(struct js_waiter *a, const struct js_failure *why, uint64_t count)
 {
     a->answered = true;
     a->failed = why != NULL;
     if (why != NULL)
         a->failure = *why;
     a->count = count;
-    js_waiter_tell(a);
+    js_waiter_reply_info(a);
 }
 
 /* ---- many ---- */
@@ -92,10 +94,10 @@ void js_waiters_add(struct js_waiters *w, struct js_waiter *a)
     w->count++;
 }
 
-void js_waiters_tell(struct js_waiters *w)
+void js_waiters_reply_info(struct js_waiters *w)
 {
     while (w->first != NULL)
-        js_waiter_tell(take_first(w));
+        js_waiter_reply_info(take_first(w));
 }
 
 void js_waiters_free(struct js_waiters *w)

@@ -1,6 +1,9 @@
 #include "jetstream/node/hosted/config_watch.h"
 
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/stream/history.h"
 
@@ -14,12 +17,12 @@
 /* Several elections of the meta group. A stream must outlast an outage of that group. */
 #define LAG_TIMEOUT (30 * RAFT_S)
 
-/* Meta's loop counts an order before it publishes the index that caused it. So if no order is outstanding
+/* The API loop counts an order before it publishes the index that caused it. So if no order is outstanding
  * after the index was read, the stream reflects that index. */
 static void inform(struct config_watch *w, struct hosted_stream *h, struct stream_group *g)
 {
     uint64_t index = atomic_load(&h->shard->node->clustered->ordered_index);
-    if (atomic_load(&h->orders_given) != h->orders_done || index < h->orders_index)
+    if (atomic_load(&h->orders_posted) != h->orders_done || index < h->orders_index)
         return;
     stream_group_informed(g, index, w->informed_orders != h->orders_done);
     w->informed_orders = h->orders_done;
@@ -60,8 +63,8 @@ static void watch_lag(struct config_watch *w, const struct hosted_stream *h, str
     }
 }
 
-bool config_watch_lets_lead(const struct config_watch *w, const struct hosted_stream *h,
-                            const struct stream_group *g)
+bool config_watch_may_lead(const struct config_watch *w, const struct hosted_stream *h,
+                           const struct stream_group *g)
 {
     return !stream_group_lags_meta(g) ||
            (w->lagging_since != 0 && h->shard->loop->now - w->lagging_since >= LAG_TIMEOUT);

@@ -8,10 +8,10 @@
 
 #include "jetstream/cluster/groups/host.h"
 #include "jetstream/cluster/replication/stream_group.h"
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
 struct config_watch {
-    uint64_t informed_orders; /* orders_done when the group was last informed */
+    uint64_t informed_orders; /* hosted_stream.orders_done when the group was last informed */
     uint64_t tracked_orders;  /* the same for the sources, plus one; 0: they are not tracked yet */
     uint64_t interest_index;  /* stream_group_interest_index, when consumers last heard of it */
     int64_t poll_delay;
@@ -25,16 +25,17 @@ struct config_watch {
     int64_t silent_since;
 };
 
-/* Call before each stream_group_turn. */
+/* Gives the group this server's position in the meta group's log. Call it before each stream_group_turn. */
 void config_watch_before(struct config_watch *, struct hosted_stream *, struct stream_group *);
-/* Call after it. Returns when the next turn is needed at the latest, or STORE_TIME_NONE. */
+/* Checks the leader and the lag. Call it after stream_group_turn. Returns when the next turn is needed at the
+ * latest, or STORE_TIME_NONE. */
 int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
                            struct raft_group *, int64_t now);
-/* May a new leader take messages and requests? It waits, for a limited time, while it has an outdated
- * configuration. */
-bool config_watch_lets_lead(const struct config_watch *, const struct hosted_stream *,
-                            const struct stream_group *);
-/* Is a server known that is older than 2.15? */
+/* Returns whether a new leader may take messages and requests. It waits, for 30 seconds at most, while its
+ * configuration is outdated. */
+bool config_watch_may_lead(const struct config_watch *, const struct hosted_stream *,
+                           const struct stream_group *);
+/* Returns whether any known JetStream server is older than 2.15. */
 bool config_watch_has_old_peers(const struct hosted_stream *);
 
 #endif

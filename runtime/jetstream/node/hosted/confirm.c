@@ -1,6 +1,8 @@
-/* Answers to acknowledgements on streams that let go of what is done. They wait until the message is gone for
- * good: a job whose end was confirmed does not come back with a crash. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/confirm.h"
+
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/shard.h"
 
 #include <stdlib.h>
 
@@ -28,9 +30,10 @@ static void answer(struct hosted_stream *h, slice to)
 
 void js_confirm(struct hosted_stream *h, slice to)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct confirmation *c = malloc(sizeof *c + to.len);
     if (c == NULL)
-        return; /* then he asks again */
+        return; /* the client repeats its ack */
     *c = (struct confirmation){.next = h->confirmations, .stream = h, .len = to.len};
     memcpy(c->to, to.ptr, to.len);
     if (c->next != NULL)
@@ -39,7 +42,7 @@ void js_confirm(struct hosted_stream *h, slice to)
     hosted_stream_wake(h);
 }
 
-/* When the removal was undone he hears nothing, and asks again. */
+/* If the removal was rolled back, the client gets no reply and repeats its ack. */
 static void safe(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct confirmation *c = ctx;

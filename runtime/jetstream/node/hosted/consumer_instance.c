@@ -2,9 +2,10 @@
 
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/backup/refill.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/backup/transfer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,14 +22,14 @@ static bool starts_at_the_end(const struct consumer_config *config)
            config->deliver_policy == DELIVER_LAST_PER_SUBJECT;
 }
 
-bool consumer_seat_is_synced(const struct hosted_stream *s, const struct consumer_config *config)
+bool consumer_instance_needs_fsync(const struct hosted_stream *s, const struct consumer_config *config)
 {
     return !in_memory(s, config) &&
            (config->durable_name.len > 0 || s->shard->node->options.keys.key.len > 0);
 }
 
-bool consumer_seat_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
-                           bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
+bool consumer_instance_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
+                               bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
 {
     *o = (struct consumer_store_options){
         .stream = slice_str(s->name),
@@ -58,13 +59,14 @@ static enum store_rc open_store(struct consumer_store_options *o, const struct c
     return rc;
 }
 
-bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice name,
-                        const struct consumer_config *config, int64_t created, struct js_failure *why)
+bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s, slice name,
+                            const struct consumer_config *config, int64_t created, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(s->shard);
     char dir[DISK_PATH_MAX], reason[64] = "";
     struct consumer_store_options o;
     enum store_rc rc;
-    if (!consumer_seat_options(s, name, config, c->logged, &o, dir))
+    if (!consumer_instance_options(s, name, config, c->logged, &o, dir))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
     if (!js_preload_take_store(s, name, &rc, &c->state, reason))
         rc = open_store(&o, config, created, &c->state, reason);
@@ -80,7 +82,8 @@ bool consumer_seat_open(struct consumer_seat *c, struct hosted_stream *s, slice 
     return true;
 }
 
-bool consumer_seat_begin(struct consumer_seat *c, slice state, int64_t now, struct js_failure *why)
+bool consumer_instance_set_initial_state(struct consumer_instance *c, slice state, int64_t now,
+                                         struct js_failure *why)
 {
     struct consumer_state s = {0};
     char reason[64] = "";
@@ -111,18 +114,20 @@ static void take_back(struct consumer_config *lent)
     free(lent);
 }
 
-bool consumer_seat_join(struct consumer_seat *c, struct hosted_stream *s,
-                        const struct consumer_config *config, const struct stream_consumer_ops *ops,
-                        void *who, struct js_failure *why)
+bool consumer_instance_join(struct consumer_instance *c, struct hosted_stream *s,
+                            const struct consumer_config *config, const struct stream_consumer_ops *ops,
+                            void *who, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(s->shard);
     c->lent = lend(config);
     if (c->lent != NULL)
         c->member = stream_consumer_join(s->engine, c->lent, ops, who);
     return c->member != NULL || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-bool consumer_seat_write(struct consumer_seat *c, slice name, const struct consumer_config *config,
-                         int64_t created, struct js_failure *why)
+bool consumer_instance_save_config(struct consumer_instance *c, slice name,
+                                   const struct consumer_config *config, int64_t created,
+                                   struct js_failure *why)
 {
     struct codec_out meta = js_out();
     consumer_meta_write(&meta, created, name, config);
@@ -132,9 +137,10 @@ bool consumer_seat_write(struct consumer_seat *c, slice name, const struct consu
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
 }
 
-bool consumer_seat_update(struct consumer_seat *c, struct hosted_stream *s,
-                          const struct consumer_config *config, struct js_failure *why)
+bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream *s,
+                              const struct consumer_config *config, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(s->shard);
     struct consumer_config *lent = lend(config);
     bool known = lent != NULL && stream_consumer_update(s->engine, c->member, lent);
     take_back(known ? c->lent : lent);
@@ -143,8 +149,9 @@ bool consumer_seat_update(struct consumer_seat *c, struct hosted_stream *s,
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-void consumer_seat_leave(struct consumer_seat *c, struct hosted_stream *s, bool deleted)
+void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *s, bool deleted)
 {
+    JS_ASSERT_OWNER(s->shard);
     if (c->member != NULL)
         stream_consumer_leave(s->engine, c->member, deleted);
     take_back(c->lent);
@@ -152,7 +159,7 @@ void consumer_seat_leave(struct consumer_seat *c, struct hosted_stream *s, bool 
     c->lent = NULL;
 }
 
-enum store_rc consumer_seat_close(struct consumer_seat *c, bool deleted, int64_t now)
+enum store_rc consumer_instance_close(struct consumer_instance *c, bool deleted, int64_t now)
 {
     struct consumer_store *state = c->state;
     c->state = NULL;

@@ -1,34 +1,54 @@
-/* consumer_instance.h: what each server that has a consumer keeps of it, whoever delivers its messages: its
- * state, with the files, and its place among the stream's consumers. For node/.
+/* consumer_instance.h: what every server that has a consumer keeps of it, whichever server delivers its
+ * messages: the store with the consumer's state, and its registration with the stream, on which interest and
+ * work queue retention depend.
  *
- * Owner: the stream's loop. */
-#ifndef JETSTREAM_CONSUMER_SEAT_H
-#define JETSTREAM_CONSUMER_SEAT_H
+ * An instance is part of a hosted consumer (R1) or of a consumer replica, and moves between them when the
+ * consumer is scaled. Zero it and set `logged`; then open, join, leave and close it. Functions with a struct
+ * js_failure return false after filling it in. The caller must still leave and close the instance then.
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_CONSUMER_INSTANCE_H
+#define JETSTREAM_NODE_CONSUMER_INSTANCE_H
 
-#include "jetstream/node/hosted/hosted.h"
+#include "base/disk.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/stream.h"
+
+struct hosted_stream;
+
+struct consumer_instance {
+    struct consumer_store *state;
+    struct stream_member *member; /* its registration; NULL unless it has joined */
+    struct consumer_config *lent; /* the copy of the configuration that the stream reads */
+    bool logged;                  /* a Raft log holds the state, too */
+};
 
 /* Returns whether creating that consumer's store takes fsyncs. */
-bool consumer_seat_is_synced(const struct hosted_stream *, const struct consumer_config *);
+bool consumer_instance_needs_fsync(const struct hosted_stream *, const struct consumer_config *);
 /* Fills in all options of the store but `meta`. They point into the arguments. Returns false if the path is
  * too long. */
-bool consumer_seat_options(struct hosted_stream *, slice name, const struct consumer_config *, bool logged,
-                           struct consumer_store_options *, char dir[DISK_PATH_MAX]);
-/* Make its folder, or take up what lies there. false: see the failure; then, and when a call below fails, it
- * is closed all the same. */
-bool consumer_seat_open(struct consumer_seat *, struct hosted_stream *, slice name,
-                        const struct consumer_config *, int64_t created, struct js_failure *);
-/* A new one begins where a backup says (consumer_state_json.h; empty: nowhere); one with a state keeps it. */
-bool consumer_seat_begin(struct consumer_seat *, slice state, int64_t now, struct js_failure *);
-/* From now on the stream asks `who` what it needs. */
-bool consumer_seat_join(struct consumer_seat *, struct hosted_stream *, const struct consumer_config *,
-                        const struct stream_consumer_ops *, void *who, struct js_failure *);
-/* A checked configuration: written down first, then the stream's. */
-bool consumer_seat_write(struct consumer_seat *, slice name, const struct consumer_config *, int64_t created,
-                         struct js_failure *);
-bool consumer_seat_update(struct consumer_seat *, struct hosted_stream *, const struct consumer_config *,
-                          struct js_failure *);
-/* `deleted`: its files go, and what only it needed of the stream. */
-void consumer_seat_leave(struct consumer_seat *, struct hosted_stream *, bool deleted);
-enum store_rc consumer_seat_close(struct consumer_seat *, bool deleted, int64_t now);
+bool consumer_instance_options(struct hosted_stream *, slice name, const struct consumer_config *,
+                               bool logged, struct consumer_store_options *, char dir[DISK_PATH_MAX]);
+/* Creates the store, recovers it from its directory, or takes it from a preload (preload.h). */
+bool consumer_instance_open(struct consumer_instance *, struct hosted_stream *, slice name,
+                            const struct consumer_config *, int64_t created, struct js_failure *);
+/* Stores the state from a backup, given as JSON (consumer_state_json.h). Does nothing if `state` is empty or
+ * the store already has a state. */
+bool consumer_instance_set_initial_state(struct consumer_instance *, slice state, int64_t now,
+                                         struct js_failure *);
+/* Registers with the stream, which calls the operations with `ctx` until the instance leaves. */
+bool consumer_instance_join(struct consumer_instance *, struct hosted_stream *,
+                            const struct consumer_config *, const struct stream_consumer_ops *, void *ctx,
+                            struct js_failure *);
+/* Writes a validated configuration to the store. Call it before consumer_instance_update. */
+bool consumer_instance_save_config(struct consumer_instance *, slice name, const struct consumer_config *,
+                                   int64_t created, struct js_failure *);
+/* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
+bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
+                              const struct consumer_config *, struct js_failure *);
+/* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
+void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
+/* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */
+enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, int64_t now);
 
 #endif

@@ -2,7 +2,11 @@
 
 #include "codec/bytes.h"
 #include "delivery/way_back.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/stream/stream.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,11 @@
-/* What streams do without being asked. Meta has to know of it, or the API's advisories tell it: so it goes
- * over meta's loop. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/events.h"
+
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
@@ -26,9 +31,10 @@ static slice name_of(const struct event *e)
     return slice_make(e->bytes + e->stream_len, e->len);
 }
 
-static void tell_home(struct hosted_stream *h, slice name, int64_t created, const char *reason,
-                      void (*fn)(struct net_task *, struct net_loop *))
+static void post_event(struct hosted_stream *h, slice name, int64_t created, const char *reason,
+                       void (*fn)(struct net_task *, struct net_loop *))
 {
+    JS_ASSERT_OWNER(h->shard);
     size_t stream_len = strlen(h->name);
     struct event *e = malloc(sizeof *e + stream_len + name.len);
     if (e == NULL) {
@@ -36,14 +42,14 @@ static void tell_home(struct hosted_stream *h, slice name, int64_t created, cons
         return;
     }
     *e = (struct event){.post = {.fn = fn},
-                        .account = h->tenant,
+                        .account = h->js_account,
                         .created = created,
                         .reason = reason,
                         .stream_len = stream_len,
                         .len = name.len};
     memcpy(e->bytes, h->name, stream_len);
     memcpy(e->bytes + stream_len, slice_ptr(name), name.len);
-    net_post(h->shard->node->home, &e->post);
+    net_post(h->shard->node->api_loop, &e->post);
 }
 
 /* ---- a batch ---- */
@@ -56,19 +62,20 @@ static void run_abandoned(struct net_task *t, struct net_loop *l)
     free(e);
 }
 
-void js_node_batch_abandoned(struct hosted_stream *h, slice batch, const char *reason)
+void js_event_batch_abandoned(struct hosted_stream *h, slice batch, const char *reason)
 {
-    tell_home(h, batch, 0, reason, run_abandoned);
+    post_event(h, batch, 0, reason, run_abandoned);
 }
 
 /* ---- a consumer ---- */
 
-/* [the stream's loop] Nobody asks for it by its name any more, but for the one that may have it next. */
+/* [stream's loop] Nobody asks for it by its name any more, but for the one that may have it next. */
 static void run_remove(struct net_task *t, struct net_loop *l)
 {
     struct event *e = (struct event *)t;
     struct hosted_stream *h = e->stream;
-    struct hosted_consumer *c = h->shard->stopped || !h->open ? NULL : hosted_consumer_find(h, name_of(e));
+    struct hosted_consumer *c =
+        h->shard->stopped || !hosted_stream_is_open(h) ? NULL : hosted_consumer_find(h, name_of(e));
     if (c != NULL && consumer_created(c->engine) == e->created) {
         consumer_advise_action(c->engine, false, env_wall_ns(l->env));
         hosted_consumer_close(c, CONSUMER_DELETED);
@@ -99,7 +106,7 @@ static void run_inactive(struct net_task *t, struct net_loop *l)
     net_post(e->stream->shard->loop, &e->post);
 }
 
-void js_node_consumer_inactive(struct hosted_consumer *c)
+void js_event_consumer_inactive(struct hosted_consumer *c)
 {
-    tell_home(c->stream, consumer_name(c->engine), consumer_created(c->engine), NULL, run_inactive);
+    post_event(c->stream, consumer_name(c->engine), consumer_created(c->engine), NULL, run_inactive);
 }

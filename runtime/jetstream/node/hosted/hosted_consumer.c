@@ -1,11 +1,19 @@
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
 
+#include "base/container_of.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/confirm.h"
 #include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/early_pulls.h"
+#include "jetstream/node/hosted/events.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
@@ -20,6 +28,22 @@
 
 /* Both forms of ack and flow control subjects are heard, whichever is sent. */
 enum tag { TAG_PULL, TAG_RESET, TAG_ACK, TAG_ACK_V2, TAG_FLOW, TAG_FLOW_V2, TAG_DEAD_LETTER };
+
+static const struct js_state states[] = {
+    [HOSTED_CONSUMER_STARTING] = {"starting consumer", JS_TO(HOSTED_CONSUMER_AWAITING_STREAM) |
+                                                           JS_TO(HOSTED_CONSUMER_RUNNING) |
+                                                           JS_TO(HOSTED_CONSUMER_CLOSED)},
+    [HOSTED_CONSUMER_AWAITING_STREAM] = {"waiting consumer",
+                                         JS_TO(HOSTED_CONSUMER_RUNNING) | JS_TO(HOSTED_CONSUMER_CLOSED)},
+    [HOSTED_CONSUMER_RUNNING] = {"running consumer", JS_TO(HOSTED_CONSUMER_CLOSED)},
+    [HOSTED_CONSUMER_CLOSED] = {"closed consumer", 0},
+};
+
+static void set_state(struct hosted_consumer *c, enum hosted_consumer_state next)
+{
+    js_check_transition(c->stream->shard, states, c->state, next, c->stream->name);
+    c->state = next;
+}
 
 static int64_t now_of(const struct hosted_consumer *c)
 {
@@ -40,8 +64,12 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
 {
     struct hosted_consumer *c = ctx;
     struct js_shard *s = c->stream->shard;
-    const struct js_outgoing out = {
-        .to = m->to, .shown = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .patient = true};
+    const struct js_outgoing out = {.to = m->to,
+                                    .shown = m->subject,
+                                    .reply = m->reply,
+                                    .hdr = m->hdr,
+                                    .data = m->data,
+                                    .may_retry = true};
     switch (js_shard_send(s, c->stream->account, &out)) {
     case DELIVERY_YES:
         return CONSUMER_TAKEN;
@@ -126,7 +154,7 @@ static void settled(void *ctx, uint64_t seq)
 }
 
 /* NULL: the consumer goes, and nobody waits for anything more. */
-static void tell_waiters(struct hosted_consumer *c, struct hosted_consumer *counted)
+static void call_waiters(struct hosted_consumer *c, struct hosted_consumer *counted)
 {
     struct consumer_waiter **at = &c->waiters;
     while (*at != NULL) {
@@ -150,32 +178,32 @@ static void count_late(struct hosted_stream *h, const struct stream_message *m, 
             w->number = 0;
     }
     if (c != NULL && c->engine != NULL && !consumer_counting(c->engine))
-        tell_waiters(c, c);
+        call_waiters(c, c);
 }
 
 void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_waiter *w)
 {
+    JS_ASSERT_OWNER(c->stream->shard);
     uint8_t number[8];
     put_u64(number, ++c->asked);
     const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(number, 8)};
-    w->number = replica_ask(c->stream, &m, count_late) ? c->asked : 0;
+    w->number = replica_defer_read(c->stream, &m, count_late) ? c->asked : 0;
     w->next = c->waiters;
     c->waiters = w;
     if (!consumer_counting(c->engine))
-        tell_waiters(c, c);
+        call_waiters(c, c);
 }
 
 static void run_engine(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_consumer *c =
-        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, run));
+    struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, run);
     (void)l;
     c->run_queued = false;
-    if (c->engine == NULL || c->awaits_stream)
+    if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
     consumer_run(c->engine, now_of(c), A_TURN);
     if (!consumer_counting(c->engine))
-        tell_waiters(c, c);
+        call_waiters(c, c);
 }
 
 static void queue_run(void *ctx)
@@ -193,18 +221,20 @@ static void stream_is_current(struct hosted_stream *h, const struct stream_messa
     (void)now;
     if (c == NULL || (uint64_t)consumer_created(c->engine) != get_u64(m->data.ptr))
         return;
-    c->awaits_stream = false;
+    if (c->state == HOSTED_CONSUMER_AWAITING_STREAM)
+        set_state(c, HOSTED_CONSUMER_RUNNING);
     queue_run(c);
 }
 
 /* A client takes a delivery with nothing pending for the current state, as a key-value watcher does. A
- * follower must therefore have all that was acknowledged before the consumer was created. */
-static void await_stream(struct hosted_consumer *c)
+ * follower must therefore have all that was acknowledged before the consumer was created. Returns whether
+ * the consumer has to wait for that. */
+static bool await_stream(struct hosted_consumer *c)
 {
     uint8_t created[8];
     put_u64(created, (uint64_t)consumer_created(c->engine));
     const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(created, 8)};
-    c->awaits_stream = replica_ask(c->stream, &m, stream_is_current);
+    return replica_defer_read(c->stream, &m, stream_is_current);
 }
 
 static void wake(void *ctx, int64_t at)
@@ -219,7 +249,7 @@ static void wake(void *ctx, int64_t at)
 
 static void inactive(void *ctx)
 {
-    js_node_consumer_inactive(ctx);
+    js_event_consumer_inactive(ctx);
 }
 
 static void random_bytes(void *ctx, void *buf, size_t len)
@@ -241,7 +271,7 @@ static bool postpone(void *ctx, const struct consumer_request *r)
     struct hosted_consumer *c = ctx;
     const struct stream_message m = {
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
-    return replica_ask(c->stream, &m, pull_late);
+    return replica_defer_read(c->stream, &m, pull_late);
 }
 
 static void log_line(void *ctx, int level, const char *line)
@@ -261,9 +291,9 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .log = log_line,
                                           .dead_letter = dead_letter};
 
-/* ---- what comes in ---- */
+/* ---- incoming messages ---- */
 
-/* The consumer as its info document tells it. false without memory. */
+/* The consumer as its info document tells it. false on allocation failure. */
 static bool describe(struct hosted_consumer *c, struct codec_out *info, int64_t now)
 {
     struct codec_json_writer w = codec_json_writer_on(info);
@@ -291,7 +321,7 @@ static void send_reply(void *ctx, bool lost)
     free(r);
 }
 
-/* Takes the text over. Without memory nobody is answered. */
+/* Takes the text over. On allocation failure no reply is sent. */
 static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_out text)
 {
     struct reply *r = codec_out_ok(&text) ? malloc(sizeof *r + to.len) : NULL;
@@ -330,7 +360,7 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
     struct hosted_consumer *c = (struct hosted_consumer *)box;
     const struct consumer_request r = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
-    if (c->engine == NULL)
+    if (c->state == HOSTED_CONSUMER_CLOSED)
         return true;
     if (!stream_ready(c->stream->engine))
         return false;
@@ -380,11 +410,10 @@ static bool subscribe_all(struct hosted_consumer *c)
 
 static void heard(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_consumer *c =
-        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, heard));
+    struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, heard);
     (void)l;
     atomic_store(&c->heard_posted, false);
-    if (c->engine != NULL)
+    if (c->state != HOSTED_CONSUMER_CLOSED)
         consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
 }
 
@@ -421,13 +450,14 @@ static void unwatch(struct hosted_consumer *c)
     c->watch = NULL;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 /* A consumer with replicas is a member by what they have committed. */
 static bool join(struct hosted_consumer *c, const struct consumer_config *config, struct js_failure *why)
 {
     if (c->replica == NULL)
-        return consumer_seat_join(&c->seat, c->stream, config, &stream_consumer_engine, c->engine, why);
+        return consumer_instance_join(&c->instance, c->stream, config, &stream_consumer_engine, c->engine,
+                                      why);
     consumer_group_join(consumer_replica_engine(c->replica), c->engine);
     return true;
 }
@@ -457,8 +487,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
                    ? js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)
                    : js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     }
-    if (is_new)
-        await_stream(c);
+    set_state(c, is_new && await_stream(c) ? HOSTED_CONSUMER_AWAITING_STREAM : HOSTED_CONSUMER_RUNNING);
     return join(c, config, why) &&
            ((subscribe_all(c) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
@@ -467,13 +496,14 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
 struct past {
     struct consumer_replica *replica;
     struct consumer_store *state;
-    struct consumer_seat *seat;
+    struct consumer_instance *instance;
 };
 
 static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
                                      const struct consumer_config *config, int64_t created,
                                      const struct past *past, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(s->shard);
     struct hosted_consumer *c = calloc(1, sizeof *c);
     if (c == NULL) {
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -481,14 +511,15 @@ static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
     }
     c->stream = s;
     c->replica = past->replica;
-    if (past->seat != NULL)
-        c->seat = *past->seat;
+    if (past->instance != NULL)
+        c->instance = *past->instance;
     c->run.fn = run_engine;
     c->heard.fn = heard;
     letterbox_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, read_letter);
-    if ((past->replica != NULL || past->seat != NULL ||
-         consumer_seat_open(&c->seat, s, name, config, created, why)) &&
-        start_engine(c, name, config, created, past->replica != NULL ? past->state : c->seat.state, why) &&
+    if ((past->replica != NULL || past->instance != NULL ||
+         consumer_instance_open(&c->instance, s, name, config, created, why)) &&
+        start_engine(c, name, config, created, past->replica != NULL ? past->state : c->instance.state,
+                     why) &&
         (names_put(&s->consumers, consumer_name(c->engine), c) ||
          js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
         return c;
@@ -511,30 +542,33 @@ struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *s, slice name
     return begin(s, name, config, created, &(struct past){.replica = replica, .state = state}, why);
 }
 
-struct hosted_consumer *hosted_consumer_resume(struct hosted_stream *s, slice name,
+struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *s, slice name,
                                                const struct consumer_config *config, int64_t created,
-                                               struct consumer_seat *seat, struct js_failure *why)
+                                               struct consumer_instance *instance, struct js_failure *why)
 {
-    return begin(s, name, config, created, &(struct past){.seat = seat}, why);
+    return begin(s, name, config, created, &(struct past){.instance = instance}, why);
 }
 
-void hosted_consumer_yield(struct hosted_consumer *c, struct consumer_seat *to)
+void hosted_consumer_detach(struct hosted_consumer *c, struct consumer_instance *to)
 {
-    consumer_seat_leave(&c->seat, c->stream, false);
+    JS_ASSERT_OWNER(c->stream->shard);
+    consumer_instance_leave(&c->instance, c->stream, false);
     consumer_end(c->engine, CONSUMER_LEADER_LOST);
-    *to = c->seat;
-    c->seat = (struct consumer_seat){.state = NULL};
+    *to = c->instance;
+    c->instance = (struct consumer_instance){.state = NULL};
     hosted_consumer_close(c, CONSUMER_LEADER_LOST);
 }
 
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *s, slice name)
 {
+    JS_ASSERT_OWNER(s->shard);
     return names_get(&s->consumers, name);
 }
 
 bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_config *config,
                             struct js_failure *why)
 {
+    JS_ASSERT_OWNER(c->stream->shard);
     struct consumer_config next;
     int64_t now = now_of(c);
     bool alone = c->replica == NULL;
@@ -542,8 +576,8 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
         return true;
     if (!consumer_config_copy(&next, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (alone &&
-        !consumer_seat_write(&c->seat, consumer_name(c->engine), config, consumer_created(c->engine), why)) {
+    if (alone && !consumer_instance_save_config(&c->instance, consumer_name(c->engine), config,
+                                                consumer_created(c->engine), why)) {
         consumer_config_free(&next);
         return false;
     }
@@ -551,20 +585,19 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     stream_tell_removals(c->stream->engine, now);
     consumer_update(c->engine, &next, now);
     consumer_config_free(&next);
-    bool known = !alone || consumer_seat_update(&c->seat, c->stream, config, why);
+    bool known = !alone || consumer_instance_update(&c->instance, c->stream, config, why);
     return (watch(c) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)) && known;
 }
 
 static void free_hosted(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct hosted_consumer, dead));
+    free(CONTAINER_OF(n, struct hosted_consumer, dead));
 }
 
-/* Behind the last word of the watch, which may have been on its way. */
+/* Runs after the last notification of the watch, which may have been in flight. */
 static void run_last(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_consumer *c =
-        (struct hosted_consumer *)((char *)task - offsetof(struct hosted_consumer, last));
+    struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, last);
     if (c->run_queued)
         net_post(l, task);
     else
@@ -580,17 +613,18 @@ static void box_gone(struct letterbox *box)
 
 enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
 {
+    JS_ASSERT_OWNER(c->stream->shard);
     struct hosted_stream *s = c->stream;
     struct net_loop *l = s->shard->loop;
     for (struct consumer_waiter *w = c->waiters; w != NULL; w = w->next)
         w->moved = why != CONSUMER_DELETED;
-    tell_waiters(c, NULL);
+    call_waiters(c, NULL);
     unwatch(c);
     for (size_t i = 0; i < sizeof c->subs / sizeof c->subs[0]; i++) {
         if (c->subs[i] != NULL)
             letterbox_unsubscribe(&c->box, s->account, c->subs[i]);
     }
-    consumer_seat_leave(&c->seat, s, why == CONSUMER_DELETED);
+    consumer_instance_leave(&c->instance, s, why == CONSUMER_DELETED);
     if (c->engine != NULL) {
         names_take(&s->consumers, consumer_name(c->engine));
         if (why != CONSUMER_LEADER_LOST) /* then the next leader tells them */
@@ -598,7 +632,8 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
         consumer_free(c->engine);
         c->engine = NULL;
     }
-    enum store_rc rc = consumer_seat_close(&c->seat, why == CONSUMER_DELETED, now_of(c));
+    set_state(c, HOSTED_CONSUMER_CLOSED);
+    enum store_rc rc = consumer_instance_close(&c->instance, why == CONSUMER_DELETED, now_of(c));
     net_disarm(l, &c->timer);
     net_disarm(l, &c->retry);
     early_pulls_close(c);

@@ -1,8 +1,7 @@
-/* The message ids of a stream on files: so that a repetition is noticed behind a restart, too, when its
- * message has done its work and is gone. */
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_ids.h"
 
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "jetstream/stream/history.h"
 #include "store/files.h"
 
@@ -26,7 +25,7 @@ void hosted_ids_load(struct hosted_stream *h)
     buf_free(&bytes);
 }
 
-/* Where no id is left the file goes, so that it can not speak of other messages under the same numbers. */
+/* Where no id is left the file goes, so that it cannot speak of other messages under the same numbers. */
 void hosted_ids_save(struct hosted_stream *h)
 {
     char path[DISK_PATH_MAX];

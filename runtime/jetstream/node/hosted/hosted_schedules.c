@@ -1,8 +1,6 @@
-/* When the schedules of a stream on files fire next, for the next start: its messages alone do not always
- * tell. */
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_schedules.h"
 
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/node_state.h"
 #include "store/files.h"
 
 #define SCHEDULES     "msgs/sched.db"
@@ -26,7 +24,7 @@ void hosted_schedules_load(struct hosted_stream *h)
     buf_free(&bytes);
 }
 
-void hosted_schedules_take(struct hosted_stream *h, struct byte_buf *out)
+void hosted_schedules_encode(struct hosted_stream *h, struct byte_buf *out)
 {
     char path[DISK_PATH_MAX];
     *out = (struct byte_buf){0};
@@ -34,7 +32,7 @@ void hosted_schedules_take(struct hosted_stream *h, struct byte_buf *out)
         (void)stream_schedules_write(h->engine, out);
 }
 
-void hosted_schedules_leave(struct hosted_stream *h, struct byte_buf *bytes)
+void hosted_schedules_write(struct hosted_stream *h, struct byte_buf *bytes)
 {
     char path[DISK_PATH_MAX];
     enum store_rc rc = bytes->failed ? STORE_NO_MEMORY : STORE_OK;
@@ -57,11 +55,11 @@ void hosted_schedules_turn(struct hosted_stream *h, int64_t now)
     store_progress(stream_store(h->engine), &p);
     bool first = h->schedules_due == 0; /* what the last run left is still good */
     if (!first && p.written != h->schedules_of) {
-        hosted_schedules_take(h, &bytes);
+        hosted_schedules_encode(h, &bytes);
         if (bytes.len == 0)
             return; /* not all is safe yet */
         now += (int64_t)(bytes.len / BYTES_A_SEC) * INT64_C(1000000000);
-        hosted_schedules_leave(h, &bytes);
+        hosted_schedules_write(h, &bytes);
     }
     h->schedules_of = p.written;
     h->schedules_due = now + SAVED_EVERY;

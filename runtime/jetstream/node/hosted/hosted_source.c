@@ -1,10 +1,11 @@
-/* A stream that is filled from others: what connects its sourcing with the account, and a mirror with those
- * who ask its origin for messages. */
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_source.h"
 
+#include "base/container_of.h"
 #include "delivery/client_info.h"
-#include "jetstream/node/clock.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "jetstream/source/source.h"
 #include "store/files.h"
 
@@ -36,12 +37,12 @@ struct hosted_source {
     int64_t saved;
     uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
     size_t identity_len;
-    void (*asked)(void *ctx); /* who waits for the answers of the origins; NULL: nobody */
+    void (*asked)(void *ctx); /* called when the engine has settled; or NULL */
     void *asked_ctx;
-    struct net_timer patience;
+    struct net_timer timeout;
     int64_t configured;    /* monotonic: when its origins last changed */
-    struct net_timer poll; /* for hosted_source_has_asked */
-    struct net_task last;  /* its memory goes */
+    struct net_timer poll; /* for hosted_source_is_settled */
+    struct net_task last;  /* frees it */
     struct epoch_node dead;
 };
 
@@ -50,8 +51,7 @@ struct hosted_source {
 /* The JetStream of a cluster is a service of the system account, and asks whom a request comes from. */
 static void tell(const struct origin_client *who, struct client_info *out)
 {
-    const struct hosted_source *s =
-        (const struct hosted_source *)(const void *)((const char *)who - offsetof(struct hosted_source, who));
+    const struct hosted_source *s = CONTAINER_OF(who, struct hosted_source, who);
     *out = (struct client_info){.account = s->stream->account->name,
                                 .cluster = s->stream->shard->node->options.clustering.name,
                                 .kind = SLICE_LIT("JetStream")};
@@ -106,11 +106,13 @@ static void unsubscribe(void *ctx, void *sub)
     letterbox_unsubscribe(&s->box, s->stream->account, sub);
 }
 
-void hosted_source_follow(struct hosted_stream *h)
+void hosted_source_reload(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
-        if (!letterbox_follow(&s->box, h->account, s->subs[i])) /* then it hears nothing, and asks anew */
+        if (!letterbox_follow(&s->box, h->account,
+                              s->subs[i])) /* it then receives nothing, and requests a new consumer */
             log_err(h->shard->node->options.log, "out of memory: stream %s misses its origin", h->name);
     }
 }
@@ -140,9 +142,9 @@ static void log_line(void *ctx, int level, const char *line)
     js_shard_log(((struct hosted_source *)ctx)->stream->shard, level, line);
 }
 
-/* ---- what comes in ---- */
+/* ---- incoming messages ---- */
 
-/* Asked of the origin; what stands behind its name and a dot is a subject. */
+/* Serves a direct get that is addressed to the origin. A subject may follow the origin's name. */
 static void direct_get(struct hosted_source *s, const struct letter *l, int64_t now)
 {
     size_t skip = sizeof "$JS.API.DIRECT.GET." + strlen(s->origin);
@@ -183,7 +185,7 @@ static void stand_back(struct hosted_source *s)
     }
 }
 
-/* One of all who can answers. */
+/* Joins the queue group of the origin's direct gets. */
 static void stand_in(struct hosted_source *s, const struct stream_config *c)
 {
     char subject[JS_NAME_MAX + 32];
@@ -200,6 +202,7 @@ static void stand_in(struct hosted_source *s, const struct stream_config *c)
 
 void hosted_source_save(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     char path[DISK_PATH_MAX];
     struct byte_buf sources;
     struct store_state st;
@@ -232,6 +235,7 @@ static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
 
 bool hosted_source_track(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct byte_buf positions = {0};
     if (stream_config(h->engine)->sources.count > 0)
         read_positions(h, &positions);
@@ -274,7 +278,7 @@ static void keep_identity(struct hosted_source *s)
         log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path, store_rc_text(rc));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct hosted_source *make(struct hosted_stream *h, int64_t now)
 {
@@ -289,7 +293,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .account = h->account->name,
                                        .domain = h->shard->node->options.domain,
                                        .mirrored = slice_make(s->identity, s->identity_len),
-                                       .at_once = h->fresh || now - stream_created(h->engine) < YOUNG,
+                                       .at_once = h->just_created || now - stream_created(h->engine) < YOUNG,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
                                                 .subscribe = subscribe,
@@ -307,12 +311,12 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     return s;
 }
 
-static void tell_asked(void *ctx)
+static void call_waiter(void *ctx)
 {
     struct hosted_source *s = ctx;
     void (*fn)(void *) = s->asked;
     s->asked = NULL;
-    net_disarm(s->stream->shard->loop, &s->patience);
+    net_disarm(s->stream->shard->loop, &s->timeout);
     if (fn != NULL)
         fn(s->asked_ctx);
 }
@@ -325,8 +329,9 @@ static struct hosted_source *started(struct hosted_stream *h)
     return h->source;
 }
 
-bool hosted_source_has_asked(struct hosted_stream *h)
+bool hosted_source_is_settled(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = started(h);
     struct net_loop *l = h->shard->loop;
     if (s == NULL || s->engine == NULL || sourcing_settled(s->engine) || l->now - s->configured >= ASKED_MAX)
@@ -335,8 +340,9 @@ bool hosted_source_has_asked(struct hosted_stream *h)
     return false;
 }
 
-void hosted_source_when_asked(struct hosted_stream *h, void (*fn)(void *ctx), void *ctx)
+void hosted_source_when_settled(struct hosted_stream *h, void (*fn)(void *ctx), void *ctx)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = started(h);
     if (s == NULL || s->engine == NULL || s->asked != NULL || sourcing_settled(s->engine)) {
         fn(ctx);
@@ -345,11 +351,12 @@ void hosted_source_when_asked(struct hosted_stream *h, void (*fn)(void *ctx), vo
     struct net_loop *l = h->shard->loop;
     s->asked = fn;
     s->asked_ctx = ctx;
-    net_arm(l, &s->patience, l->now + ASKED_MAX, tell_asked, s);
+    net_arm(l, &s->timeout, l->now + ASKED_MAX, call_waiter, s);
 }
 
 void hosted_source_turn(struct hosted_stream *h, int64_t now)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct stream_config *c = stream_config(h->engine);
     struct hosted_source *s = h->source;
     if (!stream_ready(h->engine))
@@ -361,7 +368,7 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     sourcing_run(s->engine, now);
     keep_identity(s);
     if (s->asked != NULL && sourcing_settled(s->engine))
-        tell_asked(s);
+        call_waiter(s);
     if (now - s->saved > SAVED_EVERY)
         hosted_source_save(h);
     if (c->mirror_direct && c->has_mirror && s->direct[0] == NULL && sourcing_caught_up(s->engine))
@@ -370,6 +377,7 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
 
 bool hosted_source_update(struct hosted_stream *h, int64_t now)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     const struct stream_config *c = stream_config(h->engine);
     if (s == NULL || s->engine == NULL)
@@ -391,6 +399,7 @@ void hosted_source_clock_stepped(struct hosted_stream *h, int64_t step)
 
 void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, struct codec_out *sources)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     struct codec_json_writer m = codec_json_writer_on(mirror), o = codec_json_writer_on(sources);
     if (s == NULL || s->engine == NULL)
@@ -401,12 +410,12 @@ void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, stru
 
 static void free_source(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct hosted_source, dead));
+    free(CONTAINER_OF(n, struct hosted_source, dead));
 }
 
 static void run_last(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_source *s = (struct hosted_source *)((char *)task - offsetof(struct hosted_source, last));
+    struct hosted_source *s = CONTAINER_OF(task, struct hosted_source, last);
     epoch_retire(&l->reader, &s->dead, free_source);
 }
 
@@ -419,12 +428,14 @@ static void box_gone(struct letterbox *box)
 
 void hosted_source_leave(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     if (h->source != NULL && h->source->engine != NULL)
         sourcing_leave(h->source->engine);
 }
 
 void hosted_source_close(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     if (s == NULL)
         return;
@@ -436,7 +447,7 @@ void hosted_source_close(struct hosted_stream *h)
     s->engine = NULL;
     free(s->subs);
     net_disarm(h->shard->loop, &s->timer);
-    net_disarm(h->shard->loop, &s->patience);
+    net_disarm(h->shard->loop, &s->timeout);
     net_disarm(h->shard->loop, &s->poll);
     letterbox_close(&s->box, box_gone);
 }

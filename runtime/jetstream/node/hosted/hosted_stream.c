@@ -1,11 +1,28 @@
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
+#include "base/container_of.h"
 #include "delivery/msg_trace.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/config/stream_store.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/backup/refill.h"
+#include "jetstream/node/backup/snapshot.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/confirm.h"
+#include "jetstream/node/hosted/events.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_ids.h"
+#include "jetstream/node/hosted/hosted_schedules.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/ingest.h"
+#include "jetstream/node/hosted/quota.h"
+#include "jetstream/node/hosted/traced.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/replica/replica_reads.h"
-#include "jetstream/node/backup/transfer.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/node/task.h"
 #include "jetstream/node/view.h"
 #include "jetstream/node/zones.h"
 #include "jetstream/stream/batch_limits.h"
@@ -13,7 +30,6 @@
 #include "store/mem_store.h"
 
 #include <assert.h>
-#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +39,24 @@
 #define GETS_BYTES ((size_t)64 << 20)
 
 enum tag { TAG_PUBLISH, TAG_DIRECT };
+
+/* NEW leads to CLOSED when the engine cannot be allocated, and PREPARED to CLOSING when the store cannot be
+ * opened or the shard stops. */
+static const struct js_state states[] = {
+    [HOSTED_STREAM_NEW] = {"new stream", JS_TO(HOSTED_STREAM_PREPARED) | JS_TO(HOSTED_STREAM_CLOSED) |
+                                             JS_TO(HOSTED_STREAM_RELEASED)},
+    [HOSTED_STREAM_PREPARED] = {"prepared stream", JS_TO(HOSTED_STREAM_OPEN) | JS_TO(HOSTED_STREAM_CLOSING)},
+    [HOSTED_STREAM_OPEN] = {"open stream", JS_TO(HOSTED_STREAM_CLOSING)},
+    [HOSTED_STREAM_CLOSING] = {"closing stream", JS_TO(HOSTED_STREAM_CLOSED)},
+    [HOSTED_STREAM_CLOSED] = {"closed stream", JS_TO(HOSTED_STREAM_PREPARED) | JS_TO(HOSTED_STREAM_RELEASED)},
+    [HOSTED_STREAM_RELEASED] = {"released stream", 0},
+};
+
+static void set_state(struct hosted_stream *h, enum hosted_stream_state next)
+{
+    js_check_transition(h->shard, states, h->state, next, h->name);
+    h->state = next;
+}
 
 /* ---- effects ---- */
 
@@ -38,16 +72,16 @@ static void send_message(void *ctx, const struct stream_message *m)
 static bool offer_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_stream *h = ctx;
-    const struct js_outgoing out = {.to = m->subject, .hdr = m->hdr, .data = m->data, .patient = true};
+    const struct js_outgoing out = {.to = m->subject, .hdr = m->hdr, .data = m->data, .may_retry = true};
     bool taken = js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
     h->receiver_full |= !taken;
     return taken;
 }
 
-static void tell_abandoned(void *ctx, slice batch, const char *reason)
+static void on_batch_abandoned(void *ctx, slice batch, const char *reason)
 {
     struct hosted_stream *h = ctx;
-    js_node_batch_abandoned(h, batch, reason);
+    js_event_batch_abandoned(h, batch, reason);
 }
 
 static void log_line(void *ctx, int level, const char *line)
@@ -57,8 +91,9 @@ static void log_line(void *ctx, int level, const char *line)
 
 void hosted_stream_run(struct hosted_stream *h)
 {
-    if (!h->open) {
-        js_refill_piece(h);
+    JS_ASSERT_OWNER(h->shard);
+    if (!hosted_stream_is_open(h)) {
+        js_refill_step(h);
         return;
     }
     int64_t now = js_shard_now(h->shard);
@@ -75,7 +110,7 @@ void hosted_stream_run(struct hosted_stream *h)
 
 static void run_turn(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_stream *h = (struct hosted_stream *)((char *)task - offsetof(struct hosted_stream, turn));
+    struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, turn);
     (void)l;
     h->turn_queued = false;
     hosted_stream_run(h);
@@ -83,6 +118,7 @@ static void run_turn(struct net_task *task, struct net_loop *l)
 
 void hosted_stream_wake(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     if (h->turn_queued)
         return;
     h->turn_queued = true;
@@ -107,16 +143,16 @@ static void wake_at(void *ctx, int64_t at)
     h->receiver_full = false;
 }
 
-static void tell_trace(void *ctx, void *trace, const struct stream_trace_event *event)
+static void on_trace(void *ctx, void *trace, const struct stream_trace_event *event)
 {
     struct hosted_stream *h = ctx;
     h->traced = NULL;
-    js_trace_tell(h, h->shard->delivery, trace, event);
+    js_trace_report(h, h->shard->delivery, trace, event);
 }
 
-/* ---- what comes in ---- */
+/* ---- incoming messages ---- */
 
-/* What stands behind "$JS.API.DIRECT.GET.<stream>" and its dot. */
+/* Returns the subject that follows "$JS.API.DIRECT.GET.<stream>.", or an empty slice. */
 static slice direct_subject(const struct hosted_stream *h, slice subject)
 {
     size_t skip = sizeof "$JS.API.DIRECT.GET." - 1 + strlen(h->name) + 1;
@@ -126,6 +162,7 @@ static slice direct_subject(const struct hosted_stream *h, slice subject)
 void hosted_stream_get_as(struct hosted_stream *h, const struct stream_message *m,
                           enum get_freshness freshness, int64_t now)
 {
+    JS_ASSERT_OWNER(h->shard);
     slice subject = direct_subject(h, m->subject);
     stream_direct_get_as(h->engine, m, subject.len > 0 ? &subject : NULL, freshness, now);
 }
@@ -140,12 +177,12 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
     struct hosted_stream *h = (struct hosted_stream *)box;
     if (h->engine == NULL) {
         if (l->tag == TAG_PUBLISH)
-            js_ingest_taken(h, l);
+            js_ingest_dequeued(h, l);
         if (l->traced != NULL)
             msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
         return true;
     }
-    if (!stream_ready(h->engine) || replica_holds(h))
+    if (!stream_ready(h->engine) || replica_is_leaving(h))
         return false; /* it is being opened, or looks through what it has */
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
@@ -162,7 +199,7 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
             queue_turn(h);
             return false;
         }
-        js_ingest_taken(h, l);
+        js_ingest_dequeued(h, l);
     }
     queue_turn(h);
     return true;
@@ -218,7 +255,8 @@ static struct sub *take_known(struct known_sub *known, size_t count, slice subje
 static bool subscribe_direct(struct hosted_stream *h, const struct stream_config *c)
 {
     char subject[JS_NAME_MAX + 32];
-    if (!c->allow_direct || replica_is_behind(h->replica) || (h->replica != NULL && !h->open)) {
+    if (!c->allow_direct || replica_is_behind(h->replica) ||
+        (h->replica != NULL && !hosted_stream_is_open(h))) {
         unsubscribe(h, h->direct, 2);
         return true;
     }
@@ -235,6 +273,7 @@ static bool subscribe_direct(struct hosted_stream *h, const struct stream_config
 
 bool hosted_stream_subscribe(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct stream_config *c = stream_config(h->engine);
     bool leads = atomic_load(&h->leads);
     size_t count = leads ? c->subjects.count : 0;
@@ -259,7 +298,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     free(h->subs);
     h->subs = subs;
     h->sub_count = count;
-    atomic_store(&h->hears, leads);
+    atomic_store(&h->accepts_publishes, leads);
     return subscribe_direct(h, c) && ok;
 }
 
@@ -272,8 +311,9 @@ static struct stream_batch_limits batch_limits(const struct js_node *n)
                                         .timeout_ns = atomic_load(&n->batch_timeout_ns)};
 }
 
-void hosted_stream_follow(struct hosted_stream *h)
+void hosted_stream_reload(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     if (h->engine != NULL)
         stream_limit_batches(h->engine, batch_limits(h->shard->node));
     for (size_t i = 0; i < h->sub_count; i++) {
@@ -281,22 +321,23 @@ void hosted_stream_follow(struct hosted_stream *h)
             log_err(h->shard->node->options.log, "out of memory: stream %s misses imported messages",
                     h->name);
     }
-    hosted_source_follow(h);
+    hosted_source_reload(h);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a, slice name)
 {
+    JS_ASSERT_API_LOOP(s->node);
     struct hosted_stream *h = calloc(1, sizeof *h);
-    if (h == NULL || !js_ingest_open(h) || (h->account = account_ref(a->account)) == NULL) {
-        if (h != NULL && h->letter != NULL)
-            sub_free(h->letter);
+    if (h == NULL || !js_ingest_init(h) || (h->account = account_ref(a->account)) == NULL) {
+        if (h != NULL && h->enqueue_sub != NULL)
+            sub_free(h->enqueue_sub);
         free(h);
         return NULL;
     }
     h->shard = s;
-    h->tenant = a;
+    h->js_account = a;
     atomic_init(&h->leads, true);
     h->turn.fn = run_turn;
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
@@ -308,18 +349,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
 
 uint64_t hosted_block_size(const struct js_node_options *node, const struct stream_config *c)
 {
-    struct file_store_sizing s = {.max_bytes = c->max_bytes,
-                                  .max_msgs = c->max_msgs,
-                                  .max_per_subject = c->max_msgs_per_subject,
-                                  .max_payload = c->max_msg_size > 0 ? c->max_msg_size : node->max_payload,
-                                  .encrypted = node->keys.key.len > 0,
-                                  .limits_retention = c->retention == RETENTION_LIMITS};
-    for (size_t i = 0; i < c->subjects.count; i++) {
-        slice subject = c->subjects.items[i];
-        if (codec_subject_is_literal(subject) && subject.len > s.longest_literal)
-            s.longest_literal = subject.len;
-    }
-    return file_store_block_size(&s);
+    return stream_block_size(c, (int32_t)node->max_payload, node->keys.key.len > 0);
 }
 
 /* A power cut may take messages of a replica from its end alone (cluster/replication/stream_group.h),
@@ -360,7 +390,7 @@ static enum store_rc open_files(struct hosted_stream *h, const struct stream_con
 {
     struct codec_out meta = js_out();
     const struct store_hooks hooks = stream_store_hooks(h->engine);
-    enum store_rc rc = hosted_stream_found(h, &hooks, store);
+    enum store_rc rc = hosted_stream_take_store(h, &hooks, store);
     if (*store != NULL || rc != STORE_OK)
         return rc;
     struct file_store_options o = hosted_store_options(h, c, created, &meta);
@@ -405,11 +435,11 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .answer = send_message,
                                         .offer = offer_message,
                                         .republish = send_message,
-                                        .batch_abandoned = tell_abandoned,
+                                        .batch_abandoned = on_batch_abandoned,
                                         .log = log_line,
                                         .wake_at = wake_at,
-                                        .trace = tell_trace},
-                               .quota = js_node_quota(h),
+                                        .trace = on_trace},
+                               .quota = js_quota_of(h),
                                .batches = batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};
@@ -429,11 +459,13 @@ static bool make_dir(struct hosted_stream *h)
     return h->dir != NULL;
 }
 
+static bool is_listed(const struct hosted_stream *h)
+{
+    return h->state != HOSTED_STREAM_NEW && h->state != HOSTED_STREAM_RELEASED;
+}
+
 static void list_add(struct hosted_stream *h)
 {
-    if (h->listed) /* it was removed, and is made anew */
-        return;
-    h->listed = true;
     h->next = h->shard->streams;
     if (h->next != NULL)
         h->next->prev = h;
@@ -442,9 +474,6 @@ static void list_add(struct hosted_stream *h)
 
 static void list_remove(struct hosted_stream *h)
 {
-    if (!h->listed)
-        return;
-    h->listed = false;
     if (h->shard->next_maintained == h)
         h->shard->next_maintained = h->next;
     js_view_pass(h->shard->walks, h);
@@ -460,8 +489,14 @@ static void list_remove(struct hosted_stream *h)
 bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                            struct js_failure *why)
 {
-    list_add(h);
+    JS_ASSERT_OWNER(h->shard);
+    if (!is_listed(h))
+        list_add(h);
     h->engine = make_engine(h, c, created);
+    if (h->engine != NULL)
+        set_state(h, HOSTED_STREAM_PREPARED);
+    else if (h->state != HOSTED_STREAM_CLOSED)
+        set_state(h, HOSTED_STREAM_CLOSED);
     if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL || make_dir(h)) &&
         hosted_stream_subscribe(h))
         return true;
@@ -471,6 +506,7 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
 bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                         struct js_failure *why)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct store *store = NULL;
     if (h->engine == NULL && !hosted_stream_prepare(h, c, created, why))
         return false;
@@ -481,28 +517,29 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
     hosted_ids_load(h);
     hosted_schedules_load(h);
     stream_open(h->engine, store, js_shard_now(h->shard));
-    h->open = true;
-    js_node_count(h, true);
+    set_state(h, HOSTED_STREAM_OPEN);
+    js_quota_count(h, true);
     queue_turn(h);
     return h->replica == NULL || hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
 {
-    if (h->open)
+    JS_ASSERT_OWNER(h->shard);
+    if (hosted_stream_is_open(h))
         store_maintain(stream_store(h->engine), now);
 }
 
 static void free_hosted(struct epoch_node *n)
 {
-    struct hosted_stream *h = (struct hosted_stream *)((char *)n - offsetof(struct hosted_stream, dead));
-    sub_free(h->letter);
+    struct hosted_stream *h = CONTAINER_OF(n, struct hosted_stream, dead);
+    sub_free(h->enqueue_sub);
     free(h);
 }
 
 static void run_last(struct net_task *task, struct net_loop *l)
 {
-    struct hosted_stream *h = (struct hosted_stream *)((char *)task - offsetof(struct hosted_stream, last));
+    struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, last);
     if (h->turn_queued) {
         net_post(l, task);
         return;
@@ -523,6 +560,7 @@ static void box_gone(struct letterbox *box)
 
 enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
 {
+    JS_ASSERT_OWNER(h->shard);
     enum store_rc rc = STORE_OK;
     int64_t now = js_shard_now(h->shard);
     struct byte_buf schedules = {0};
@@ -531,11 +569,11 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     js_snapshots_end(h);
     js_refill_end(h);
     h->restored = NULL;
-    atomic_store(&h->hears, false);
+    atomic_store(&h->accepts_publishes, false);
     if (destroy)
         hosted_source_leave(h);
     hosted_source_close(h);
-    if (h->open && !destroy)
+    if (hosted_stream_is_open(h) && !destroy)
         hosted_ids_save(h);
     unsubscribe(h, h->subs, h->sub_count);
     unsubscribe(h, h->direct, 2);
@@ -545,18 +583,19 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
         hosted_consumer_close(h->consumers.items[h->consumers.count - 1].value,
                               destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN);
     net_disarm(h->shard->loop, &h->timer);
-    if (h->open)
-        js_node_count(h, false);
-    if (h->open && !destroy)
-        hosted_schedules_take(h, &schedules);
-    h->open = false;
+    if (hosted_stream_is_open(h))
+        js_quota_count(h, false);
+    if (hosted_stream_is_open(h) && !destroy)
+        hosted_schedules_encode(h, &schedules);
+    set_state(h, HOSTED_STREAM_CLOSING);
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL)
         rc = destroy ? store_destroy(store) : store_close(store, now);
-    hosted_schedules_leave(h, &schedules);
+    hosted_schedules_write(h, &schedules);
     stream_free(h->engine);
     h->engine = NULL;
+    set_state(h, HOSTED_STREAM_CLOSED);
     js_confirm_close(h);
     js_task_abandon(h);
     return rc;
@@ -564,7 +603,11 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
 
 void hosted_stream_release(struct hosted_stream *h)
 {
-    long_work_remove(&h->shard->upkeep, &h->upkeep);
-    list_remove(h);
+    if (is_listed(h)) {
+        JS_ASSERT_OWNER(h->shard);
+        long_work_remove(&h->shard->upkeep, &h->upkeep);
+        list_remove(h);
+    }
+    set_state(h, HOSTED_STREAM_RELEASED);
     letterbox_close(&h->box, box_gone);
 }

@@ -1,8 +1,9 @@
-/* [any loop] What publishers meet before their message waits for its stream. Who is faster than the disk is
- * slowed down first, then told that it is too much; nothing is dropped in silence. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/ingest.h"
 
+#include "base/container_of.h"
 #include "delivery/msg_trace.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
@@ -37,7 +38,7 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
 static bool post(struct hosted_stream *h, struct delivery *d, struct origin *from, struct message *m)
 {
     m->traced = d->trace != NULL ? msg_trace_part_new(d->trace) : NULL;
-    bool taken = letterbox_ops.take(d, from, h->letter, m) == DELIVERY_YES;
+    bool taken = letterbox_ops.take(d, from, h->enqueue_sub, m) == DELIVERY_YES;
     if (!taken && m->traced != NULL)
         msg_trace_part_end(m->traced, d, SLICE_EMPTY);
     m->traced = NULL;
@@ -56,12 +57,12 @@ static void uncount(struct hosted_stream *h, size_t size)
     atomic_fetch_sub_explicit(&h->waiting_bytes, size, memory_order_relaxed);
 }
 
-static enum delivery_verdict take(struct delivery_service *door, struct delivery *d, struct origin *from,
+static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
-    struct hosted_stream *h = (struct hosted_stream *)((char *)door - offsetof(struct hosted_stream, door));
+    struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!atomic_load_explicit(&h->hears, memory_order_relaxed))
+    if (!atomic_load_explicit(&h->accepts_publishes, memory_order_relaxed))
         return DELIVERY_NO;
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->waiting_bytes, memory_order_relaxed);
@@ -76,20 +77,21 @@ static enum delivery_verdict take(struct delivery_service *door, struct delivery
     return DELIVERY_YES;
 }
 
-bool js_ingest_open(struct hosted_stream *h)
+bool js_ingest_init(struct hosted_stream *h)
 {
-    h->door.take = take;
-    h->door.traces = true;
-    h->letter = sub_new(SLICE_LIT(">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->box);
-    if (h->letter == NULL)
+    h->ingress.take = take;
+    h->ingress.traces = true;
+    h->enqueue_sub = sub_new(SLICE_LIT(">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->box);
+    if (h->enqueue_sub == NULL)
         return false;
-    delivery_set_kind(h->letter, DELIVERY_MAILBOX);
+    delivery_set_kind(h->enqueue_sub, DELIVERY_MAILBOX);
     return true;
 }
 
 struct sub *js_ingest_subscribe(struct hosted_stream *h, slice subject)
 {
-    struct sub *s = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->door);
+    JS_ASSERT_OWNER(h->shard);
+    struct sub *s = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->ingress);
     if (s == NULL)
         return NULL;
     delivery_set_kind(s, DELIVERY_SERVICE);
@@ -99,7 +101,7 @@ struct sub *js_ingest_subscribe(struct hosted_stream *h, slice subject)
     return NULL;
 }
 
-void js_ingest_taken(struct hosted_stream *h, const struct letter *l)
+void js_ingest_dequeued(struct hosted_stream *h, const struct letter *l)
 {
     uncount(h, l->subject.len + l->reply.len + l->hdr.len + l->data.len);
 }

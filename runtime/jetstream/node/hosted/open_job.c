@@ -1,6 +1,7 @@
 #include "jetstream/node/hosted/open_job.h"
 
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
 
 static void start_waiting(struct js_shard *s);
 
@@ -48,6 +49,7 @@ static void start_waiting(struct js_shard *s)
 
 void js_open_job_submit(struct js_open_job *job)
 {
+    JS_ASSERT_OWNER(job->shard);
     struct js_open_jobs *q = &job->shard->open_jobs;
     job->next = NULL;
     *(q->first == NULL ? &q->first : &q->last->next) = job;

@@ -21,9 +21,10 @@ struct js_open_job {
     void *ctx;
 };
 
-/* The job's memory is the caller's, and must stay until `done`, which may run before this returns. */
+/* Queues the job. The caller owns its memory, which must stay valid until `done`, which may run before this
+ * returns. */
 void js_open_job_submit(struct js_open_job *);
-/* The shard has stopped: ends the jobs that have not begun. */
+/* Cancels the jobs that have not started, and calls their `done`. The shard must have stopped. */
 void js_open_jobs_stop(struct js_shard *);
 
 #endif

@@ -1,5 +1,8 @@
-/* How much accounts and server store. Streams of many loops count here; nobody waits. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/quota.h"
+
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
 
 #define LOG_APART INT64_C(10000000000)
 
@@ -34,14 +37,15 @@ static void changed(void *ctx, int64_t bytes)
     struct hosted_stream *h = ctx;
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
-    atomic_fetch_add_explicit(memory ? &h->tenant->memory : &h->tenant->storage, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(memory ? &h->js_account->memory : &h->js_account->storage, bytes,
+                              memory_order_relaxed);
     atomic_fetch_add_explicit(memory ? &n->memory : &n->storage, bytes, memory_order_relaxed);
 }
 
 static enum js_error reserve(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
-    struct js_account *a = h->tenant;
+    struct js_account *a = h->js_account;
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &a->max_memory : &a->max_storage, memory_order_relaxed);
     _Atomic int64_t *used = memory ? &a->memory : &a->storage;
@@ -56,13 +60,14 @@ static enum js_error reserve(void *ctx, int64_t bytes)
     return JS_OK;
 }
 
-struct stream_quota js_node_quota(struct hosted_stream *h)
+struct stream_quota js_quota_of(struct hosted_stream *h)
 {
     return (struct stream_quota){h, server_has_room, reserve, changed};
 }
 
-void js_node_count(struct hosted_stream *h, bool on)
+void js_quota_count(struct hosted_stream *h, bool on)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct store_state st;
     store_state(stream_store(h->engine), &st);
     changed(h, on ? (int64_t)st.bytes : -(int64_t)st.bytes);

@@ -1,7 +1,4 @@
-/* Messages that are followed on their way (docs/spec/jetstream-semantics.md 20): what the stream did with
- * them.
- */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/traced.h"
 
 #include "base/time_text.h"
 #include "delivery/msg_trace.h"
@@ -9,8 +6,8 @@
 
 #include <stdlib.h>
 
-void js_trace_tell(struct hosted_stream *h, struct delivery *d, struct msg_trace_part *part,
-                   const struct stream_trace_event *event)
+void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_trace_part *part,
+                     const struct stream_trace_event *event)
 {
     char time[TIME_TEXT_MAX];
     struct codec_out out = js_out();
@@ -39,7 +36,7 @@ bool js_trace_publish(struct hosted_stream *h, struct stream_publish *p, struct 
     if (!stream_publish(h->engine, p, now))
         return false;
     if (h->traced != NULL) /* a part of a batch: no more is known yet */
-        js_trace_tell(h, h->shard->delivery, part, &taken);
+        js_trace_report(h, h->shard->delivery, part, &taken);
     h->traced = NULL;
     return true;
 }

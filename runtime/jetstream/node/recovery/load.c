@@ -1,12 +1,18 @@
-/* What the store directory holds of an account. Metadata is read on meta's loop, a few streams a turn; then
- * each stream opens on its own loop, and is served as soon as it is ready. */
-#include "jetstream/node/recovery/load_read_private.h"
-#include "jetstream/node/node_i.h"
-#include "jetstream/node/view.h"
+#include "jetstream/node/recovery/load.h"
 
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/config/document.h"
-
+#include "jetstream/meta/meta.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load_read_private.h"
+#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/recovery/start.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/node/view.h"
 #include "store/files.h"
 
 #include <midge/duration.h>
@@ -20,18 +26,18 @@ struct js_loader {
     struct net_task post; /* first */
     struct js_node *node;
     struct js_account *account;
-    struct files_list streams; /* folders */
+    struct files_list streams; /* directories */
     size_t next;
     bool incomplete;                   /* a consumer of the last stream could not be read */
-    char unsupported[JS_NAME_MAX + 1]; /* or can not run here: its name; empty: none */
+    char unsupported[JS_NAME_MAX + 1]; /* or cannot run here: its name; empty: none */
 };
 
-struct js_lost {
-    struct js_lost *next;
+struct js_unrecovered {
+    struct js_unrecovered *next;
     char name[];
 };
 
-struct take_up {
+struct recovery {
     struct net_task post; /* first */
     struct js_node *node;
     struct js_shard *shard;
@@ -46,23 +52,23 @@ struct take_up {
     int64_t begun;
 };
 
-/* ---- streams that are not taken up, or not yet; on meta's loop ---- */
+/* ---- unrecovered streams, on the API loop ---- */
 
-static void lose(struct js_account *a, const char *name)
+static void mark_unrecovered(struct js_account *a, const char *name)
 {
     size_t len = strlen(name) + 1;
-    struct js_lost *l = malloc(sizeof *l + len);
+    struct js_unrecovered *l = malloc(sizeof *l + len);
     if (l == NULL)
         return; /* the log has it */
     memcpy(l->name, name, len);
-    l->next = a->lost;
-    a->lost = l;
+    l->next = a->unrecovered;
+    a->unrecovered = l;
 }
 
-void js_load_regained(struct js_account *a, slice name)
+void js_load_mark_recovered(struct js_account *a, slice name)
 {
-    for (struct js_lost **at = &a->lost; *at != NULL;) {
-        struct js_lost *l = *at;
+    for (struct js_unrecovered **at = &a->unrecovered; *at != NULL;) {
+        struct js_unrecovered *l = *at;
         if (name.len > 0 && !slice_eq_str(name, l->name)) {
             at = &l->next;
             continue;
@@ -74,8 +80,9 @@ void js_load_regained(struct js_account *a, slice name)
 
 void js_view_lost(const struct js_node *n, void (*fn)(void *ctx, slice account, slice stream), void *ctx)
 {
+    JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        for (const struct js_lost *l = a->lost; l != NULL; l = l->next)
+        for (const struct js_unrecovered *l = a->unrecovered; l != NULL; l = l->next)
             fn(ctx, a->account->name, slice_str(l->name));
     }
 }
@@ -90,7 +97,7 @@ static void warn(const struct hosted_stream *h, slice consumer, const char *why)
             consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
-void js_load_forget(struct found_consumer *c)
+void js_load_free_consumers(struct found_consumer *c)
 {
     while (c != NULL) {
         struct found_consumer *next = c->next;
@@ -111,7 +118,7 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
-/* Others are to begin with the same. */
+/* Records the consumer's state, from which its other replicas start. */
 static void note_state(struct found_consumer *c, const struct hosted_consumer *opened)
 {
     c->state = js_out();
@@ -120,8 +127,9 @@ static void note_state(struct found_consumer *c, const struct hosted_consumer *o
         c->state.len = c->state.cap + 1;
 }
 
-void js_load_open(struct hosted_stream *h, struct found_consumer *c)
+void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct js_failure why = {0};
     for (; c != NULL; c = c->next) {
         const struct hosted_consumer *opened = hosted_consumer_open(h, c->name, &c->config, c->created, &why);
@@ -147,7 +155,7 @@ static const char *with_commas(uint64_t n, char buf[32])
     return at;
 }
 
-static void tell_restored(const struct take_up *t)
+static void log_restored(const struct recovery *t)
 {
     struct store_state st;
     char number[32], span[CODEC_DURATION_TEXT];
@@ -165,30 +173,30 @@ static void tell_restored(const struct take_up *t)
                 t->name);
 }
 
-/* [meta's loop] */
-static void run_taken_up(struct net_task *task, struct net_loop *l)
+/* [API loop] */
+static void run_recovered(struct net_task *task, struct net_loop *l)
 {
-    struct take_up *t = (struct take_up *)task;
+    struct recovery *t = (struct recovery *)task;
     struct js_node *n = t->node;
     (void)l;
     if (!t->failed)
-        js_load_regained(t->account, slice_str(t->name));
+        js_load_mark_recovered(t->account, slice_str(t->name));
     n->opening--;
     n->opened++;
-    js_start_go_on(n);
+    js_start_check_ready(n);
     free(task);
 }
 
 static void open_stream(void *ctx)
 {
-    struct take_up *t = ctx;
+    struct recovery *t = ctx;
     struct hosted_stream *h = t->stream;
     struct js_failure why = {0};
     if (t->shard->stopped) {
         /* the end has closed it */
     } else if (h->engine != NULL && hosted_stream_open(h, &t->config, t->created, &why)) {
-        tell_restored(t);
-        js_load_open(h, t->consumers);
+        log_restored(t);
+        js_load_open_consumers(h, t->consumers);
         if (t->complete) /* else somebody may still need what nobody seems to */
             stream_check_interest(h->engine);
     } else {
@@ -197,14 +205,14 @@ static void open_stream(void *ctx)
         t->failed = true;
     }
     stream_config_free(&t->config);
-    js_load_forget(t->consumers);
-    t->post.fn = run_taken_up;
-    net_post(t->node->home, &t->post);
+    js_load_free_consumers(t->consumers);
+    t->post.fn = run_recovered;
+    net_post(t->node->api_loop, &t->post);
 }
 
 static void run_open(struct net_task *task, struct net_loop *l)
 {
-    struct take_up *t = (struct take_up *)task;
+    struct recovery *t = (struct recovery *)task;
     (void)l;
     t->begun = js_shard_now(t->shard);
     log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
@@ -214,10 +222,10 @@ static void run_open(struct net_task *task, struct net_loop *l)
         open_stream(t);
 }
 
-/* First all streams of the loop hear what is published, then each is opened. */
-static void run_take_up(struct net_task *task, struct net_loop *l)
+/* All streams of the loop subscribe before the first one is opened. */
+static void run_prepare(struct net_task *task, struct net_loop *l)
 {
-    struct take_up *t = (struct take_up *)task;
+    struct recovery *t = (struct recovery *)task;
     struct js_failure why = {0};
     if (!t->shard->stopped && !hosted_stream_prepare(t->stream, &t->config, t->created, &why))
         hosted_stream_close(t->stream, false);
@@ -225,7 +233,7 @@ static void run_take_up(struct net_task *task, struct net_loop *l)
     net_post(l, &t->post);
 }
 
-/* ---- metadata, on meta's loop ---- */
+/* ---- metadata, on the API loop ---- */
 
 /* It lies in our own directory: it is taken as it is. */
 static void take_known(struct meta_stream *m, const struct found_consumer *c)
@@ -237,12 +245,12 @@ static void take_known(struct meta_stream *m, const struct found_consumer *c)
 }
 
 /* It comes from a backup, which anybody may have written: it has to pass as a new one would. */
-static bool take_new(struct meta_stream *m, struct found_consumer *c, slice folder, struct js_failure *why)
+static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
     struct consumer_config known;
     struct meta_consumer *made;
     struct js_failure f = {0};
-    bool ok = (slice_eq(c->name, folder) && folder.len <= sizeof c->own_name) ||
+    bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -253,7 +261,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice fold
     }
     if (!ok)
         return js_fail_text(why, JS_ERR_STREAM_RESTORE, "error restoring consumer [\"%.*s\"]: %s (%d)",
-                            LOG_SLICE(folder), f.text, (int)f.error);
+                            LOG_SLICE(dir_name), f.text, (int)f.error);
     struct consumer_config checked;
     if (!consumer_config_copy(&checked, &made->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -295,7 +303,7 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
             c->next = all;
             all = c;
             if (why == NULL && c->offline[0] != 0) {
-                load_tell_unsupported(l->account, obs, name, c->name, c->offline);
+                load_log_unsupported(l->account, obs, name, c->name, c->offline);
                 snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
             }
             if (why == NULL)
@@ -308,25 +316,26 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     return all;
 }
 
-struct found_consumer *js_load_consumers(struct js_account *a, struct meta_stream *m, const char *dir,
-                                         struct js_failure *why)
+struct found_consumer *js_load_restored_consumers(struct js_account *a, struct meta_stream *m,
+                                                  const char *dir, struct js_failure *why)
 {
+    JS_ASSERT_API_LOOP(a->node);
     struct js_loader l = {.node = a->node, .account = a};
     return read_consumers(&l, m, dir, why);
 }
 
-static void take_up(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)
+static void recovery(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)
 {
-    struct take_up *t = calloc(1, sizeof *t);
+    struct recovery *t = calloc(1, sizeof *t);
     struct hosted_stream *h =
-        t == NULL ? NULL : hosted_stream_new(js_node_place(l->node), l->account, m->name);
+        t == NULL ? NULL : hosted_stream_new(js_node_next_shard(l->node), l->account, m->name);
     if (h == NULL || !names_put(&l->account->streams, slice_str(h->name), h) ||
         !stream_config_copy(&t->config, &m->config)) {
         free(t); /* the stream that was made stays without messages */
-        js_load_forget(consumers);
+        js_load_free_consumers(consumers);
         return;
     }
-    t->post.fn = run_take_up;
+    t->post.fn = run_prepare;
     t->node = l->node;
     t->shard = h->shard;
     t->account = l->account;
@@ -347,7 +356,7 @@ bool js_load_dir(const struct js_account *a, const char *stream, char dir[DISK_P
            files_path(dir, streams, stream);
 }
 
-/* Who is not taken up stays lost. */
+/* A stream that cannot be read stays unrecovered. */
 static void read_stream(struct js_loader *l, const char *name)
 {
     char dir[DISK_PATH_MAX], offline[LOAD_REASON] = "";
@@ -373,15 +382,16 @@ static void read_stream(struct js_loader *l, const char *name)
         m->offline = strdup(offline);
     }
     if (offline[0] != 0) {
-        js_load_forget(consumers);
-        js_load_regained(l->account, slice_str(name));
+        js_load_free_consumers(consumers);
+        js_load_mark_recovered(l->account, slice_str(name));
         return;
     }
-    take_up(l, m, consumers);
+    recovery(l, m, consumers);
 }
 
 bool js_load_remove(const struct js_account *a, slice stream)
 {
+    JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 2];
     struct disk *disk = a->node->options.env->disk;
     struct disk_stat st;
@@ -393,6 +403,7 @@ bool js_load_remove(const struct js_account *a, slice stream)
 
 int64_t js_load_stream(struct js_account *a, slice stream, struct stream_config *config)
 {
+    JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
     struct disk_stat st;
     struct meta_file file = {0};
@@ -408,8 +419,9 @@ int64_t js_load_stream(struct js_account *a, slice stream, struct stream_config 
     return ok ? created : STORE_TIME_NONE;
 }
 
-struct found_consumer *js_load_found(struct js_account *a, slice stream)
+struct found_consumer *js_load_read_consumers(struct js_account *a, slice stream)
 {
+    JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
     struct files_list list = {0};
     struct found_consumer *all = NULL;
@@ -433,13 +445,14 @@ const struct found_consumer *js_load_next(const struct found_consumer *c)
     return c->next;
 }
 
-struct found_named js_load_named(const struct found_consumer *c)
+struct found_consumer_info js_load_describe(const struct found_consumer *c)
 {
-    return (struct found_named){c->name, c->created, &c->config, &c->state};
+    return (struct found_consumer_info){c->name, c->created, &c->config, &c->state};
 }
 
 int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
 {
+    JS_ASSERT_API_LOOP(a->node);
     struct stream_config config;
     int64_t created = STORE_TIME_NONE;
     if (consumer.len == 0) {
@@ -461,7 +474,7 @@ int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
                                    : NULL;
     if (c != NULL)
         created = c->created;
-    js_load_forget(c);
+    js_load_free_consumers(c);
     return created;
 }
 
@@ -488,7 +501,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
 {
     struct js_loader *l = (struct js_loader *)task;
     struct js_account *a = l->account;
-    if (l->node->home_shard->stopped)
+    if (l->node->api_shard->stopped)
         return;
     for (int i = 0; i < STREAMS_A_TURN && l->next < l->streams.count; i++) {
         size_t at = l->next++;
@@ -520,6 +533,7 @@ static void remove_leftovers(const struct js_account *a)
 
 bool js_load_begin(struct js_account *a)
 {
+    JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
     struct js_node *n = a->node;
     struct js_loader *l = calloc(1, sizeof *l);
@@ -527,16 +541,16 @@ bool js_load_begin(struct js_account *a)
         return false;
     *l = (struct js_loader){.post = {.fn = run_load}, .node = n, .account = a};
     a->loader = l;
-    js_load_regained(a, SLICE_EMPTY);
+    js_load_mark_recovered(a, SLICE_EMPTY);
     remove_leftovers(a);
     if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/streams", n->dir, LOG_SLICE(a->account->name)) <
             sizeof dir &&
         !list_dir(n, dir, &l->streams))
-        lose(a, "*");                             /* any number of streams, for the health check */
+        mark_unrecovered(a, "*");                 /* any number of streams, for the health check */
     for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
-            lose(a, l->streams.names[i]);
+            mark_unrecovered(a, l->streams.names[i]);
     }
-    net_post(n->home, &l->post);
+    net_post(n->api_loop, &l->post);
     return true;
 }

@@ -1,8 +1,8 @@
-/* What the folders of streams and consumers say of them. */
-#include "jetstream/node/recovery/load_read_private.h"
-
+/* Implements load_read_private.h. */
 #include "jetstream/config/metadata.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load_read_private.h"
 #include "store/files.h"
 
 #include <midge/subject.h>
@@ -11,8 +11,8 @@
 #include <string.h>
 
 /* In the words of the Go server, for those who look for them. */
-static void tell_fault(struct log *log, const char *dir, const char *what, enum meta_fault fault,
-                       const struct meta_file *f)
+static void log_fault(struct log *log, const char *dir, const char *what, enum meta_fault fault,
+                      const struct meta_file *f)
 {
     const char *why = store_rc_text(f->fault_rc);
     switch (fault) {
@@ -45,7 +45,7 @@ static void tell_fault(struct log *log, const char *dir, const char *what, enum 
     }
 }
 
-/* The document of a folder; false: there is none that can be used, and the log has the reason. */
+/* The document of a directory; false: there is none that can be used, and the log has the reason. */
 bool load_document(const struct js_account *a, const char *dir, const struct hash_key *key, slice context,
                    bool check_sum, struct meta_file *file)
 {
@@ -53,11 +53,11 @@ bool load_document(const struct js_account *a, const char *dir, const struct has
     struct store_keys keys = n->options.keys;
     keys.info = a->account->name;
     enum meta_fault fault = meta_read(n->options.env->disk, dir, key, check_sum, &keys, context, file);
-    tell_fault(n->options.log, dir, check_sum ? "stream" : "consumer", fault, file);
+    log_fault(n->options.log, dir, check_sum ? "stream" : "consumer", fault, file);
     return fault == META_GOOD;
 }
 
-/* Why something that a newer server has left can not run here; false: it can. `strict` is what a strict
+/* Why something that a newer server has left cannot run here; false: it can. `strict` is what a strict
  * reader has said of its document. */
 static bool is_unsupported(const struct js_failure *strict, const struct codec_json_map *metadata,
                            char why[LOAD_REASON])
@@ -76,8 +76,8 @@ static bool is_unsupported(const struct js_failure *strict, const struct codec_j
 }
 
 /* `consumer` is empty when it is about the stream. */
-void load_tell_unsupported(const struct js_account *a, const char *dir, const char *stream, slice consumer,
-                           const char *why)
+void load_log_unsupported(const struct js_account *a, const char *dir, const char *stream, slice consumer,
+                          const char *why)
 {
     static const char decoding[] = "decoding error: ";
     struct log *log = a->node->options.log;
@@ -122,8 +122,8 @@ struct found_consumer *load_consumer(const struct js_account *a, const char *dir
     return NULL;
 }
 
-/* Older servers have let in what is not allowed. false: it can not be mended. */
-static bool mend_config(const struct js_account *a, const char *dir, struct stream_config *c)
+/* Repairs a configuration that older servers accepted. Returns false if it cannot be repaired. */
+static bool repair_config(const struct js_account *a, const char *dir, struct stream_config *c)
 {
     struct log *log = a->node->options.log;
     for (size_t i = 0; i < c->subjects.count; i++) {
@@ -151,7 +151,7 @@ static bool mend_config(const struct js_account *a, const char *dir, struct stre
     return true;
 }
 
-/* What its folder says of a stream, with the reason why it can not run here. */
+/* What its directory says of a stream, with the reason why it cannot run here. */
 bool load_config(const struct js_account *a, const char *dir, const char *name, int64_t *created,
                  struct stream_config *config, char offline[LOAD_REASON])
 {
@@ -170,10 +170,10 @@ bool load_config(const struct js_account *a, const char *dir, const char *name, 
     if (!ok)
         return false;
     if (is_unsupported(&strict, &config->metadata, offline)) {
-        load_tell_unsupported(a, dir, name, SLICE_EMPTY, offline);
+        load_log_unsupported(a, dir, name, SLICE_EMPTY, offline);
         return true;
     }
-    ok = mend_config(a, dir, config);
+    ok = repair_config(a, dir, config);
     if (!ok)
         stream_config_free(config);
     return ok;

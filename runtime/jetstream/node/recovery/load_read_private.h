@@ -1,35 +1,41 @@
-/* load_read_private.h: the documents of streams and consumers in the store directory. What is wrong with one
- * stands in the log, in the words of the Go server. For load.c; owner: meta's loop. */
-#ifndef JETSTREAM_LOAD_READ_H
-#define JETSTREAM_LOAD_READ_H
+/* load_read_private.h: reads the metadata files (meta.inf) of stored streams and consumers, for load.c.
+ *
+ * Problems are logged with the Go server's texts. A configuration that needs a newer server is read too, and
+ * marked as offline with a reason.
+ *
+ * Owner thread: the API loop. The functions wait for the disk. */
+#ifndef JETSTREAM_NODE_LOAD_READ_PRIVATE_H
+#define JETSTREAM_NODE_LOAD_READ_PRIVATE_H
 
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/recovery/load.h"
 #include "store/meta_file.h"
 
 #define LOAD_REASON (JS_FAILURE_TEXT + 64)
 
-/* A consumer found, on its way to the loop of its stream. */
 struct found_consumer {
     struct found_consumer *next;
     struct consumer_config config;
-    slice name; /* in config's memory, or here */
+    slice name; /* points into `config` or `own_name` */
     char own_name[JS_NAME_MAX];
     int64_t created;
-    char offline[LOAD_REASON]; /* why it can not run here; empty: it can */
-    struct codec_out state;    /* of a restored one: JSON */
+    char offline[LOAD_REASON]; /* why this server cannot run it; empty: it can */
+    struct codec_out state;    /* JSON; only of a restored consumer */
 };
 
-/* The document of a folder; false: there is none that can be used. Free `file` in any case (meta_free). */
+/* Reads and decrypts the metadata file in `dir`. Returns false if it is missing or damaged. The caller frees
+ * `file` with meta_free in either case. */
 bool load_document(const struct js_account *, const char *dir, const struct hash_key *, slice context,
                    bool check_sum, struct meta_file *file);
-/* `offline` gets the reason why it can not run here, or is empty. */
+/* Reads a stream's configuration, which the caller frees, and repairs mistakes that older servers accepted.
+ * `offline` gets the reason why this server cannot run the stream, or is empty. Returns false, and no
+ * configuration, if the file is unusable. */
 bool load_config(const struct js_account *, const char *dir, const char *name, int64_t *created,
                  struct stream_config *, char offline[LOAD_REASON]);
-/* The consumer in the folder `name` of `dir`. NULL: it can not be read. */
+/* Reads the consumer in the subdirectory `name` of `dir`. Returns a list of one for the caller, or NULL. */
 struct found_consumer *load_consumer(const struct js_account *, const char *dir, const char *stream,
                                      const char *name);
-/* The reason goes to the log; `consumer` is empty when it is about the stream. */
-void load_tell_unsupported(const struct js_account *, const char *dir, const char *stream, slice consumer,
-                           const char *why);
+/* Logs why a stream or consumer stays offline. `consumer` is empty for a stream. */
+void load_log_unsupported(const struct js_account *, const char *dir, const char *stream, slice consumer,
+                          const char *why);
 
 #endif

@@ -3,11 +3,17 @@
 #include "base/arena.h"
 #include "jetstream/cluster/groups/group_load.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/node/task.h"
 
 #include <stdlib.h>
 
@@ -98,7 +104,7 @@ static bool add_store(struct js_preload *p, const struct consumer_config *config
     struct consumer_store_options *o = &p->options;
     struct codec_out meta = js_out();
     consumer_meta_write(&meta, created, p->name, config);
-    bool ok = codec_out_ok(&meta) && consumer_seat_options(p->stream, p->name, config, logged, o, dir);
+    bool ok = codec_out_ok(&meta) && consumer_instance_options(p->stream, p->name, config, logged, o, dir);
     p->has_store = ok && o->host != NULL;
     if (p->has_store) {
         o->meta = arena_copy(p->arena, codec_out_slice(&meta));
@@ -135,8 +141,10 @@ struct js_preload *js_preload_consumer(struct hosted_stream *h, slice name,
                                        const struct consumer_config *config, int64_t created,
                                        const struct replica_config *group)
 {
-    if (!h->open || (group == NULL && !consumer_seat_is_synced(h, config)) || find(h, name) != NULL ||
-        hosted_consumer_find(h, name) != NULL || consumer_replica_find(h, name) != NULL)
+    JS_ASSERT_OWNER(h->shard);
+    if (!hosted_stream_is_open(h) || (group == NULL && !consumer_instance_needs_fsync(h, config)) ||
+        find(h, name) != NULL || hosted_consumer_find(h, name) != NULL ||
+        consumer_replica_find(h, name) != NULL)
         return NULL;
     struct js_preload *p = preload_new(h, name);
     return p == NULL ? NULL
@@ -146,13 +154,14 @@ struct js_preload *js_preload_consumer(struct hosted_stream *h, slice name,
 
 struct js_preload *js_preload_group(struct hosted_stream *h, const struct replica_config *group)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct js_preload *p = preload_new(h, SLICE_EMPTY);
     return p == NULL ? NULL : start(p, add_group(p, group));
 }
 
 void js_preload_look_ahead(struct hosted_stream *h)
 {
-    struct net_task *t = h->open ? h->deferred : NULL;
+    struct net_task *t = hosted_stream_is_open(h) ? h->deferred : NULL;
     for (int i = 0; i < LOOK_AHEAD && t != NULL && (js_task_look_ahead(t) || js_order_look_ahead(t)); i++)
         t = t->next;
 }

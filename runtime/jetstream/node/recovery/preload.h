@@ -3,7 +3,7 @@
  * The tasks of a stream run in order. A task that creates something starts a preload, and waits for it at the
  * head of the stream's queue. Meanwhile the shard looks ahead in that queue, and starts the preloads of the
  * following consumers, too. When its turn comes a task offers its preload, and does what it would have done
- * without one: consumer_seat_open and js_group_open take what was opened for them, or its error.
+ * without one: consumer_instance_open and js_group_open take what was opened for them, or its error.
  *
  * Invariant: nobody else touches a directory while a preload has it. So no preload starts for a name that is
  * in use, and the look-ahead stops at the first task that may change the stream.
@@ -12,8 +12,10 @@
 #ifndef JETSTREAM_PRELOAD_H
 #define JETSTREAM_PRELOAD_H
 
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
+struct consumer_config;
+struct consumer_store;
 struct js_preload;
 struct replica_config;
 
@@ -33,16 +35,12 @@ void js_preload_offer(struct js_preload *);
 /* Closes what nobody took, and sets *preload to NULL. A job that still runs is abandoned. */
 void js_preload_end(struct js_preload **preload);
 
-/* For consumer_seat_open. Returns whether the stream is offered that consumer's store. If so, the caller gets
- * the results of consumer_store_open. */
+/* For consumer_instance_open. Returns whether the stream is offered that consumer's store. If so, the caller
+ * gets the results of consumer_store_open. */
 bool js_preload_take_store(struct hosted_stream *, slice name, enum store_rc *rc,
                            struct consumer_store **store, char why[64]);
 
 /* For hosted_stream_defer: starts the preloads of the tasks that wait. */
 void js_preload_look_ahead(struct hosted_stream *);
-/* Implemented by task.c and clustered_replicas.c. Each returns true if the task is one of its own and cannot
- * disturb the preloads of later tasks, and starts the task's preload if it needs one. */
-bool js_task_look_ahead(struct net_task *);
-bool js_order_look_ahead(struct net_task *);
 
 #endif

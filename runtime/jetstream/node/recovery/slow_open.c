@@ -1,15 +1,12 @@
-/* A store that is new, or has much to look through after a crash, is opened by a job, with a host of its own,
- * so that the loop serves others meanwhile. Then it moves to the loop.
- *
- * New ones are open jobs (open_job.h). Of the others, as many are opened at once as there are loops, and one
- * for each loop in any case: they read and compute for long, and the others wait in the order of their
- * streams. */
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/recovery/slow_open.h"
 
 #include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/shard.h"
 #include "store/files.h"
 
 #include <errno.h>
@@ -18,22 +15,22 @@
 
 #define CACHE ((size_t)16 << 20)
 
-struct js_found {
-    struct js_found *next; /* that waits for its turn */
+struct js_store_opening {
+    struct js_store_opening *next; /* that waits for its turn */
     struct js_open_job creation;
     struct hosted_stream *stream;
     struct js_shard *shard;
     struct file_store_options options;
     struct store_host host;
     struct codec_out meta;
-    struct codec_out names; /* the folder with its NUL, the stream and the account */
+    struct codec_out names; /* the directory with its NUL, the stream and the account */
     struct store *store;
     enum store_rc rc; /* why there is none; STORE_OK: nobody has tried */
     void (*fn)(void *ctx);
     void *ctx;
 };
 
-static void let_go(struct js_found *f)
+static void let_go(struct js_store_opening *f)
 {
     if (f->store != NULL)
         store_close(f->store, js_shard_now(f->shard));
@@ -46,7 +43,7 @@ static void let_go(struct js_found *f)
     free(f);
 }
 
-/* The port is asked by who waits for it. */
+/* The job polls its port itself, and needs no notification. */
 static void notify(void *ctx)
 {
     (void)ctx;
@@ -61,7 +58,7 @@ static void log_line(void *ctx, int level, const char *line)
 /* [a thread of its own] */
 static void work(void *ctx)
 {
-    struct js_found *f = ctx;
+    struct js_store_opening *f = ctx;
     f->rc = file_store_open(&f->options, &f->store);
     if (f->rc != STORE_OK)
         f->store = NULL;
@@ -71,7 +68,8 @@ static void work(void *ctx)
 
 bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
 {
-    if (!h->opening)
+    JS_ASSERT_OWNER(h->shard);
+    if (!h->tasks_paused)
         return false;
     task->next = NULL;
     *(h->deferred == NULL ? &h->deferred : &h->deferred_last->next) = task;
@@ -82,7 +80,8 @@ bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
 
 void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
 {
-    h->opening = true;
+    JS_ASSERT_OWNER(h->shard);
+    h->tasks_paused = true;
     if (h->deferred == NULL)
         h->deferred_last = task;
     task->next = h->deferred;
@@ -90,11 +89,12 @@ void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
     js_preload_look_ahead(h);
 }
 
-/* The first of them may open it anew. */
+/* A resumed task may pause the others again. */
 void hosted_stream_resume(struct hosted_stream *h)
 {
-    h->opening = false;
-    while (!h->opening && h->deferred != NULL) {
+    JS_ASSERT_OWNER(h->shard);
+    h->tasks_paused = false;
+    while (!h->tasks_paused && h->deferred != NULL) {
         struct net_task *task = h->deferred;
         h->deferred = task->next;
         task->fn(task, h->shard->loop);
@@ -104,7 +104,7 @@ void hosted_stream_resume(struct hosted_stream *h)
 /* ---- one after another ---- */
 
 /* When the shard has stopped, its streams are gone. */
-static void finish(struct js_found *f)
+static void finish(struct js_store_opening *f)
 {
     struct hosted_stream *h = f->stream;
     void (*fn)(void *) = f->fn;
@@ -114,7 +114,7 @@ static void finish(struct js_found *f)
         fn(to);
         return;
     }
-    h->found = f;
+    h->opened_store = f;
     fn(to);
     hosted_stream_resume(h);
 }
@@ -129,13 +129,13 @@ static bool may_begin(const struct js_shard *s)
     return s->opening == 0 || atomic_load(&s->node->stores_opening) < s->node->shard_count;
 }
 
-static bool begin(struct js_found *f);
+static bool begin(struct js_store_opening *f);
 
 /* One that can have no thread is opened by its loop. */
 static void begin_next(struct js_shard *s)
 {
     while (s->to_open != NULL && (s->stopped || may_begin(s))) {
-        struct js_found *f = s->to_open;
+        struct js_store_opening *f = s->to_open;
         s->to_open = f->next;
         if (s->stopped || !begin(f))
             finish(f);
@@ -144,7 +144,7 @@ static void begin_next(struct js_shard *s)
 
 static void done(void *ctx)
 {
-    struct js_found *f = ctx;
+    struct js_store_opening *f = ctx;
     struct js_shard *s = f->shard;
     net_enter(s->loop);
     s->opening--;
@@ -153,7 +153,7 @@ static void done(void *ctx)
     begin_next(s);
 }
 
-static bool begin(struct js_found *f)
+static bool begin(struct js_store_opening *f)
 {
     const struct env_job job = {.work = work, .done = done, .ctx = f, .waits = true, .yields = true};
     if (env_job(f->shard->loop->el, &job) != 0)
@@ -168,14 +168,16 @@ void hosted_streams_stop_opening(struct js_shard *s)
     begin_next(s);
 }
 
-static struct js_found *prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created)
+static struct js_store_opening *prepare(struct hosted_stream *h, const struct stream_config *c,
+                                        int64_t created)
 {
     struct js_shard *s = h->shard;
-    struct js_found *f = calloc(1, sizeof *f);
+    struct js_store_opening *f = calloc(1, sizeof *f);
     if (f == NULL)
         return NULL;
     size_t dir = strlen(h->dir) + 1;
-    *f = (struct js_found){.stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = js_out()};
+    *f = (struct js_store_opening){
+        .stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = js_out()};
     f->options = hosted_store_options(h, c, created, &f->meta);
     codec_out_put(&f->names, slice_make(h->dir, dir));
     codec_out_put(&f->names, slice_str(h->name));
@@ -207,25 +209,26 @@ static bool is_new(struct disk *disk, const char *dir)
 bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                              void (*fn)(void *ctx), void *ctx)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct js_shard *s = h->shard;
     struct disk *disk = s->node->options.env->disk;
-    if (c->storage != STORE_FILE || h->dir == NULL || h->found != NULL)
+    if (c->storage != STORE_FILE || h->dir == NULL || h->opened_store != NULL)
         return false;
     bool takes_long = file_store_takes_long(disk, h->dir);
     if (!takes_long && !is_new(disk, h->dir))
         return false;
-    struct js_found *f = prepare(h, c, created);
+    struct js_store_opening *f = prepare(h, c, created);
     if (f == NULL)
         return false;
     f->fn = fn;
     f->ctx = ctx;
-    h->opening = true;
+    h->tasks_paused = true;
     if (!takes_long) {
         f->creation = (struct js_open_job){.shard = s, .work = work, .done = on_created, .ctx = f};
         js_open_job_submit(&f->creation);
         return true;
     }
-    struct js_found **at = &s->to_open;
+    struct js_store_opening **at = &s->to_open;
     while (*at != NULL)
         at = &(*at)->next;
     *at = f;
@@ -233,10 +236,10 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
     return true;
 }
 
-enum store_rc hosted_stream_found(struct hosted_stream *h, const struct store_hooks *hooks,
-                                  struct store **store)
+enum store_rc hosted_stream_take_store(struct hosted_stream *h, const struct store_hooks *hooks,
+                                       struct store **store)
 {
-    struct js_found *f = h->found;
+    struct js_store_opening *f = h->opened_store;
     *store = NULL;
     if (f == NULL)
         return STORE_OK;
@@ -245,7 +248,7 @@ enum store_rc hosted_stream_found(struct hosted_stream *h, const struct store_ho
     if (f->store != NULL)
         file_store_move(f->store, &h->shard->host, hooks, h->shard->loop->el);
     f->store = NULL;
-    h->found = NULL;
+    h->opened_store = NULL;
     let_go(f);
     return rc;
 }

@@ -1,11 +1,11 @@
-/* The start: who waits for it, and what the log says meanwhile. On meta's loop.
- *
- * Clients may come when they are served: when all streams and consumers of the store directory are there, or,
- * with many or large ones, after a moment. What they publish then waits for its stream. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/recovery/start.h"
 
-#define PATIENCE INT64_C(250000000)
-#define SECOND   INT64_C(1000000000)
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
+
+#define TIMEOUT INT64_C(250000000)
+#define SECOND  INT64_C(1000000000)
 
 static bool is_busy(const struct js_node *n)
 {
@@ -16,7 +16,7 @@ static bool is_busy(const struct js_node *n)
     return n->opening > 0;
 }
 
-static void let_in(void *ctx)
+static void admit_clients(void *ctx)
 {
     struct js_node *n = ctx;
     void (*ready)(void *) = n->ready;
@@ -25,38 +25,41 @@ static void let_in(void *ctx)
         ready(n->ready_ctx);
 }
 
-static void tell(void *ctx)
+static void log_progress(void *ctx)
 {
     struct js_node *n = ctx;
     if (!is_busy(n))
         return;
     log_inf(n->options.log, "JetStream is recovering its streams: %zu of %zu", n->opened,
             n->opened + n->opening);
-    net_arm(n->home, &n->progress, n->home->now + SECOND, tell, n);
+    net_arm(n->api_loop, &n->progress, n->api_loop->now + SECOND, log_progress, n);
 }
 
 void js_start_begin(struct js_node *n)
 {
-    n->began = n->home->now;
-    net_arm(n->home, &n->patience, n->began + PATIENCE, let_in, n);
-    net_arm(n->home, &n->progress, n->began + SECOND, tell, n);
+    JS_ASSERT_API_LOOP(n);
+    n->began = n->api_loop->now;
+    net_arm(n->api_loop, &n->ready_timer, n->began + TIMEOUT, admit_clients, n);
+    net_arm(n->api_loop, &n->progress, n->began + SECOND, log_progress, n);
 }
 
-void js_start_go_on(struct js_node *n)
+void js_start_check_ready(struct js_node *n)
 {
-    if (is_busy(n) || n->home_shard->stopped)
+    JS_ASSERT_API_LOOP(n);
+    if (is_busy(n) || n->api_shard->stopped)
         return;
-    net_disarm(n->home, &n->patience);
-    net_disarm(n->home, &n->progress);
+    net_disarm(n->api_loop, &n->ready_timer);
+    net_disarm(n->api_loop, &n->progress);
     if (n->opened > 0)
         log_inf(n->options.log, "JetStream recovered %zu streams in %.3f s", n->opened,
                 (double)(env_mono_ns(n->options.env) - n->began) / 1e9);
     n->opened = 0;
-    let_in(n);
+    admit_clients(n);
 }
 
 void js_start_end(struct js_node *n)
 {
-    net_disarm(n->home, &n->patience);
-    net_disarm(n->home, &n->progress);
+    JS_ASSERT_API_LOOP(n);
+    net_disarm(n->api_loop, &n->ready_timer);
+    net_disarm(n->api_loop, &n->progress);
 }

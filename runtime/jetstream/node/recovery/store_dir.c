@@ -1,8 +1,7 @@
-/* The store directory. Before version 2.2.3 the Go server could put accounts beside its folder "jetstream"
- * instead of into it: they are moved there, when that is empty. */
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/recovery/store_dir.h"
 
 #include "base/errtext.h"
+#include "jetstream/node/node_state.h"
 #include "store/files.h"
 
 #include <errno.h>
@@ -33,7 +32,7 @@ static int move_in(const struct js_node *n, slice account)
     return rc < 0 ? rc : disk_sync_dir(d, n->dir);
 }
 
-/* What everybody waits for who publishes alone: the best of some tries, in ns. Less than 0: it failed. */
+/* Returns the shortest of a few fsyncs in ns, or a negative value on failure. */
 static int64_t time_sync(const struct js_node *n, const char *path)
 {
     struct disk_file *f;
@@ -53,7 +52,7 @@ static int64_t time_sync(const struct js_node *n, const char *path)
     return rc < 0 ? rc : best;
 }
 
-void js_folder_tell_sync(const struct js_node *n)
+void js_store_dir_log_fsync(const struct js_node *n)
 {
     char path[DISK_PATH_MAX];
     int64_t ns = files_path(path, n->dir, ".sync") ? time_sync(n, path) : -1;
@@ -79,7 +78,7 @@ static bool fail(const struct js_node *n, const char *what, int rc, char err[256
     return false;
 }
 
-bool js_folder_open(struct js_node *n, char err[256])
+bool js_store_dir_open(struct js_node *n, char err[256])
 {
     struct disk *d = n->options.env->disk;
     struct disk_stat st;

@@ -1,28 +1,52 @@
 #include "jetstream/node/replica/consumer_replica.h"
 
+#include "base/container_of.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/clustered/clustered_waiter.h"
 #include "jetstream/node/hosted/consumer_instance.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/group_advise.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/leader_check.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SOON     INT64_C(50000000)   /* ns */
-#define PATIENCE INT64_C(5000000000) /* ns */
+#define SOON    INT64_C(50000000)   /* ns */
+#define TIMEOUT INT64_C(5000000000) /* ns */
+
+enum consumer_replica_state {
+    CONSUMER_REPLICA_OPENING,
+    CONSUMER_REPLICA_JOINED,  /* It is in its group and in the stream's list, as follower or leader. */
+    CONSUMER_REPLICA_CLOSING, /* It has no engine, and must not touch its stream in later turns. */
+    CONSUMER_REPLICA_CLOSED,  /* Its group has closed. It is freed as soon as no turn is queued. */
+};
+
+/* A replica that fails to open has no group to wait for, and is freed while it is CLOSING. */
+static const struct js_state states[] = {
+    [CONSUMER_REPLICA_OPENING] = {"opening consumer replica",
+                                  JS_TO(CONSUMER_REPLICA_JOINED) | JS_TO(CONSUMER_REPLICA_CLOSING)},
+    [CONSUMER_REPLICA_JOINED] = {"joined consumer replica", JS_TO(CONSUMER_REPLICA_CLOSING)},
+    [CONSUMER_REPLICA_CLOSING] = {"closing consumer replica", JS_TO(CONSUMER_REPLICA_CLOSED)},
+    [CONSUMER_REPLICA_CLOSED] = {"closed consumer replica", 0},
+};
 
 struct consumer_replica {
     struct hosted_stream *stream;
-    struct js_shard *shard; /* once it is closed: its files are about to go */
+    struct js_shard *shard;
     struct log *log;
     struct consumer_replica *next; /* of the stream */
     struct raft_group *group;      /* NULL: not joined yet */
     struct consumer_group *engine;
-    struct consumer_seat seat;
+    struct consumer_instance instance;
     struct consumer_config config;
     int64_t created;
     int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
@@ -30,11 +54,12 @@ struct consumer_replica {
 
     struct net_task turn; /* what may not be done from inside of the group */
     bool turn_queued;
-    bool gave_up;          /* it can not go on, and leads no more */
-    bool gone, closed;     /* no turn does anything; its group is gone, too */
+    bool gave_up;   /* it has failed, and must not be elected again */
+    bool destroyed; /* it counts in js_shard.leaving until its files are deleted */
+    enum consumer_replica_state state;
     enum consumer_end end; /* why it leads no longer */
     int64_t since;
-    struct js_waiters told;
+    struct js_waiters waiters;
     uint64_t meta_index; /* of its creation, or the last update that a client waits for */
     struct net_timer timer;
 
@@ -48,6 +73,12 @@ static struct js_node *node_of(const struct consumer_replica *r)
     return r->stream->shard->node;
 }
 
+static void set_state(struct consumer_replica *r, enum consumer_replica_state next)
+{
+    js_check_transition(r->shard, states, r->state, next, r->name);
+    r->state = next;
+}
+
 static void complain(const struct consumer_replica *r, const char *why)
 {
     log_err(r->log, "JetStream cluster consumer '%.*s > %s > %s': %s", LOG_SLICE(r->stream->account->name),
@@ -57,7 +88,7 @@ static void complain(const struct consumer_replica *r, const char *why)
 static void queue_turn(void *ctx)
 {
     struct consumer_replica *r = ctx;
-    if (r->turn_queued || r->gone)
+    if (r->turn_queued || r->state == CONSUMER_REPLICA_CLOSING || r->state == CONSUMER_REPLICA_CLOSED)
         return;
     r->turn_queued = true;
     net_soon(r->stream->shard->loop, &r->turn);
@@ -65,6 +96,7 @@ static void queue_turn(void *ctx)
 
 void consumer_replica_wake(struct consumer_replica *r)
 {
+    JS_ASSERT_OWNER(r->shard);
     queue_turn(r);
 }
 
@@ -79,15 +111,16 @@ struct consumer_group *consumer_replica_engine(const struct consumer_replica *r)
  */
 void consumer_replica_reply(struct consumer_replica *r)
 {
-    if (r->told.count > 0 && !consumer_replica_is_elsewhere(r) &&
+    JS_ASSERT_OWNER(r->shard);
+    if (r->waiters.count > 0 && !consumer_replica_is_follower(r) &&
         replica_knows_consumer(r->stream->replica, r->meta_index))
-        js_waiters_tell(&r->told);
+        js_waiters_reply_info(&r->waiters);
 }
 
 static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *state)
 {
     struct js_failure why = {0};
-    bool is_new = !consumer_store_has_state(r->seat.state);
+    bool is_new = !consumer_store_has_state(r->instance.state);
     struct hosted_consumer *c =
         hosted_consumer_lead(r->stream, slice_str(r->name), &r->config, r->created, r, state, &why);
     if (c == NULL) {
@@ -97,8 +130,8 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
     r->since = js_shard_now(r->stream->shard);
     log_inf(r->log, "JetStream cluster new consumer leader for '%.*s > %s > %s'",
             LOG_SLICE(r->stream->account->name), r->stream->name, r->name);
-    group_advise(r->stream, r->name, r->group, GROUP_LED_HERE);
-    if (is_new && r->told.count > 0)
+    group_advise(r->stream, r->name, r->group, GROUP_LEADER_ELECTED);
+    if (is_new && r->waiters.count > 0)
         consumer_advise_action(c->engine, true, r->since);
     consumer_replica_reply(r);
     return true;
@@ -115,7 +148,7 @@ static bool on_lead(void *ctx, struct consumer_store *state)
     return true;
 }
 
-/* ---- what the engine wants ---- */
+/* ---- the engine's callbacks ---- */
 
 static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
 {
@@ -142,8 +175,9 @@ static void on_step_down(void *ctx)
     js_group_step_down(node_of(r)->cluster, r->group, 0);
 }
 
-void consumer_replica_let_lead(struct consumer_replica *r, bool on)
+void consumer_replica_allow_leadership(struct consumer_replica *r, bool on)
 {
+    JS_ASSERT_OWNER(r->shard);
     if (r->group == NULL)
         return;
     if (!on)
@@ -157,7 +191,7 @@ static void on_trouble(void *ctx, const char *why)
     complain(r, why);
     r->gave_up = true;
     js_replicas_reopen(r->stream);
-    consumer_replica_let_lead(r, false);
+    consumer_replica_allow_leadership(r, false);
 }
 
 static void on_settled(void *ctx, uint64_t seq)
@@ -167,7 +201,7 @@ static void on_settled(void *ctx, uint64_t seq)
     hosted_stream_wake(r->stream);
 }
 
-/* ---- from the raft group ---- */
+/* ---- from the Raft group ---- */
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
 {
@@ -186,12 +220,12 @@ static void on_note(void *ctx, const struct raft_effect *note)
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER)
         consumer_group_led(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
-        js_waiters_free(&r->told); /* that one answers */
+        js_waiters_free(&r->waiters); /* the leader replies */
     if (note->note != RAFT_NOTE_LOST_QUORUM)
         return;
     log_wrn(r->log, "JetStream cluster consumer '%.*s > %s > %s' has NO quorum, stalled.",
             LOG_SLICE(r->stream->account->name), r->stream->name, r->name);
-    group_advise(r->stream, r->name, r->group, GROUP_WITHOUT_QUORUM);
+    group_advise(r->stream, r->name, r->group, GROUP_QUORUM_LOST);
 }
 
 static void on_refused(void *ctx, slice data, enum raft_rc why)
@@ -208,7 +242,7 @@ static const struct raft_upper upper = {on_apply, on_state, on_note, on_refused}
 static void take_turn(struct consumer_replica *r, struct net_loop *l)
 {
     struct js_shard *s = r->stream->shard;
-    if (!r->stream->open || !stream_ready(r->stream->engine)) {
+    if (!hosted_stream_is_open(r->stream) || !stream_ready(r->stream->engine)) {
         net_arm(l, &r->timer, l->now + SOON, queue_turn, r);
         return;
     }
@@ -222,12 +256,11 @@ static void take_turn(struct consumer_replica *r, struct net_loop *l)
 
 static void run_turn(struct net_task *task, struct net_loop *l)
 {
-    struct consumer_replica *r =
-        (struct consumer_replica *)((char *)task - offsetof(struct consumer_replica, turn));
+    struct consumer_replica *r = CONTAINER_OF(task, struct consumer_replica, turn);
     r->turn_queued = false;
-    if (r->closed)
+    if (r->state == CONSUMER_REPLICA_CLOSED)
         free(r);
-    else if (!r->gone)
+    else if (r->state == CONSUMER_REPLICA_JOINED)
         take_turn(r, l);
 }
 
@@ -252,7 +285,7 @@ static bool notes_requests(void *ctx)
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct consumer_group_options options_of(struct consumer_replica *r)
 {
@@ -268,7 +301,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .lead = on_lead,
                  .settled = on_settled,
                  .notes_requests = notes_requests},
-        .state = r->seat.state,
+        .state = r->instance.state,
         .policy = {c->ack_policy, c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0},
         .keeps_interest = stream_config(r->stream->engine)->retention != RETENTION_LIMITS,
         .at_once = c->ack_policy == CONSUMER_ACK_NONE || (c->flow_control && !consumer_needs_midge(c))};
@@ -299,19 +332,20 @@ static bool make_engine(struct consumer_replica *r, struct js_failure *why)
 
 static void free_parts(struct consumer_replica *r, bool destroy)
 {
-    consumer_seat_leave(&r->seat, r->stream, destroy);
+    consumer_instance_leave(&r->instance, r->stream, destroy);
     if (r->engine != NULL)
         consumer_group_free(r->engine);
-    enum store_rc rc = consumer_seat_close(&r->seat, destroy, js_shard_now(r->stream->shard));
+    enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_now(r->stream->shard));
     if (rc != STORE_OK)
         complain(r, store_rc_text(rc));
-    js_waiters_free(&r->told);
+    js_waiters_free(&r->waiters);
     consumer_config_free(&r->config);
 }
 
 bool consumer_replica_open(struct hosted_stream *h, slice name, const struct consumer_config *config,
                            int64_t created, const struct replica_config *c, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct consumer_replica *r = calloc(1, sizeof *r + c->peer_count * sizeof(raft_id));
     if (r == NULL || name.len >= sizeof r->name || c->group.len >= sizeof r->group_name ||
         !consumer_config_copy(&r->config, config)) {
@@ -319,30 +353,32 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     r->stream = h;
+    r->shard = h->shard;
     r->log = h->shard->node->options.log;
     r->created = created;
-    r->young_until =
-        h->shard->loop->now + (llabs(js_shard_now(h->shard) - created) < PATIENCE ? PATIENCE : 0);
+    r->young_until = h->shard->loop->now + (llabs(js_shard_now(h->shard) - created) < TIMEOUT ? TIMEOUT : 0);
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
-    r->seat.logged = true;
+    r->instance.logged = true;
     memcpy(r->name, slice_ptr(name), name.len);
     memcpy(r->group_name, slice_ptr(c->group), c->group.len);
     memcpy(r->peers, c->peers, c->peer_count * sizeof(raft_id));
     struct hosted_consumer *alone = hosted_consumer_find(h, name);
     if (alone != NULL)
-        hosted_consumer_yield(alone, &r->seat);
-    if ((alone == NULL && !consumer_seat_open(&r->seat, h, name, config, created, why)) ||
-        !consumer_seat_begin(&r->seat, c->state, js_shard_now(h->shard), why) || !make_engine(r, why) ||
-        !consumer_seat_join(&r->seat, h, config, &consumer_group_member, r->engine, why) ||
+        hosted_consumer_detach(alone, &r->instance);
+    if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
+        !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_now(h->shard), why) ||
+        !make_engine(r, why) ||
+        !consumer_instance_join(&r->instance, h, config, &consumer_group_member, r->engine, why) ||
         !join(r, c, why)) {
-        r->gone = true;
+        set_state(r, CONSUMER_REPLICA_CLOSING);
         free_parts(r, false);
         free(r);
         return false;
     }
-    js_waiters_add(&r->told, c->told);
-    r->meta_index = c->told != NULL ? c->meta_index : 0;
+    set_state(r, CONSUMER_REPLICA_JOINED);
+    js_waiters_add(&r->waiters, c->waiter);
+    r->meta_index = c->waiter != NULL ? c->meta_index : 0;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
     queue_turn(r);
@@ -351,6 +387,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
 
 struct consumer_replica *consumer_replica_find(const struct hosted_stream *h, slice name)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct consumer_replica *r = h->consumer_replicas;
     while (r != NULL && !slice_eq_str(name, r->name))
         r = r->next;
@@ -362,8 +399,9 @@ struct consumer_replica *consumer_replica_next(const struct consumer_replica *r)
     return r->next;
 }
 
-void consumer_replica_follow(struct consumer_replica *r)
+void consumer_replica_stream_updated(struct consumer_replica *r)
 {
+    JS_ASSERT_OWNER(r->shard);
     const struct consumer_group_options o = options_of(r);
     consumer_group_update(r->engine, &o.policy, o.keeps_interest, o.at_once);
 }
@@ -378,26 +416,27 @@ static bool change(struct consumer_replica *r, const struct consumer_config *con
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     consumer_config_free(&r->config);
     r->config = copy;
-    consumer_replica_follow(r);
-    return consumer_seat_write(&r->seat, slice_str(r->name), config, r->created, why) &&
-           consumer_seat_update(&r->seat, r->stream, config, why) &&
+    consumer_replica_stream_updated(r);
+    return consumer_instance_save_config(&r->instance, slice_str(r->name), config, r->created, why) &&
+           consumer_instance_update(&r->instance, r->stream, config, why) &&
            (c == NULL || hosted_consumer_update(c, config, why));
 }
 
 void consumer_replica_update(struct consumer_replica *r, const struct consumer_config *config,
                              const struct replica_config *c)
 {
+    JS_ASSERT_OWNER(r->shard);
     struct js_failure why = {0};
     struct consumer_group_status s;
     if (!change(r, config, &why))
         on_trouble(r, why.text);
     consumer_group_status(r->engine, &s);
-    if (c->told != NULL)
+    if (c->waiter != NULL)
         r->meta_index = c->meta_index;
     if (!s.leads && js_group_is_led_elsewhere(r->group))
-        js_waiter_free(c->told); /* that one answers */
+        js_waiter_free(c->waiter); /* the leader replies */
     else
-        js_waiters_add(&r->told, c->told);
+        js_waiters_add(&r->waiters, c->waiter);
     consumer_replica_reply(r);
 }
 
@@ -407,15 +446,16 @@ static void free_replica(void *ctx, enum store_rc rc)
     if (rc != STORE_OK)
         log_err(r->log, "JetStream could not remove the group of consumer %s: %s", r->name,
                 store_rc_text(rc));
-    if (r->shard != NULL)
+    if (r->destroyed)
         r->shard->leaving--;
-    r->closed = true;
+    set_state(r, CONSUMER_REPLICA_CLOSED);
     if (!r->turn_queued)
         free(r);
 }
 
 void consumer_replica_close(struct consumer_replica *r, bool destroy)
 {
+    JS_ASSERT_OWNER(r->shard);
     struct hosted_stream *h = r->stream;
     struct consumer_replica **at = &h->consumer_replicas;
     while (*at != r)
@@ -428,9 +468,9 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
         js_group_step_down(node_of(r)->cluster, r->group, 0);
     if (!destroy)
         consumer_group_rest(r->engine, js_shard_now(h->shard));
-    r->gone = true;
+    set_state(r, CONSUMER_REPLICA_CLOSING);
     free_parts(r, destroy);
-    r->shard = destroy ? h->shard : NULL;
+    r->destroyed = destroy;
     h->shard->leaving += destroy;
     net_disarm(h->shard->loop, &r->timer);
     raft_group_close(r->group, destroy, free_replica, r);
@@ -438,6 +478,7 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
 
 bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(r->shard);
     struct hosted_stream *h = r->stream;
     struct consumer_config config;
     char name[JS_NAME_MAX + 1];
@@ -446,31 +487,33 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     memcpy(name, r->name, sizeof name);
     consumer_group_leave(r->engine);
-    consumer_seat_leave(&r->seat, h, false);
-    struct consumer_seat seat = r->seat;
-    r->seat = (struct consumer_seat){.state = NULL};
+    consumer_instance_leave(&r->instance, h, false);
+    struct consumer_instance instance = r->instance;
+    r->instance = (struct consumer_instance){.state = NULL};
     consumer_replica_close(r, true);
-    bool ok = hosted_consumer_resume(h, slice_str(name), &config, created, &seat, why) != NULL;
+    bool ok = hosted_consumer_attach(h, slice_str(name), &config, created, &instance, why) != NULL;
     consumer_config_free(&config);
     return ok;
 }
 
-bool consumer_replica_is_of(const struct consumer_replica *r, slice group)
+bool consumer_replica_is_in_group(const struct consumer_replica *r, slice group)
 {
     return slice_eq_str(group, r->group_name);
 }
 
-void consumer_replica_join(struct consumer_replica *r)
+void consumer_replica_promote(struct consumer_replica *r)
 {
+    JS_ASSERT_OWNER(r->shard);
     js_group_event(r->group, (struct raft_event){.type = RAFT_EV_LEARNER});
 }
 
 void consumer_replica_check_lead(struct consumer_replica *r, struct leader_waiter *w)
 {
+    JS_ASSERT_OWNER(r->shard);
     leader_check_wait(&r->check, r->stream->shard, r->group, slice_str(r->group_name), w);
 }
 
-bool consumer_replica_is_elsewhere(const struct consumer_replica *r)
+bool consumer_replica_is_follower(const struct consumer_replica *r)
 {
     return hosted_consumer_find(r->stream, slice_str(r->name)) == NULL;
 }
@@ -478,14 +521,14 @@ bool consumer_replica_is_elsewhere(const struct consumer_replica *r)
 void consumer_replica_view(const struct consumer_replica *r, struct codec_json_writer *w, bool config)
 {
     consumer_rest_write(w, slice_str(r->stream->name), slice_str(r->name), r->created, &r->config,
-                        consumer_store_state(r->seat.state), SLICE_EMPTY, js_shard_now(r->stream->shard),
+                        consumer_store_state(r->instance.state), SLICE_EMPTY, js_shard_now(r->stream->shard),
                         config);
 }
 
-const char *consumer_replica_trouble(const struct consumer_replica *r)
+const char *consumer_replica_health_error(const struct consumer_replica *r)
 {
     bool young = r->stream->shard->loop->now < r->young_until;
-    return r->group == NULL || r->closed || young ? NULL : js_group_trouble(r->group);
+    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : js_group_trouble(r->group);
 }
 
 slice consumer_replica_name(const struct consumer_replica *r)
@@ -506,7 +549,7 @@ struct raft_group *consumer_replica_group(const struct consumer_replica *r)
 void consumer_replica_put(const struct consumer_replica *r, struct codec_json_writer *w)
 {
     const struct js_node_options *o = &node_of(r)->options;
-    bool elsewhere = consumer_replica_is_elsewhere(r);
+    bool elsewhere = consumer_replica_is_follower(r);
     const struct js_peer *leader = NULL;
     struct raft_status s;
     js_group_status(r->group, &s);

@@ -2,7 +2,7 @@
 
 #include "delivery/event.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/node_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,11 +11,11 @@
 #define FULL (UINT64_C(1) << 20) /* bytes: with less than that left a disk counts as full */
 
 static const char *const types[2][2] = {
-    [GROUP_LED_HERE] = {TYPE "stream_leader_elected", TYPE "consumer_leader_elected"},
-    [GROUP_WITHOUT_QUORUM] = {TYPE "stream_quorum_lost", TYPE "consumer_quorum_lost"}};
+    [GROUP_LEADER_ELECTED] = {TYPE "stream_leader_elected", TYPE "consumer_leader_elected"},
+    [GROUP_QUORUM_LOST] = {TYPE "stream_quorum_lost", TYPE "consumer_quorum_lost"}};
 
 void group_advise(struct hosted_stream *h, const char *consumer, const struct raft_group *group,
-                  enum group_news news)
+                  enum group_advisory kind)
 {
     const struct js_node_options *o = &h->shard->node->options;
     struct delivery *d = h->shard->delivery;
@@ -24,7 +24,7 @@ void group_advise(struct hosted_stream *h, const char *consumer, const struct ra
     char subject[2 * JS_NAME_MAX + 64];
     int n = snprintf(subject, sizeof subject, "$JS.EVENT.ADVISORY.%s.%s.%s%s%s",
                      consumer == NULL ? "STREAM" : "CONSUMER",
-                     news == GROUP_LED_HERE ? "LEADER_ELECTED" : "QUORUM_LOST", h->name,
+                     kind == GROUP_LEADER_ELECTED ? "LEADER_ELECTED" : "QUORUM_LOST", h->name,
                      consumer == NULL ? "" : ".", consumer == NULL ? "" : consumer);
     slice to = slice_make(subject, (size_t)n);
     struct event_head head; /* both are one event */
@@ -35,13 +35,13 @@ void group_advise(struct hosted_stream *h, const char *consumer, const struct ra
         struct codec_out out = js_out();
         struct codec_json_writer w = codec_json_writer_on(&out);
         codec_json_object(&w);
-        event_put_this_head(&head, &w, types[news][consumer != NULL]);
+        event_put_this_head(&head, &w, types[kind][consumer != NULL]);
         if (i == 1)
             codec_json_put_string(&w, "account", h->account->name);
         codec_json_put_string(&w, "stream", slice_str(h->name));
         if (consumer != NULL)
             codec_json_put_string(&w, "consumer", slice_str(consumer));
-        if (news == GROUP_LED_HERE)
+        if (kind == GROUP_LEADER_ELECTED)
             codec_json_put_string(&w, "leader", o->server);
         codec_json_key(&w, SLICE_LIT("replicas"));
         js_group_put_replicas(h->shard->node->cluster, group, true, &w);

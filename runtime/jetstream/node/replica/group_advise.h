@@ -1,18 +1,20 @@
-/* group_advise.h: operators, and the owner of a stream, hear who leads it or its consumer, and that nobody
- * can. For node/. [the stream's loop] */
-#ifndef JETSTREAM_GROUP_ADVISE_H
-#define JETSTREAM_GROUP_ADVISE_H
+/* group_advise.h: publishes the advisories about the Raft group of a stream or consumer.
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_GROUP_ADVISE_H
+#define JETSTREAM_NODE_GROUP_ADVISE_H
 
 #include "jetstream/cluster/groups/host.h"
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
-enum group_news { GROUP_LED_HERE, GROUP_WITHOUT_QUORUM };
+enum group_advisory { GROUP_LEADER_ELECTED, GROUP_QUORUM_LOST };
 
-/* `consumer` NULL: it is about the stream. */
-void group_advise(struct hosted_stream *, const char *consumer, const struct raft_group *, enum group_news);
-
-/* Operators hear that this server has no room for what the stream is told, if that is why a write has failed.
- */
+/* Publishes the advisory in the stream's account and in the system account, where it has subscribers.
+ * `consumer` is NULL for the stream's own group. GROUP_LEADER_ELECTED names this server as the leader. */
+void group_advise(struct hosted_stream *, const char *consumer, const struct raft_group *,
+                  enum group_advisory);
+/* Call it after a failed write. If less than 1 MiB of the disk is free, it logs an error and publishes
+ * OUT_OF_STORAGE in the system account. */
 void group_advise_full(const struct hosted_stream *);
 
 #endif

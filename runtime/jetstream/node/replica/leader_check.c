@@ -1,6 +1,8 @@
 #include "jetstream/node/replica/leader_check.h"
 
-#include "jetstream/node/node_i.h"
+#include "base/container_of.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/term_probe.h"
 
 #include <stdlib.h>
@@ -36,10 +38,10 @@ static void call_all(struct waiter_queue *q, enum leader_verdict verdict)
     }
 }
 
-static void send_probe(void *ctx, bool anew)
+static void send_probe(void *ctx, bool new_inbox)
 {
     struct leader_check *c = ctx;
-    term_probe_send(&c->probe, c->group, c->group_name, anew);
+    term_probe_send(&c->probe, c->group, c->group_name, new_inbox);
 }
 
 /* A member that this server has not heard of yet may be online. */
@@ -100,7 +102,7 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct leader_check *c = (struct leader_check *)box;
     if (c->group != NULL) {
-        term_probe_letter(&c->probe, l, &c->point);
+        term_probe_receive(&c->probe, l, &c->point);
         advance(c);
     }
     return true;
@@ -122,6 +124,7 @@ static struct leader_check *check_new(struct js_shard *s, const struct raft_grou
 void leader_check_wait(struct leader_check **check, struct js_shard *s, const struct raft_group *g,
                        slice group_name, struct leader_waiter *w)
 {
+    JS_ASSERT_OWNER(s);
     struct leader_check *c = *check != NULL ? *check : check_new(s, g, group_name);
     *check = c;
     if (c == NULL) {
@@ -136,7 +139,7 @@ void leader_check_wait(struct leader_check **check, struct js_shard *s, const st
 
 static void free_check(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct leader_check, dead));
+    free(CONTAINER_OF(n, struct leader_check, dead));
 }
 
 static void box_gone(struct letterbox *box)

@@ -1,13 +1,16 @@
-/* Who may lead an account's streams: not a server whose clients elsewhere can not reach it. */
+/* Implements js_node_let_lead. A server must not lead an account's streams while the account's clients on
+ * other servers cannot reach it. */
+#include "jetstream/node/node.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/replica/replica.h"
 
 #include <stdlib.h>
 
 struct permission {
     struct js_node *node;
     bool on;
-    slice account; /* stands behind */
+    slice account; /* stored after the struct */
 };
 
 static void each_loop(struct net_loop *l, void *ctx)
@@ -16,9 +19,9 @@ static void each_loop(struct net_loop *l, void *ctx)
     for (struct hosted_stream *h = p->node->shards[l->index].streams; h != NULL; h = h->next) {
         if (h->replica == NULL || !slice_eq(h->account->name, p->account))
             continue;
-        replica_let_lead(h->replica, p->on);
+        replica_allow_leadership(h->replica, p->on);
         for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
-            consumer_replica_let_lead(r, p->on);
+            consumer_replica_allow_leadership(r, p->on);
     }
 }
 

@@ -1,20 +1,21 @@
-/* peer_state.h: what each replica of a stream answers to {"state":true} on $JSC.SI.<account>.<stream>, Go
- * servers, too: who it is, and how far it has come. Pure function, any thread. */
-#ifndef JETSTREAM_PEER_STATE_H
-#define JETSTREAM_PEER_STATE_H
+/* peer_state.h: parses a replica's reply to {"state":true} on $JSC.SI.<account>.<stream>.
+ *
+ * Every replica of a stream, midge or Go, replies with its peer ID and the state of its store. The parser
+ * keeps no state, and any thread may call it. */
+#ifndef JETSTREAM_NODE_PEER_STATE_H
+#define JETSTREAM_NODE_PEER_STATE_H
 
 #include <midge/slice.h>
-
 #include <stdbool.h>
 #include <stdint.h>
 
 struct peer_state {
-    bool named; /* it says who it is */
-    char peer[8];
-    uint64_t last; /* sequence */
+    bool named;    /* the reply has a peer ID */
+    char peer[8];  /* not NUL-terminated */
+    uint64_t last; /* the last sequence in the replica's store */
 };
 
-/* false: it is no such answer, or there is no memory to read it. */
+/* Fills in `out`, which does not refer to `body`. Returns false for invalid JSON or on allocation failure. */
 bool peer_state_read(slice body, struct peer_state *out);
 
 #endif

@@ -1,16 +1,24 @@
 #include "jetstream/node/replica/replica.h"
 
+#include "base/container_of.h"
+#include "jetstream/api/api.h"
 #include "jetstream/cluster/replication/clock_step.h"
-#include "jetstream/node/clock.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/config/document.h"
+#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/clustered/clustered_waiter.h"
+#include "jetstream/node/hosted/config_watch.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/group_advise.h"
-#include "jetstream/node/node_i.h"
-#include "jetstream/node/hosted/config_watch.h"
+#include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica_reads.h"
 #include "jetstream/node/replica/replica_repair.h"
+#include "jetstream/node/shard.h"
 #include "raft/log.h"
 
 #include <stdio.h>
@@ -19,36 +27,52 @@
 
 #define LETTERS_MAX   ((size_t)1 << 20)
 #define LETTERS_BYTES ((size_t)512 << 20)
-#define PATIENCE      INT64_C(10000000000) /* ns, with consumers that do not come */
+#define TIMEOUT       INT64_C(10000000000) /* ns, with consumers that do not come */
 
 struct link_sub {
     struct link_sub *next;
     struct sub *sub;
 };
 
+enum replica_state {
+    REPLICA_NEW,      /* It has not joined its group, and the stream takes no publishes. */
+    REPLICA_ADOPTED,  /* The stream ran as R1 before, and keeps serving alone until it leads the new group. */
+    REPLICA_FOLLOWER, /* This includes an elected server that is not ready to lead the stream yet. */
+    REPLICA_LEADER,
+    REPLICA_CLOSED, /* It has no engine and no group, and will be freed. */
+};
+
+static const struct js_state states[] = {
+    [REPLICA_NEW] = {"new replica", JS_TO(REPLICA_ADOPTED) | JS_TO(REPLICA_FOLLOWER) | JS_TO(REPLICA_CLOSED)},
+    [REPLICA_ADOPTED] = {"adopted replica", JS_TO(REPLICA_LEADER) | JS_TO(REPLICA_CLOSED)},
+    [REPLICA_FOLLOWER] = {"follower", JS_TO(REPLICA_LEADER) | JS_TO(REPLICA_CLOSED)},
+    [REPLICA_LEADER] = {"leader", JS_TO(REPLICA_FOLLOWER) | JS_TO(REPLICA_CLOSED)},
+    [REPLICA_CLOSED] = {"closed replica", 0},
+};
+
 struct replica {
-    struct letterbox box; /* first: catch ups, in the system account */
+    struct letterbox box; /* must be first; the queue of messages from the system account */
     struct hosted_stream *stream;
     struct account *system;
     struct link_sub *subs;
     struct stream_group *engine;
     struct raft_group *group; /* NULL: not joined yet, or closed */
-    bool leads;
-    bool alone; /* the stream has run before it had a group, and goes on alone until it leads that */
-    bool leaving;
-    bool gave_up;   /* it can not go on, and leads no more */
-    bool regrouped; /* other servers are in the log, or fewer */
+    enum replica_state state;
+    /* These three are independent of the state. */
+    bool leaving;   /* replica_release waits for the outstanding entries */
+    bool gave_up;   /* a write has failed, and it must not be elected again */
+    bool regrouped; /* the group's members have changed since the last turn */
     int64_t since;  /* when it began to lead */
-    struct js_waiters told;
-    size_t awaited; /* consumers, without which nothing is applied before `patience` */
-    int64_t patience;
+    struct js_waiters waiters;
+    size_t awaited; /* consumers, without which nothing is applied before the deadline */
+    int64_t consumers_deadline;
     struct net_timer timer;
     struct replica_reads reads;
     struct leader_check *check;
     struct replica_repair repair;
     struct config_watch watch;
     struct epoch_node dead;
-    struct js_group_config config; /* whose name stands behind the peers */
+    struct js_group_config config; /* its name is stored after `peers` */
     raft_id peers[];
 };
 
@@ -57,7 +81,24 @@ static struct js_node *node_of(const struct replica *r)
     return r->stream->shard->node;
 }
 
-/* ---- the link of catch ups ---- */
+static void set_state(struct replica *r, enum replica_state next)
+{
+    js_check_transition(r->stream->shard, states, r->state, next, r->stream->name);
+    r->state = next;
+}
+
+static bool is_leader(const struct replica *r)
+{
+    return r->state == REPLICA_LEADER;
+}
+
+/* Returns whether other servers may have acknowledged messages that this one lacks. NULL is an R1 stream. */
+static bool needs_read_index(const struct replica *r)
+{
+    return r != NULL && (r->state == REPLICA_FOLLOWER || r->state == REPLICA_LEADER);
+}
+
+/* ---- the transport of catch-ups ---- */
 
 static void link_subscribe(void *ctx, slice subject, bool on)
 {
@@ -106,15 +147,15 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct replica *r = (struct replica *)box;
     if (l->tag == REPAIR_TAG)
-        replica_repair_letter(&r->repair, l);
+        replica_repair_receive(&r->repair, l);
     else if (l->tag >= READS_TERM_TAG)
-        reads_letter(&r->reads, l);
+        reads_receive(&r->reads, l);
     else if (r->engine != NULL)
         stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->stream->shard));
     return true;
 }
 
-/* ---- what the engine wants ---- */
+/* ---- the engine's callbacks ---- */
 
 static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
 {
@@ -154,7 +195,7 @@ static void answer(struct replica *r, const struct entry_asker *who, const struc
     struct js_waiter *a = js_waiter_new(node_of(r), r->stream->account->name, who->subject, who->reply,
                                         who->client, SLICE_EMPTY);
     if (a != NULL)
-        js_waiter_answer(a, why, count);
+        js_waiter_reply_result(a, why, count);
 }
 
 static void on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
@@ -171,12 +212,13 @@ static void on_flow(void *ctx, slice reply, slice hdr)
 {
     struct replica *r = ctx;
     const struct js_outgoing out = {.to = reply, .hdr = hdr};
-    if (r->leads)
+    if (is_leader(r))
         js_shard_send(r->stream->shard, r->stream->account, &out);
 }
 
-void replica_let_lead(struct replica *r, bool on)
+void replica_allow_leadership(struct replica *r, bool on)
 {
+    JS_ASSERT_OWNER(r->stream->shard);
     if (r->group == NULL)
         return;
     if (!on)
@@ -197,7 +239,7 @@ static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char 
     group_advise_full(h);
     r->gave_up = true;
     js_replicas_reopen(h);
-    replica_let_lead(r, false);
+    replica_allow_leadership(r, false);
 }
 
 static bool has_leader(void *ctx)
@@ -240,7 +282,7 @@ static void on_wake(void *ctx)
     hosted_stream_wake(((struct replica *)ctx)->stream);
 }
 
-/* ---- from the raft group ---- */
+/* ---- from the Raft group ---- */
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
 {
@@ -266,7 +308,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
-            js_waiters_free(&r->told); /* that one answers */
+            js_waiters_free(&r->waiters); /* the leader replies */
         }
         replica_repair_led(&r->repair, false, note->term);
         return;
@@ -281,8 +323,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_LOST_QUORUM:
         log_wrn(log, "JetStream cluster stream '%.*s > %s' has NO quorum, stalled",
                 LOG_SLICE(h->account->name), h->name);
-        atomic_store(&h->leaderless, h->shard->loop->now - CLUSTERED_PATIENCE - 1);
-        group_advise(h, NULL, r->group, GROUP_WITHOUT_QUORUM);
+        atomic_store(&h->leaderless, h->shard->loop->now - CLUSTERED_LEADERLESS_NS - 1);
+        group_advise(h, NULL, r->group, GROUP_QUORUM_LOST);
         return;
     case RAFT_NOTE_CLOSED:
         log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
@@ -310,10 +352,9 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
 static void follow_lead(struct replica *r, bool leads, int64_t now)
 {
     struct hosted_stream *h = r->stream;
-    if (leads == r->leads || (r->alone && !leads))
+    if (leads == is_leader(r))
         return;
-    r->alone = false;
-    r->leads = leads;
+    set_state(r, leads ? REPLICA_LEADER : REPLICA_FOLLOWER);
     atomic_store(&h->leads, leads);
     reads_lead(&r->reads, leads);
     if (!hosted_stream_subscribe(h))
@@ -325,7 +366,7 @@ static void follow_lead(struct replica *r, bool leads, int64_t now)
     r->since = now;
     log_inf(node_of(r)->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
-    group_advise(h, NULL, r->group, GROUP_LED_HERE);
+    group_advise(h, NULL, r->group, GROUP_LEADER_ELECTED);
 }
 
 static void on_time(void *ctx)
@@ -339,7 +380,7 @@ static bool awaits_consumers(struct replica *r, int64_t now)
     for (const struct consumer_replica *c = r->stream->consumer_replicas; c != NULL;
          c = consumer_replica_next(c))
         count++;
-    if (count >= r->awaited || now >= r->patience)
+    if (count >= r->awaited || now >= r->consumers_deadline)
         r->awaited = 0;
     return r->awaited > 0;
 }
@@ -362,6 +403,7 @@ static int64_t earlier(int64_t a, int64_t b)
 
 void replica_turn(struct hosted_stream *h, int64_t now)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
     struct stream_group_status s;
     if (r->group == NULL) {
@@ -375,12 +417,13 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     stream_group_turn(r->engine, now);
     replica_repair_after(&r->repair);
     stream_group_status(r->engine, &s);
-    follow_lead(r, s.leads && !s.broken && (r->leads || config_watch_lets_lead(&r->watch, h, r->engine)),
+    follow_lead(r, s.leads && !s.broken && (is_leader(r) || config_watch_may_lead(&r->watch, h, r->engine)),
                 now);
-    if (r->leads && r->told.count > 0 && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
-        js_waiters_tell(&r->told);
+    if (is_leader(r) && r->waiters.count > 0 && stream_group_is_configured(r->engine) &&
+        hosted_source_is_settled(h))
+        js_waiters_reply_info(&r->waiters);
     reads_turn(&r->reads, now);
-    int64_t at = waits ? r->patience : stream_group_at(r->engine);
+    int64_t at = waits ? r->consumers_deadline : stream_group_at(r->engine);
     at = earlier(at, reads_at(&r->reads));
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->group, now));
     if (at == STORE_TIME_NONE)
@@ -392,7 +435,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
 void replica_clock_stepped(struct hosted_stream *h, int64_t step)
 {
     struct replica *r = h->replica;
-    r->patience += step;
+    r->consumers_deadline += step;
     r->reads.point.again += step;
     if (r->engine != NULL)
         stream_group_clock_stepped(r->engine, step);
@@ -400,6 +443,7 @@ void replica_clock_stepped(struct hosted_stream *h, int64_t step)
 
 void replica_updated(struct replica *r, uint64_t meta_index)
 {
+    JS_ASSERT_OWNER(r->stream->shard);
     stream_group_updated(r->engine, meta_index);
 }
 
@@ -408,15 +452,16 @@ bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
     return r == NULL || meta_index <= stream_group_interest_index(r->engine);
 }
 
-void replica_tell(struct hosted_stream *h, struct js_waiter *a)
+void replica_add_waiter(struct hosted_stream *h, struct js_waiter *a)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r->leads && stream_group_is_configured(r->engine) && hosted_source_has_asked(h))
-        js_waiter_tell(a);
-    else if (!r->leads && js_group_is_led_elsewhere(r->group))
-        js_waiter_free(a); /* that one answers */
+    if (is_leader(r) && stream_group_is_configured(r->engine) && hosted_source_is_settled(h))
+        js_waiter_reply_info(a);
+    else if (!is_leader(r) && js_group_is_led_elsewhere(r->group))
+        js_waiter_free(a); /* the leader replies */
     else
-        js_waiters_add(&r->told, a);
+        js_waiters_add(&r->waiters, a);
 }
 
 /* ---- requests ---- */
@@ -429,6 +474,7 @@ static struct entry_asker asker_of(const struct js_task *t)
 
 bool replica_purge(struct hosted_stream *h, const struct js_task *t)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct entry_purge p = {
         .asker = asker_of(t),
         .has_request = t->purge.seq > 0 || t->purge.keep > 0 || t->purge.filter.len > 0,
@@ -438,24 +484,27 @@ bool replica_purge(struct hosted_stream *h, const struct js_task *t)
 
 bool replica_remove(struct hosted_stream *h, const struct js_task *t)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct entry_remove e = {.asker = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
     return stream_group_remove(h->replica->engine, &e);
 }
 
 bool replica_get(struct hosted_stream *h, const struct stream_message *m)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r->group != NULL && !r->alone)
-        return reads_take(&r->reads, m, hosted_stream_get);
+    if (needs_read_index(r))
+        return reads_enqueue(&r->reads, m, hosted_stream_get);
     hosted_stream_get(h, m, js_shard_now(h->shard));
     return true;
 }
 
-bool replica_ask(struct hosted_stream *h, const struct stream_message *m,
-                 void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now))
+bool replica_defer_read(struct hosted_stream *h, const struct stream_message *m,
+                        void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now))
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r == NULL || r->group == NULL || r->alone || r->leads || !reads_take(&r->reads, m, then))
+    if (r == NULL || r->state != REPLICA_FOLLOWER || !reads_enqueue(&r->reads, m, then))
         return false;
     hosted_stream_wake(h);
     return true;
@@ -463,18 +512,20 @@ bool replica_ask(struct hosted_stream *h, const struct stream_message *m,
 
 void replica_confirm(struct hosted_stream *h, void (*then)(void *ctx, bool current), void *ctx)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    bool alone = r == NULL || r->group == NULL || r->alone;
+    bool alone = !needs_read_index(r);
     if (alone || !reads_confirm(&r->reads, then, ctx))
         then(ctx, alone);
 }
 
 void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r == NULL || r->alone)
+    if (r == NULL || r->state == REPLICA_ADOPTED)
         w->fn(w, LEADER_CONFIRMED);
-    else if (r->group == NULL || !r->leads)
+    else if (!is_leader(r))
         w->fn(w, LEADER_UNCONFIRMED);
     else
         leader_check_wait(&r->check, h->shard, r->group, r->config.name, w);
@@ -482,10 +533,10 @@ void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
 
 bool replica_leads(const struct replica *r)
 {
-    return r == NULL || r->alone || r->leads;
+    return r == NULL || r->state == REPLICA_ADOPTED || is_leader(r);
 }
 
-bool replica_is_led(const struct replica *r)
+bool replica_has_leader(const struct replica *r)
 {
     return replica_leads(r) || (r->group != NULL && js_group_is_led_elsewhere(r->group));
 }
@@ -497,6 +548,7 @@ bool replica_is_behind(const struct replica *r)
 
 void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
 {
+    JS_ASSERT_OWNER(h->shard);
     const struct replica *r = h->replica;
     const struct js_node_options *o = &node_of(r)->options;
     struct raft_status s;
@@ -506,9 +558,9 @@ void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
     codec_json_put_string(w, "name", o->clustering.name);
     codec_json_put_string(w, "raft_group", r->config.name);
     if (leader != NULL &&
-        (r->leads || s.leader != js_cluster_self(node_of(r)->cluster))) /* it hears by now */
+        (is_leader(r) || s.leader != js_cluster_self(node_of(r)->cluster))) /* it hears by now */
         codec_json_put_string(w, "leader", leader->name);
-    if (r->leads)
+    if (is_leader(r))
         js_time_put(w, "leader_since", r->since);
     js_group_put_traffic(node_of(r)->cluster, r->group, w);
     codec_json_key(w, SLICE_LIT("replicas"));
@@ -529,20 +581,20 @@ slice replica_group_name(const struct replica *r)
     return r->config.name;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct raft_group *replica_group(const struct replica *r)
 {
     return r == NULL ? NULL : r->group;
 }
 
-const char *replica_trouble(const struct replica *r)
+const char *replica_health_error(const struct replica *r)
 {
     struct stream_group_status s;
     if (r->group == NULL)
         return NULL;
     stream_group_status(r->engine, &s);
-    const char *damage = replica_repair_trouble(&r->repair);
+    const char *damage = replica_repair_health_error(&r->repair);
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
@@ -597,6 +649,7 @@ static bool make_engine(struct replica *r, slice sync)
 
 struct replica *replica_new(struct hosted_stream *h, const struct replica_config *c)
 {
+    JS_ASSERT_OWNER(h->shard);
     size_t ids = c->peer_count * sizeof(raft_id);
     struct replica *r = calloc(1, sizeof *r + ids + c->group.len);
     struct account *system = accounts_system(accounts_now(h->shard->node->options.accounts));
@@ -625,10 +678,10 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     if (c->sync.len > sizeof r->reads.name)
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
-    js_waiters_add(&r->told, c->told);
+    js_waiters_add(&r->waiters, c->waiter);
     r->regrouped = true;
     r->awaited = c->consumers;
-    r->patience = js_shard_now(h->shard) + PATIENCE;
+    r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;
     letterbox_init(&r->box, h->shard->delivery, LETTERS_MAX, LETTERS_BYTES, read_letter);
     atomic_store(&h->leads, false);
     return r;
@@ -653,17 +706,22 @@ static bool join(struct hosted_stream *h)
 
 bool replica_open(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     stream_group_join(h->replica->engine, h->engine);
-    return join(h);
+    if (!join(h))
+        return false;
+    set_state(h->replica, REPLICA_FOLLOWER);
+    return true;
 }
 
 bool replica_adopt(struct hosted_stream *h, const struct replica_config *c, struct js_failure *why)
 {
+    JS_ASSERT_OWNER(h->shard);
     h->replica = replica_new(h, c);
     atomic_store(&h->leads, true);
     if (h->replica == NULL)
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    h->replica->alone = true;
+    set_state(h->replica, REPLICA_ADOPTED);
     stream_group_adopt(h->replica->engine, h->engine);
     if (join(h))
         return true;
@@ -673,6 +731,7 @@ bool replica_adopt(struct hosted_stream *h, const struct replica_config *c, stru
 
 bool replica_release(struct hosted_stream *h)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
     r->leaving = true;
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
@@ -685,25 +744,26 @@ bool replica_release(struct hosted_stream *h)
     return true;
 }
 
-bool replica_holds(const struct hosted_stream *h)
+bool replica_is_leaving(const struct hosted_stream *h)
 {
     return h->replica != NULL && h->replica->leaving;
 }
 
-bool replica_is_of(const struct replica *r, slice group)
+bool replica_is_in_group(const struct replica *r, slice group)
 {
     return slice_eq(r->config.name, group);
 }
 
-void replica_join(struct replica *r)
+void replica_promote(struct replica *r)
 {
+    JS_ASSERT_OWNER(r->stream->shard);
     if (r->group != NULL)
         js_group_event(r->group, (struct raft_event){.type = RAFT_EV_LEARNER});
 }
 
 static void free_replica(struct epoch_node *n)
 {
-    free((char *)n - offsetof(struct replica, dead));
+    free(CONTAINER_OF(n, struct replica, dead));
 }
 
 static void box_gone(struct letterbox *box)
@@ -723,12 +783,14 @@ static void group_gone(void *ctx, enum store_rc rc)
 
 void replica_close(struct hosted_stream *h, bool destroy)
 {
+    JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
     if (r == NULL)
         return;
     if (r->group != NULL && !destroy)
         stream_group_rest(r->engine, js_shard_now(h->shard));
-    if (r->group != NULL && destroy && r->leads && !r->leaving) /* others need not wait until they miss us */
+    if (r->group != NULL && destroy && is_leader(r) &&
+        !r->leaving) /* others need not wait until they miss us */
         js_group_step_down(node_of(r)->cluster, r->group, 0);
     leader_check_close(&r->check);
     replica_repair_close(&r->repair);
@@ -741,10 +803,11 @@ void replica_close(struct hosted_stream *h, bool destroy)
         raft_group_close(r->group, destroy, destroy ? group_gone : NULL, h->shard);
     }
     r->group = NULL;
+    set_state(r, REPLICA_CLOSED);
     while (r->subs != NULL)
         link_subscribe(r, sub_subject(r->subs->sub), false);
     net_disarm(h->shard->loop, &r->timer);
-    js_waiters_free(&r->told);
+    js_waiters_free(&r->waiters);
     account_unref(r->system, &h->shard->loop->reader);
     h->replica = NULL;
     letterbox_close(&r->box, box_gone);

@@ -1,133 +1,132 @@
-/* replica.h: what connects a stream that has several replicas with its raft group: the engine between them is
- * cluster/replication/stream_group.h. For node/.
+/* replica.h: this server's replica of a replicated stream. It connects the hosted stream to its Raft group,
+ * through the engine of cluster/replication/stream_group.h.
  *
- * The stream is heard of by its account while this server leads the group, and direct gets always.
+ * Only the leader subscribes to the stream's subjects, but any replica serves direct gets. The stream owns
+ * its replica. A function that takes a stream requires it to have one, unless its comment says otherwise.
  *
- * Owner: the stream's loop. */
-#ifndef JETSTREAM_REPLICA_H
-#define JETSTREAM_REPLICA_H
+ *     NEW --open--> FOLLOWER <--> LEADER <-- ADOPTED <--adopt-- NEW
+ *
+ * A replica can close in any state. replica.c has the states and their table.
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_REPLICA_H
+#define JETSTREAM_NODE_REPLICA_H
 
 #include "jetstream/cluster/groups/host.h"
-#include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/replica/leader_check.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
-struct js_account;
 struct js_task;
-struct js_clustered;
-struct meta_change;
-
-/* ---- who waits for something that the log of a group decides: clustered_waiter.c ---- */
-
 struct js_waiter;
-/* Copies the texts; NULL without memory. `consumer` may be empty. */
-struct js_waiter *js_waiter_new(struct js_node *, slice account, slice subject, slice reply, slice client,
-                                slice consumer);
-void js_waiter_free(struct js_waiter *); /* NULL is fine */
-/* [any loop] It is done: tell him what there is now; or just that. Both free it. */
-void js_waiter_tell(struct js_waiter *);
-void js_waiter_answer(struct js_waiter *, const struct js_failure *why, uint64_t count);
-
-/* All who wait for a leader, in their order. Too many: the first ones have waited in vain long ago. */
-struct js_waiters {
-    struct js_waiter *first, *last; /* NULL: nobody */
-    size_t count;
-};
-void js_waiters_add(struct js_waiters *, struct js_waiter *); /* it is theirs; NULL is fine */
-void js_waiters_tell(struct js_waiters *);
-void js_waiters_free(struct js_waiters *); /* another server answers; nobody waits any more */
-
-/* ---- what is assigned to this server and others: clustered_replicas.c, on meta's loop ---- */
-
-void js_replicas_stream(struct js_clustered *, const struct meta_change *);
-/* The stream leaves its group, and stays. */
-void js_replicas_alone(struct js_account *, slice stream);
-void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
-/* [the stream's loop] It does not fit to its log: it begins anew, and gets all from the others. */
-void js_replicas_reset(struct hosted_stream *);
-/* [the stream's loop] The stream or one of its consumers could not write. When the disk works again they are
- * closed and opened as after a restart, and the log brings what is missing. */
-void js_replicas_reopen(struct hosted_stream *);
-
-/* ---- a stream with its raft group ---- */
-
+struct leader_waiter;
 struct replica;
 
+/* How a stream or consumer joins its Raft group. Functions copy what they keep of it. */
 struct replica_config {
     slice group; /* its name */
     const raft_id *peers;
     size_t peer_count;
-    bool memory;
-    bool fresh;
-    bool preferred;
-    bool learner;           /* it gets the data first, and is no member until then */
-    slice sync;             /* $JSC.SYNC.<8> */
-    size_t consumers;       /* so many were there before: with a retention that asks them they come first */
-    slice state;            /* of a consumer that a backup has brought somewhere: consumer_seat_begin */
-    uint64_t meta_index;    /* of a consumer's creation or update, for replica_knows_consumer */
-    struct js_waiter *told; /* who waits for it: answered when it is led here; the replica's from now on; or
-                               NULL */
+    bool memory;    /* the log is not kept on disk */
+    bool fresh;     /* the group is new, so an empty log does not mean that state was lost */
+    bool preferred; /* this server should be the first leader */
+    bool learner;   /* this server receives the data before it may vote */
+    slice sync;     /* the subject for catch-up requests, $JSC.SYNC.<8 characters> */
+    /* A stream applies no entry until this many consumer replicas are open, for ten seconds at most, because
+     * interest and work queue retention depend on them. */
+    size_t consumers;
+    slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
+    uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
+    /* The client that gets a reply when this server leads, or NULL. A successful call takes ownership. */
+    struct js_waiter *waiter;
 };
 
-/* Before its stream makes its engine, and when that has its store. false: see the log. */
+/* ---- lifecycle ---- */
+
+/* Returns a NEW replica, which the caller stores in the stream before hosted_stream_prepare. Returns NULL on
+ * allocation failure or without a system account. */
 struct replica *replica_new(struct hosted_stream *, const struct replica_config *);
+/* Joins the Raft group, after hosted_stream_open. Returns false after logging the reason; the caller must
+ * then close the stream. */
 bool replica_open(struct hosted_stream *);
-/* A stream that runs alone here gets other replicas: it goes on while it joins its group. false: it goes on
- * alone, see the failure. */
+/* Scales up: gives an open R1 stream a replica. The stream keeps serving while its group forms. Returns false
+ * with the failure, and the stream then remains R1. */
 bool replica_adopt(struct hosted_stream *, const struct replica_config *, struct js_failure *);
-/* It is to be alone again. false: not yet, call it again in a later turn; until then it takes no messages. */
+/* Scales down: deletes the replica and its log, and the stream continues as R1. Returns false while entries
+ * are outstanding; the caller must repeat the call in a later turn. */
 bool replica_release(struct hosted_stream *);
-/* Messages wait: it is on its way out of its group. */
-bool replica_holds(const struct hosted_stream *);
-/* Is it of the group with that name? */
-bool replica_is_of(const struct replica *, slice group);
-/* It is a member now, whatever the log says of that. */
-void replica_join(struct replica *);
-/* In place of stream_turn. */
-void replica_turn(struct hosted_stream *, int64_t now);
-/* Before the stream ends. `destroy`: it leaves the group, whose files go. */
+/* Returns whether replica_release has begun, so that publishes must wait. An R1 stream returns false. */
+bool replica_is_leaving(const struct hosted_stream *);
+/* Closes and frees the stream's replica, if it has one, before the engine ends. Its waiters get no reply.
+ * `destroy` also steps down and deletes the group's files. */
 void replica_close(struct hosted_stream *, bool destroy);
 
-/* What keeps it behind the others, as health checks have it; NULL: nothing. */
-const char *replica_trouble(const struct replica *);
-/* How many messages that server still gets from us, outside of the log. */
-uint64_t replica_lag(const struct replica *, slice peer);
+/* ---- events ---- */
 
-struct stream_log replica_log(struct replica *);
-/* NULL: there is none. */
-struct raft_group *replica_group(const struct replica *);
-/* May this server lead it? One that had to give up never does. */
-void replica_let_lead(struct replica *, bool on);
-/* The stream's configuration changes at that index of the meta group's log. */
+/* Runs the stream's turn in place of stream_turn: applies committed entries, follows changes of the leader,
+ * and serves waiting reads. */
+void replica_turn(struct hosted_stream *, int64_t now);
+/* Makes a learner a voting member, whatever its log says. */
+void replica_promote(struct replica *);
+/* Allows this server to lead, or makes it step down and stay a follower. A replica that has failed to write
+ * never leads again. */
+void replica_allow_leadership(struct replica *, bool on);
+/* Reports that the stream's configuration changes at that index of the meta group's log. */
 void replica_updated(struct replica *, uint64_t meta_index);
-/* Is it certain that the stream's leader keeps the messages of a consumer that was created or updated at that
- * index of the meta group's log? When that changes, consumer_replica_reply is called. NULL: it is. */
-bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
-/* Another request about the stream is done when it is led: all who wait for that are told. */
-void replica_tell(struct hosted_stream *, struct js_waiter *);
-/* Its members, as `cluster` of the stream's info: an object. */
-void replica_put(const struct hosted_stream *, struct codec_json_writer *);
-void replica_write(const struct hosted_stream *, struct codec_out *); /* nothing before it has joined them */
-slice replica_group_name(const struct replica *);
-/* A direct get: it is answered when this replica has what was acknowledged before. false: not now. */
+/* Moves the replica's deadlines by `step` nanoseconds; see clock.h. */
+void replica_clock_stepped(struct hosted_stream *, int64_t step);
+
+/* ---- requests ---- */
+
+/* Takes ownership of a client that waits for the stream's creation or update. The client gets its reply when
+ * this server leads with the current configuration. It is dropped when another server leads, which replies.
+ */
+void replica_add_waiter(struct hosted_stream *, struct js_waiter *);
+/* Queues a copy of a direct get until this replica has applied all that was acknowledged before. Returns
+ * false if the queue is full; the caller must offer the request again later. */
 bool replica_get(struct hosted_stream *, const struct stream_message *);
-/* What only this replica can answer, of one of its consumers: `then` is called when it has what was
- * acknowledged before, or can not get it soon. false: it has, there is no replica, or no
- * room to wait: answer now. */
-bool replica_ask(struct hosted_stream *, const struct stream_message *,
-                 void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now));
-/* For a read that only the leader answers, which may have been replaced without knowing it: see
- * reads_confirm. */
+/* Defers a consumer's request in the same way, or until that wait times out, and then calls `then` with a
+ * copy of the message. Returns false if the request was not deferred, because the stream is R1, this server
+ * is no follower or the queue is full. The caller must then serve it at once. */
+bool replica_defer_read(struct hosted_stream *, const struct stream_message *,
+                        void (*then)(struct hosted_stream *, const struct stream_message *, int64_t now));
+/* Calls `then`, perhaps before it returns, with whether a read is now linearizable; see reads_confirm. For an
+ * R1 stream it always is. */
 void replica_confirm(struct hosted_stream *, void (*then)(void *ctx, bool current), void *ctx);
-/* Calls the waiter as leader_check_wait does. A stream without other replicas is confirmed at once. */
+/* Calls the waiter as leader_check_wait does. An R1 stream is confirmed at once. */
 void replica_check_lead(struct hosted_stream *, struct leader_waiter *);
-/* Returns whether this server leads the stream. NULL does. */
-bool replica_leads(const struct replica *);
-/* Returns whether the stream's group has a leader that this server knows of. NULL has. */
-bool replica_is_led(const struct replica *);
-/* Others answer them for it. NULL never is. */
-bool replica_is_behind(const struct replica *);
-/* As leader: through the log, which answers. false: not now. */
+/* These propose a purge or the deletion of a message. The client gets its reply when the entry is applied.
+ * They return false if this server cannot propose now. The caller keeps the task. */
 bool replica_purge(struct hosted_stream *, const struct js_task *);
 bool replica_remove(struct hosted_stream *, const struct js_task *);
+
+/* ---- queries that accept NULL for an R1 stream ---- */
+
+/* Returns whether this server leads the stream; true for NULL. */
+bool replica_leads(const struct replica *);
+/* Returns whether this server knows a leader of the stream; true for NULL. */
+bool replica_has_leader(const struct replica *);
+/* Returns whether it lags or is damaged, and leaves direct gets to other replicas; false for NULL. */
+bool replica_is_behind(const struct replica *);
+/* Returns whether the stream's leader certainly retains messages for a consumer that was created or updated
+ * at that index of the meta group's log; true for NULL. When the result changes, consumer_replica_reply is
+ * called. */
+bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
+/* Returns the Raft group, or NULL if none was joined. */
+struct raft_group *replica_group(const struct replica *);
+
+/* ---- other queries ---- */
+
+/* Returns the name of the Raft group, which is valid as long as the replica. */
+slice replica_group_name(const struct replica *);
+bool replica_is_in_group(const struct replica *, slice group);
+/* Returns a static text for the health check, or NULL if the replica is healthy. */
+const char *replica_health_error(const struct replica *);
+/* Returns how many messages this server has yet to send to that peer in a catch-up. */
+uint64_t replica_lag(const struct replica *, slice peer);
+/* Returns the callbacks through which the stream's engine proposes entries. */
+struct stream_log replica_log(struct replica *);
+/* Writes the `cluster` object of the stream's info. The replica must have joined its group. */
+void replica_put(const struct hosted_stream *, struct codec_json_writer *);
+/* Appends the same object, or nothing if the replica has not joined its group. */
+void replica_write(const struct hosted_stream *, struct codec_out *);
 
 #endif

@@ -1,9 +1,12 @@
 #include "jetstream/node/replica/replica_reads.h"
 
-#include "codec/line.h"
+#include "codec/line_number.h"
 #include "jetstream/config/document.h"
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/peer_state.h"
+#include "jetstream/node/replica/term_probe.h"
+#include "jetstream/node/shard.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
@@ -13,7 +16,7 @@
 enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER };
 enum {
     ANSWER_LEN = 24,
-    PIECE = 256 /* gets that one turn answers */
+    GETS_PER_TURN = 256 /* gets that one turn answers */
 };
 
 /* ---- gets that wait ---- */
@@ -43,8 +46,8 @@ static void append(struct held_gets *list, struct held_get *g)
     list->last = g;
 }
 
-bool reads_take(struct replica_reads *r, const struct stream_message *m,
-                void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now))
+bool reads_enqueue(struct replica_reads *r, const struct stream_message *m,
+                   void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now))
 {
     size_t len = m->subject.len + m->reply.len + m->hdr.len + m->data.len;
     bool full = r->count >= READS_WAIT_MSGS || r->bytes + len > READS_WAIT_BYTES;
@@ -67,7 +70,7 @@ bool reads_take(struct replica_reads *r, const struct stream_message *m,
 
 bool reads_confirm(struct replica_reads *r, void (*then)(void *ctx, bool current), void *ctx)
 {
-    if (!reads_take(r, &(struct stream_message){.subject = SLICE_EMPTY}, NULL))
+    if (!reads_enqueue(r, &(struct stream_message){.subject = SLICE_EMPTY}, NULL))
         return false;
     r->later.last->confirmed = then;
     r->later.last->ctx = ctx;
@@ -105,7 +108,7 @@ static void send_system(struct replica_reads *r, slice subject, slice reply, sli
     js_shard_send(r->stream->shard, r->system, &out);
 }
 
-/* Where its answer is to go; false without memory: it is asked again. */
+/* Where its answer is to go; false on allocation failure: it is asked again. */
 static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
 {
     char name[8];
@@ -141,10 +144,10 @@ static void ask_all(void *ctx, uint32_t number)
     free(subject.ptr);
 }
 
-static void ask_terms(void *ctx, bool anew)
+static void ask_terms(void *ctx, bool new_inbox)
 {
     struct replica_reads *r = ctx;
-    term_probe_send(&r->terms, r->group, r->group_name, anew);
+    term_probe_send(&r->terms, r->group, r->group_name, new_inbox);
 }
 
 /* ---- answers ---- */
@@ -167,7 +170,7 @@ static struct read_scene look(const struct replica_reads *r, struct raft_status 
                                .last = st.last};
 }
 
-static void tell(struct replica_reads *r, slice reply)
+static void send_read_index(struct replica_reads *r, slice reply)
 {
     struct raft_status s;
     struct stream_group_status g;
@@ -182,7 +185,7 @@ static void tell(struct replica_reads *r, slice reply)
     send_system(r, reply, SLICE_EMPTY, slice_make(body, sizeof body));
 }
 
-static void hear_answer(struct replica_reads *r, slice subject, slice body)
+static void on_reply(struct replica_reads *r, slice subject, slice body)
 {
     struct raft_status s;
     struct peer_state told;
@@ -200,19 +203,19 @@ static void hear_answer(struct replica_reads *r, slice subject, slice body)
     }
 }
 
-void reads_letter(struct replica_reads *r, const struct letter *l)
+void reads_receive(struct replica_reads *r, const struct letter *l)
 {
     if (r->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
         return;
     switch (l->tag) {
     case TAG_ASKED:
-        tell(r, l->reply);
+        send_read_index(r, l->reply);
         return;
     case TAG_ANSWER:
-        hear_answer(r, l->subject, l->data);
+        on_reply(r, l->subject, l->data);
         break;
     default:
-        term_probe_letter(&r->terms, l, &r->point);
+        term_probe_receive(&r->terms, l, &r->point);
     }
     hosted_stream_wake(r->stream);
 }
@@ -305,7 +308,7 @@ static bool may_answer(struct replica_reads *r, int64_t now)
 void reads_turn(struct replica_reads *r, int64_t now)
 {
     while (r->count > 0 && (r->due || may_answer(r, now))) {
-        answer_some(r, &r->asked, PIECE, now);
+        answer_some(r, &r->asked, GETS_PER_TURN, now);
         r->due = r->asked.first != NULL;
         if (r->due) {
             hosted_stream_wake(r->stream);
@@ -323,18 +326,18 @@ int64_t reads_at(const struct replica_reads *r)
     return r->count > 0 && !r->damaged && !r->point.blind ? read_point_at(&r->point) : STORE_TIME_NONE;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void reads_lead(struct replica_reads *r, bool on)
 {
     char subject[32];
     int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
-    if (on && r->ear == NULL && r->name[0] != 0) {
-        r->ear = letterbox_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
-                                     TAG_ASKED); /* if not, the others ask as they ask Go servers */
-    } else if (!on && r->ear != NULL) {
-        letterbox_unsubscribe(r->box, r->system, r->ear);
-        r->ear = NULL;
+    if (on && r->leader_sub == NULL && r->name[0] != 0) {
+        r->leader_sub = letterbox_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
+                                            TAG_ASKED); /* if not, the others ask as they ask Go servers */
+    } else if (!on && r->leader_sub != NULL) {
+        letterbox_unsubscribe(r->box, r->system, r->leader_sub);
+        r->leader_sub = NULL;
     }
 }
 

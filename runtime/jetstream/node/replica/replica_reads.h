@@ -1,78 +1,78 @@
-/* replica_reads.h: direct gets of a stream with replicas, and what its consumers are asked: each waits until
- * this one has what was acknowledged before it came (cluster/replication/read_point.h). One who is far behind
- * lets others answer gets meanwhile.
+/* replica_reads.h: linearizable reads on any replica of a stream, by Raft's ReadIndex
+ * (cluster/replication/read_point.h).
  *
- * What a leader is asked goes to $JSC.READ.<8>, empty, with the characters of the assignment's sync subject;
- * the answer has his id, his term and an index of the log, eight bytes each, the numbers little-endian. To a
- * leader that does not hear that, $JSC.SI.<account>.<stream> goes, which Go servers answer, too.
+ * A direct get, or a request to a consumer, waits here until this replica has applied all that was
+ * acknowledged before the request arrived. A replica that lags far behind passes direct gets to the other
+ * replicas.
+ *
+ * The replica requests the read index with an empty message to $JSC.READ.<the last 8 characters of the sync
+ * subject>. The leader replies with its ID, term and log index: eight bytes each, the numbers little-endian.
+ * A Go leader does not subscribe there, and is queried on $JSC.SI.<account>.<stream> instead.
  *
  * Without a leader, a direct get is answered after two seconds with the header Midge-Stale, or refused if
  * `stale_reads` is off. With that option off, requests to consumers wait for a leader.
  *
- * Owner: the stream's loop. */
-#ifndef JETSTREAM_REPLICA_READS_H
-#define JETSTREAM_REPLICA_READS_H
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_REPLICA_READS_H
+#define JETSTREAM_NODE_REPLICA_READS_H
 
 #include "jetstream/cluster/groups/host.h"
 #include "jetstream/cluster/replication/read_point.h"
 #include "jetstream/cluster/replication/stream_group.h"
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/replica/term_probe.h"
-#include "jetstream/stream/direct_stale.h"
 
-#define READS_WAIT_MSGS  100000 /* then the next one waits in the stream's letterbox */
+/* The limits of the queue of reads. Further direct gets wait in the stream's own queue. */
+#define READS_WAIT_MSGS  100000
 #define READS_WAIT_BYTES ((size_t)64 << 20)
 #define READS_INBOX      64
-
-enum { READS_TERM_TAG = 1, READS_TAG }; /* the tags of letters from READS_TERM_TAG on are those of gets */
+/* The tags of its internal subscriptions begin with these. */
+enum { READS_TERM_TAG = 1, READS_TAG };
 
 struct held_get;
 struct held_gets {
     struct held_get *first, *last;
 };
 
-/* Part of a replica, which fills in and lends the first members. */
+/* Part of a replica, which zeroes it and fills in `terms` and the fields up to `name`. */
 struct replica_reads {
     struct hosted_stream *stream;
     struct letterbox *box;
     struct account *system;
-    struct raft_group *group; /* NULL: not joined yet, or closed */
+    struct raft_group *group; /* NULL before the replica has joined, and after it has closed */
     struct stream_group *engine;
     slice group_name;
-    bool damaged; /* messages are missing here: other replicas answer */
-    char name[8]; /* of the stream among its members; empty: they have none */
+    bool damaged; /* messages are missing here, so other replicas serve the gets */
+    char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
 
-    struct held_gets asked, later; /* the present question is for the first ones */
-    bool due;                      /* they can be answered */
-    bool stale;                    /* ... although no quorum has confirmed that this replica is current */
+    struct held_gets asked, later; /* reads from before and after the ReadIndex request in flight */
+    bool due;                      /* those in `asked` can be served */
+    bool stale;                    /* no quorum has confirmed that this replica is current */
     size_t count, bytes;
     struct read_point point;
-    struct sub *ear, *answers;
+    struct sub *leader_sub, *answers;
     struct term_probe terms;
     char inbox[READS_INBOX];
-    bool behind;
+    bool behind; /* the stream has unsubscribed from direct gets */
 };
 
-/* hosted_stream.c: as hosted_stream_get. */
-void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *, enum get_freshness,
-                          int64_t now);
-
-/* A question has come; copied. Others can answer it, too, if `answer` is hosted_stream_get. false: no room,
- * later. */
-bool reads_take(struct replica_reads *, const struct stream_message *,
-                void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now));
-/* Calls `then` when a quorum has confirmed that this replica is current, or with `current` false when nobody
- * leads. It is not called if the stream closes first. Returns false when there is no room to wait. */
+/* Queues a copy of a request, with which `answer` is called in a later turn. If `answer` is
+ * hosted_stream_get, another replica may get the request instead. Returns false if the queue is full. */
+bool reads_enqueue(struct replica_reads *, const struct stream_message *,
+                   void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now));
+/* Calls `then` when a quorum has confirmed that this replica is current, or with `current` false when there
+ * is no leader. It is not called if the stream closes first. Returns false if the queue is full. */
 bool reads_confirm(struct replica_reads *, void (*then)(void *ctx, bool current), void *ctx);
-/* Answer what can be answered, at the end of a turn of the stream. */
+/* Requests the read index and serves a bounded number of reads. Call it at the end of the stream's turn. */
 void reads_turn(struct replica_reads *, int64_t now);
-/* When to call it at the latest; STORE_TIME_NONE: nobody waits. */
+/* Returns the latest time for the next reads_turn, or STORE_TIME_NONE if it needs no timer. */
 int64_t reads_at(const struct replica_reads *);
-/* A letter with one of our tags. */
-void reads_letter(struct replica_reads *, const struct letter *);
-/* We lead the stream, or do not: others ask us. */
+/* Handles an internal message with one of the tags above. */
+void reads_receive(struct replica_reads *, const struct letter *);
+/* Starts or stops serving the ReadIndex requests of followers, when this server gains or loses leadership. */
 void reads_lead(struct replica_reads *, bool on);
-/* `answer`: the stream goes on without replicas. */
+/* Unsubscribes and empties the queue. With `answer`, for a stream that continues as R1, it serves the reads;
+ * otherwise it drops them. */
 void reads_close(struct replica_reads *, bool answer);
 
 #endif

@@ -1,8 +1,10 @@
 #include "jetstream/node/replica/replica_repair.h"
 
 #include "jetstream/cluster/replication/stream_group_lost.h"
-#include "jetstream/node/node_i.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
 
@@ -34,7 +36,7 @@ static struct js_cluster *cluster_of(const struct replica_repair *r)
     return stream_of(r)->shard->node->cluster;
 }
 
-/* ---- what the engine wants ---- */
+/* ---- the engine's callbacks ---- */
 
 static void on_log(void *ctx, int level, const char *line)
 {
@@ -253,7 +255,7 @@ void replica_repair_after(struct replica_repair *r)
         net_arm(loop_of(r), &r->timer, at, on_time, r);
 }
 
-void replica_repair_letter(struct replica_repair *r, const struct letter *l)
+void replica_repair_receive(struct replica_repair *r, const struct letter *l)
 {
     if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
         return;
@@ -279,7 +281,7 @@ bool replica_repair_allows_snapshot(const struct replica_repair *r)
     return r->engine == NULL || repair_allows_snapshot(r->engine, loop_of(r)->now);
 }
 
-const char *replica_repair_trouble(const struct replica_repair *r)
+const char *replica_repair_health_error(const struct replica_repair *r)
 {
     struct store_damage d = {0};
     if (r->engine != NULL)
@@ -314,7 +316,7 @@ void replica_repair_put(const struct replica_repair *r, struct codec_json_writer
     codec_json_object_end(w);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void replica_repair_init(struct replica_repair *r, struct replica_reads *reads, slice sync)
 {
@@ -329,7 +331,8 @@ void replica_repair_close(struct replica_repair *r)
         return;
     net_disarm(loop_of(r), &r->timer);
     net_disarm(loop_of(r), &r->scrub);
-    store_repair_guard(store_of(r), stream_of(r)->open ? STORE_GUARD_OFF : STORE_GUARD_WATCH);
+    store_repair_guard(store_of(r),
+                       hosted_stream_is_open(stream_of(r)) ? STORE_GUARD_OFF : STORE_GUARD_WATCH);
     repair_free(r->engine);
     r->engine = NULL;
 }

@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/term_probe.h"
 
-#include "jetstream/node/node_i.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "raft/wire.h"
 
 #include <stdio.h>
@@ -37,14 +38,14 @@ static void subscribe(struct term_probe *p, struct account *traffic)
     p->sub = letterbox_subscribe(p->box, traffic, slice_str(p->inbox), SLICE_EMPTY, p->tag);
 }
 
-void term_probe_send(struct term_probe *p, const struct raft_group *group, slice group_name, bool anew)
+void term_probe_send(struct term_probe *p, const struct raft_group *group, slice group_name, bool new_inbox)
 {
     struct js_cluster *c = p->shard->node->cluster;
     const struct raft_msg m = {.type = RAFT_MSG_VOTE_REQUEST,
                                .vote_request = {.candidate = js_cluster_self(c)}};
     char subject[RAFT_SUBJECT_MAX];
     uint8_t body[64];
-    if (anew || p->sub == NULL)
+    if (new_inbox || p->sub == NULL)
         subscribe(p, js_group_account(c, group));
     if (p->sub == NULL)
         return; /* out of memory: the read point asks again */
@@ -55,7 +56,7 @@ void term_probe_send(struct term_probe *p, const struct raft_group *group, slice
     js_shard_send(p->shard, p->account, &out);
 }
 
-void term_probe_letter(const struct term_probe *p, const struct letter *l, struct read_point *point)
+void term_probe_receive(const struct term_probe *p, const struct letter *l, struct read_point *point)
 {
     struct raft_msg m;
     struct raft_wire_entries none = {0};

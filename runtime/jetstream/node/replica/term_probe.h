@@ -16,17 +16,17 @@
 struct term_probe {
     struct js_shard *shard;
     struct letterbox *box; /* receives the replies */
-    uint32_t tag;          /* of their letters */
+    uint32_t tag;          /* of their internal messages */
 
     struct sub *sub;
     struct account *account; /* of the subscription; a reference */
     char inbox[32];
 };
 
-/* Sends a probe. With `anew`, replies to earlier probes are ignored from now on. */
-void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool anew);
-/* Passes a letter with the probe's tag on to the read point. */
-void term_probe_letter(const struct term_probe *, const struct letter *, struct read_point *);
+/* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
+void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool new_inbox);
+/* Passes an internal message with the probe's tag on to the read point. */
+void term_probe_receive(const struct term_probe *, const struct letter *, struct read_point *);
 /* Unsubscribes. The probe may be used again. */
 void term_probe_close(struct term_probe *);
 

@@ -1,0 +1,71 @@
+/* account.h: JetStream's record of an account: its streams, its usage, and its subscription to $JS.API.>.
+ *
+ * Every account that is or was in the configuration has a record, also one without JetStream, whose requests
+ * get an error. A record lives as long as the node. account.c applies the configuration, and account_end.c
+ * closes or deletes all streams of an account.
+ *
+ * Owner thread: the API loop. Any loop may use the atomic fields. */
+#ifndef JETSTREAM_NODE_ACCOUNT_H
+#define JETSTREAM_NODE_ACCOUNT_H
+
+#include "base/names.h"
+#include "delivery/letters.h"
+#include "store/store.h"
+
+struct js_node;
+struct js_task;
+
+enum js_account_state {
+    JS_ACCOUNT_OFF,
+    JS_ACCOUNT_LOADING, /* its streams are read from the store directory; requests wait */
+    JS_ACCOUNT_ON,
+    JS_ACCOUNT_ENDING,  /* its streams are being closed */
+    JS_ACCOUNT_PURGING, /* its streams are being deleted; requests wait */
+};
+
+struct js_account {
+    struct letterbox box; /* must be first; the queue of API requests */
+    /* The subscriber for $JS.API.>. It runs on the requester's loop and queues the request in `box`. */
+    struct delivery_service ingress;
+    struct js_node *node;
+    struct account *account; /* a counted reference */
+    struct sub *api_sub;     /* $JS.API.>; NULL in a cluster, or after the account was removed */
+    struct sub *enqueue_sub; /* `ingress` queues through it; it is in no sublist */
+    enum js_account_state state;
+    atomic_bool has_jetstream;
+    struct names streams;     /* of struct hosted_stream */
+    size_t closing;           /* streams that have yet to close */
+    enum store_rc closing_rc; /* the first error among those that have */
+    struct js_task *purge;    /* completed after the last one has closed */
+    struct js_loader *loader;
+    struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.h */
+
+    _Atomic int64_t memory, storage, max_memory, max_storage; /* bytes; a limit of -1 is none */
+    _Atomic int64_t limit_logged; /* when quota.c last logged a refusal by those limits */
+    uint8_t sent_usage[32];       /* the last report to the other servers; clustered_usage.h */
+    unsigned usage_turns;
+    struct js_account *next;
+    uint8_t name[]; /* its key in js_node.accounts_by_name */
+};
+
+/* Enables, limits or disables JetStream for every account, as the current table of accounts says. Loading
+ * and closing continue in later turns. An allocation failure is logged. */
+void js_accounts_apply_config(struct js_node *);
+/* Does the same for one account. Call it after the account has finished loading or closing. */
+void js_account_apply_config(struct js_account *);
+/* Switches the account on after its stored streams were read. */
+void js_account_loaded(struct js_account *);
+/* Returns the record of an account, or NULL if this server has never had one of that name. */
+struct js_account *js_account_find(const struct js_node *, slice name);
+
+/* Begins to close the account's streams, each on its own loop. Their files stay. */
+void js_account_disable(struct js_account *);
+/* Runs a JS_ACCOUNT_PURGE: deletes the account's streams and its directory, and then completes the task. */
+void js_account_purge(struct js_node *, struct js_task *);
+
+/* Unsubscribes and drops the queued requests, when the API loop stops. */
+void js_account_close(struct js_account *, struct net_loop *);
+/* [after the loops have ended] Frees the record. */
+void js_account_free(struct js_account *);
+
+#endif

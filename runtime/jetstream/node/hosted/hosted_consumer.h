@@ -1,0 +1,93 @@
+/* hosted_consumer.h: a consumer that delivers messages from this server. It connects the consumer engine
+ * (consumer/consumer.h) to its subscriptions and timers.
+ *
+ * An R1 consumer owns its instance (consumer_instance.h). A replicated consumer has a hosted consumer only on
+ * its leader, and its consumer replica owns the instance. The stream owns all of its hosted consumers.
+ *
+ *     STARTING --> [AWAITING_STREAM -->] RUNNING --> CLOSED
+ *
+ * It can close in any state. Functions that create one need an open stream and copy the name and the
+ * configuration. They return NULL with the failure, after deleting the store that the consumer owned.
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_HOSTED_CONSUMER_H
+#define JETSTREAM_NODE_HOSTED_CONSUMER_H
+
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/node/hosted/consumer_instance.h"
+#include "jetstream/node/hosted/early_pulls.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+
+enum hosted_consumer_state {
+    HOSTED_CONSUMER_STARTING, /* It has no engine yet. */
+    /* It is new, and delivers nothing until the local replica of the stream is current. */
+    HOSTED_CONSUMER_AWAITING_STREAM,
+    HOSTED_CONSUMER_RUNNING,
+    HOSTED_CONSUMER_CLOSED, /* It has no engine any more, and will be freed. */
+};
+
+/* A request that waits for a consumer's count of pending messages. The caller owns it and sets `fn`. */
+struct consumer_waiter {
+    struct consumer_waiter *next;
+    uint64_t number; /* identifies its wait for the stream's read index; 0: it has none */
+    bool moved;      /* the consumer has closed on this server, but was not deleted */
+    /* The consumer is NULL if it has closed. */
+    void (*fn)(struct consumer_waiter *, struct hosted_consumer *);
+};
+
+struct hosted_consumer {
+    struct letterbox box; /* must be first; the queue of pull requests, acks and flow control replies */
+    struct hosted_stream *stream;
+    struct consumer_replica *replica;  /* NULL for an R1 consumer */
+    struct consumer *engine;           /* NULL while it is STARTING or CLOSED */
+    struct consumer_instance instance; /* empty if it has a replica */
+    struct hosted_group group;
+    struct sub *subs[7]; /* indexed by the tag of their messages */
+    struct net_task run;
+    bool run_queued;
+    enum hosted_consumer_state state;
+    struct net_timer timer;
+    struct net_timer retry; /* repeats a delivery that met backpressure */
+    struct early_pulls early;
+    struct consumer_waiter *waiters;
+    uint64_t asked; /* the number of the latest waiter */
+
+    /* A push consumer watches the interest in its deliver subject. Any loop may report a change. */
+    struct sublist_watch *watch;
+    atomic_bool bound; /* the subject has a subscriber */
+    struct net_task heard;
+    atomic_bool heard_posted;
+
+    struct net_task last; /* frees it */
+    struct epoch_node dead;
+};
+
+/* Creates an R1 consumer, or recovers it from its directory. */
+struct hosted_consumer *hosted_consumer_open(struct hosted_stream *, slice name,
+                                             const struct consumer_config *, int64_t created,
+                                             struct js_failure *);
+/* Starts the consumer of a replica that has become the leader. It borrows `state` until it is closed. */
+struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *, slice name,
+                                             const struct consumer_config *, int64_t created,
+                                             struct consumer_replica *, struct consumer_store *state,
+                                             struct js_failure *);
+/* Closes an R1 consumer that is to be replicated, and moves its instance, with the store still open, to `to`.
+ */
+void hosted_consumer_detach(struct hosted_consumer *, struct consumer_instance *to);
+/* Starts an R1 consumer on an open instance that has not joined the stream, and takes ownership of it. */
+struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *, slice name,
+                                               const struct consumer_config *, int64_t created,
+                                               struct consumer_instance *, struct js_failure *);
+/* Returns the consumer of that name if this server delivers its messages, and otherwise NULL. */
+struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice name);
+/* Applies a copy of a validated configuration. An R1 consumer saves it first, and keeps the old one if that
+ * fails. Returns false with the failure. */
+bool hosted_consumer_update(struct hosted_consumer *, const struct consumer_config *, struct js_failure *);
+/* Calls the waiter once, perhaps before it returns, when the count of pending messages is complete. That can
+ * take several turns on a large stream, and on a follower includes waiting for the stream's read index. */
+void hosted_consumer_when_counted(struct hosted_consumer *, struct consumer_waiter *);
+/* Stops the consumer, calls its waiters and frees it later; the caller must not use it again. For
+ * CONSUMER_DELETED it deletes the store that it owns. Returns the result of closing that store. */
+enum store_rc hosted_consumer_close(struct hosted_consumer *, enum consumer_end why);
+
+#endif

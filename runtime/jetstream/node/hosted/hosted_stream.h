@@ -1,0 +1,171 @@
+/* hosted_stream.h: a stream as it runs on this server. It connects the stream engine (stream/stream.h) to its
+ * store, subscriptions, message queue and timer, and it owns the stream's consumers and replica.
+ *
+ * The object can outlive its engine: a stream that is deleted and created again, or reopened after a disk
+ * failure, keeps its object, its shard and the order of its tasks.
+ *
+ *     NEW --prepare--> PREPARED --open--> OPEN --close--> CLOSING --> CLOSED --release--> RELEASED
+ *                          ^                                             |
+ *                          '------------------ prepare ------------------'
+ *
+ * The table in hosted_stream.c also has the transitions of failures.
+ *
+ * Owner thread: the shard's loop, which other headers call the stream's loop. */
+#ifndef JETSTREAM_NODE_HOSTED_STREAM_H
+#define JETSTREAM_NODE_HOSTED_STREAM_H
+
+#include "base/names.h"
+#include "delivery/letters.h"
+#include "jetstream/node/shard.h"
+#include "jetstream/stream/direct_stale.h"
+#include "jetstream/stream/stream.h"
+#include "store/file_store.h"
+
+#include <stdio.h>
+
+struct js_account;
+
+/* The queue group of direct gets. The replicas of a stream and its mirrors share the requests. */
+#define HOSTED_DIRECT_GROUP "_sys_"
+
+/* The Raft group name that a cluster assigns to an R1 stream or consumer, although no such group runs.
+ * Monitoring shows it. It is empty on a standalone server. */
+struct hosted_group {
+    char name[32];
+};
+
+static inline void hosted_group_set(struct hosted_group *g, slice name)
+{
+    snprintf(g->name, sizeof g->name, "%.*s", (int)name.len, (const char *)slice_ptr(name));
+}
+
+enum hosted_stream_state {
+    HOSTED_STREAM_NEW,      /* It has no engine, and is not in the shard's list yet. */
+    HOSTED_STREAM_PREPARED, /* It has an engine and subscriptions, but no store. Publishes wait. */
+    HOSTED_STREAM_OPEN,     /* It has its store. It serves messages as soon as stream_ready is true. */
+    HOSTED_STREAM_CLOSING,  /* Its consumers are closed; its replica, store and engine follow in this call. */
+    HOSTED_STREAM_CLOSED,   /* It has no engine, and may be prepared again. */
+    HOSTED_STREAM_RELEASED, /* It has left the shard's list, and will be freed. */
+};
+
+struct hosted_stream {
+    struct letterbox box; /* must be first; the queue of publishes and direct gets */
+
+    /* Publishers use these fields on their own loops; ingest.h. */
+    struct delivery_service ingress; /* the subscriber for the stream's subjects */
+    struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
+    atomic_bool accepts_publishes;
+    /* Any loop may read these two. */
+    atomic_bool leads;          /* this server leads the stream, or has its only replica */
+    _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
+
+    struct replica *replica; /* NULL for an R1 stream */
+    struct consumer_replica *consumer_replicas;
+    bool awaits_removal;                   /* a reset or reopen waits until the old Raft groups have closed */
+    _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
+    struct js_shard *shard;
+    struct hosted_stream *prev, *next; /* in the shard's list */
+    struct account *account;           /* a counted reference */
+    char *dir;                         /* NULL unless it has had file storage */
+    struct stream *engine;             /* not NULL while it is PREPARED, OPEN or CLOSING */
+    enum hosted_stream_state state;
+    struct sub **subs; /* one for each subject */
+    size_t sub_count;
+    struct sub *direct[2];
+    struct net_task turn;
+    struct long_task upkeep; /* shard.c queues it while the store has a backlog */
+    bool turn_queued;
+    bool receiver_full; /* a direct get met backpressure, so the turn that repeats it is delayed */
+    struct net_timer timer;
+    struct names consumers; /* of struct hosted_consumer */
+    struct js_account *js_account;
+    struct hosted_group group;
+    struct work *works;                 /* the running tasks; task.h */
+    struct confirmation *confirmations; /* newest first; confirm.h */
+    struct hosted_source *source;       /* NULL unless it runs a mirror or sources here */
+    struct msg_trace_part *traced;      /* of the message that is being published; traced.h */
+    struct js_snapshot *snapshots;      /* the backups that are being sent; snapshot.h */
+
+    /* When ids.db and sched.db are written next, and which state of the stream they hold. */
+    int64_t ids_due;
+    uint64_t ids_newest, ids_losses;
+    int64_t schedules_due;
+    uint64_t schedules_of;
+
+    /* slow_open.h. Tasks pause for the job of a consumer as well, so that is independent of `state`. */
+    struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
+    bool tasks_paused;
+    struct net_task *deferred, *deferred_last;
+    struct js_preload *preloads; /* of the deferred tasks; preload.h */
+
+    const char *restored;     /* while it opens from a backup: the directory of that; else NULL */
+    struct js_refill *refill; /* refill.h */
+    bool just_created;        /* a task has created it since the server started */
+    unsigned pending_creates; /* [API loop] tasks and orders in flight that may create it again */
+
+    /* Orders (clustered_replicas.h) that the API loop has posted, and that this loop has finished. */
+    _Atomic uint64_t orders_posted;
+    uint64_t orders_done;
+    uint64_t orders_index; /* the highest meta index among the finished ones */
+
+    struct net_task last; /* frees it */
+    struct epoch_node dead;
+    char name[JS_NAME_MAX + 1];
+};
+
+static inline bool hosted_stream_is_open(const struct hosted_stream *h)
+{
+    return h->state == HOSTED_STREAM_OPEN;
+}
+
+/* ---- lifecycle ---- */
+
+/* [API loop] Returns a NEW stream for the shard, or NULL on allocation failure. The caller ends it with
+ * hosted_stream_release. */
+struct hosted_stream *hosted_stream_new(struct js_shard *, struct js_account *, slice name);
+/* Creates the engine of a NEW or CLOSED stream and subscribes to its subjects. Returns false with the
+ * failure; the caller must then close the stream. */
+bool hosted_stream_prepare(struct hosted_stream *, const struct stream_config *, int64_t created,
+                           struct js_failure *);
+/* Creates the store or recovers it from its directory, after preparing the stream if necessary. The engine
+ * scans the messages in later turns. Returns false with the failure; the caller must then close the stream.
+ */
+bool hosted_stream_open(struct hosted_stream *, const struct stream_config *, int64_t created,
+                        struct js_failure *);
+/* Closes the stream with its consumers and replica, and fails its running tasks. `destroy` also deletes the
+ * files. Returns the store's result. Does nothing to a stream without an engine. */
+enum store_rc hosted_stream_close(struct hosted_stream *, bool destroy);
+/* Frees a NEW or CLOSED stream once no loop can see it. The API loop must have dropped its name before, and
+ * may itself release a stream that it has never posted to the shard. */
+void hosted_stream_release(struct hosted_stream *);
+
+/* ---- a stream that has an engine ---- */
+
+/* Subscribes to exactly the subjects of the current configuration, or to none on a follower, and updates the
+ * subscriptions for direct gets. Returns false if some are missing after an allocation failure. */
+bool hosted_stream_subscribe(struct hosted_stream *);
+/* Replies to a direct get from the local store, without a check that this replica is current. */
+void hosted_stream_get(struct hosted_stream *, const struct stream_message *, int64_t now);
+/* Does the same, but can mark the reply as stale or refuse the get. */
+void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *, enum get_freshness,
+                          int64_t now);
+
+/* ---- a stream in any state ---- */
+
+/* Applies a reload: the batch limits, and the account's current imports. */
+void hosted_stream_reload(struct hosted_stream *);
+/* Lets the store of an open stream do one step of maintenance. */
+void hosted_stream_maintain(struct hosted_stream *, int64_t now);
+/* Schedules one hosted_stream_run for the end of the loop's turn. */
+void hosted_stream_wake(struct hosted_stream *);
+/* Runs the stream's turn now: commits writes, sends the replies that are due, and continues long work. */
+void hosted_stream_run(struct hosted_stream *);
+
+/* Returns the options of the stream's file store, without `host`, `hooks` and `loop`. Writes the metadata
+ * document to `meta`, which the caller frees. The options point into the arguments. */
+struct file_store_options hosted_store_options(const struct hosted_stream *, const struct stream_config *,
+                                               int64_t created, struct codec_out *meta);
+/* [any] Returns the block size, in bytes, of a file store with that configuration. */
+uint64_t hosted_block_size(const struct js_node_options *, const struct stream_config *);
+
+#endif
