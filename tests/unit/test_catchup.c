@@ -123,7 +123,7 @@ static void feed(const struct catchup_link *link, struct stream_rig *r, bool ran
     struct catchup_feed *f = catchup_feed_new(link, r->stream, &q, SLICE_LIT("$JSC.R.x"), &total, r->now);
     CU_ASSERT_PTR_NOT_NULL_FATAL(f);
     CU_ASSERT_EQUAL(catchup_feed_lag(f), 7);
-    CU_ASSERT_FALSE(catchup_feed_turn(f, r->now, &more)); /* all of it at once */
+    CU_ASSERT_FALSE(catchup_feed_turn(f, 0, r->now, &more)); /* all of it at once */
     CU_ASSERT(catchup_feed_answer(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.32"), SLICE_EMPTY, r->now));
     CU_ASSERT_FALSE(catchup_feed_answer(f, SLICE_LIT("$JSC.ACK.BAAAAAAA.32"), SLICE_EMPTY, r->now));
     catchup_feed_free(f);
@@ -200,7 +200,7 @@ static unsigned flood(struct wire *w, struct catchup_feed *f, int64_t now)
     bool more = true;
     w->messages = 0;
     while (more)
-        CU_ASSERT_FATAL(catchup_feed_turn(f, now, &more));
+        CU_ASSERT_FATAL(catchup_feed_turn(f, 0, now, &more));
     return w->messages;
 }
 
@@ -239,7 +239,7 @@ static void test_window(void)
     CU_ASSERT_EQUAL(flood(&w, g, r.now), 1);
     w.messages = 0;
     CU_ASSERT(catchup_feed_answer(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_LIT("no"), r.now));
-    CU_ASSERT_FALSE(catchup_feed_turn(g, r.now, &more)); /* it has told us to stop */
+    CU_ASSERT_FALSE(catchup_feed_turn(g, 0, r.now, &more)); /* it has told us to stop */
     CU_ASSERT_EQUAL(w.messages, 0);
     catchup_feed_free(g);
     CU_ASSERT_EQUAL(few.used, 0);

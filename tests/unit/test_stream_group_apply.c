@@ -531,6 +531,31 @@ static void a_catch_up_revives_no_old_value(void)
     stop(&w);
 }
 
+/* A snapshot before that would give other replicas the removal ahead of its entry. */
+static void a_catch_up_is_saved_when_the_log_has_reached_the_feeder(void)
+{
+    struct replica *leader = &w.replicas[0], *late = &w.replicas[2];
+    begin(SUBJECTS, true);
+    store_one(0, "s.a", NULL);
+    put(&w, 0, "s.a", NULL, "x");
+    commit_to_two();
+    stream_group_rest(leader->group, leader->rig.now);
+    size_t after_snapshot = w.committed;
+    propose_removal(1);
+    commit_to_two();
+    unsigned snapshots = late->snapshots;
+    stream_group_state(late->group, leader->state_index, buf_view(&leader->state));
+    turns(&w);
+    IS(late, "1 2 2");
+    stream_group_rest(late->group, late->rig.now);
+    CU_ASSERT_EQUAL(late->snapshots, snapshots);
+    give(&w, late, after_snapshot, w.committed);
+    turns(&w);
+    CU_ASSERT_EQUAL(late->snapshots, snapshots + 1);
+    CU_ASSERT_EQUAL(late->state_index, w.index);
+    stop(&w);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restart_decides_nothing_again),
     UNIT_TEST(replayed_removals_spare_later_messages),
@@ -555,5 +580,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_firing_schedule_spares_its_replacement),
     UNIT_TEST(a_snapshot_remembers_messages_that_are_gone),
     UNIT_TEST(a_catch_up_revives_no_old_value),
+    UNIT_TEST(a_catch_up_is_saved_when_the_log_has_reached_the_feeder),
 };
 UNIT_MAIN("deterministic apply", tests)

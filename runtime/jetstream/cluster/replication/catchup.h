@@ -23,7 +23,8 @@
 
 /* The first byte of a message that carries the feeder's state (store_encode_state). The feeder is ahead of
  * the snapshot, so it sends gaps for messages that later entries removed. Without them a limit would spare
- * older messages here that it evicted there; the state removes those, too. It precedes the last message. */
+ * older messages here that it evicted there; the state removes those, too. It precedes the last message.
+ * In place of the count of failed entries, the state has the last log index that has changed the feeder. */
 #define CATCHUP_DELETES 0xd1
 
 /* How messages go to the other servers, in the system account. */
@@ -54,7 +55,9 @@ struct catchup_fetch {
     struct entry_room room;
     uint64_t last;
     uint64_t min_applied;
-    int64_t at; /* when catchup_fetch_turn is to be called; STORE_TIME_NONE: nothing is missing */
+    uint64_t
+        feeder_index; /* the store has removals of the log up to this index; 0 if no feeder has said so */
+    int64_t at;       /* when catchup_fetch_turn is to be called; STORE_TIME_NONE: nothing is missing */
     unsigned tries;
     bool asked; /* and the inbox is open */
     char inbox[CATCHUP_SUBJECT_MAX];
@@ -83,8 +86,9 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *, struct stream
                                       const struct catchup_request *, slice inbox, struct ledger *outstanding,
                                       int64_t now);
 void catchup_feed_free(struct catchup_feed *);
-/* Send a piece. false: it is over, well or not. *more: there is more to send in this turn. */
-bool catchup_feed_turn(struct catchup_feed *, int64_t now, bool *more);
+/* Sends the next messages. `index` is the last log index that may have changed the store. Returns false when
+ * the feed has ended or failed, and sets *more if there is more to send in this turn. */
+bool catchup_feed_turn(struct catchup_feed *, uint64_t index, int64_t now, bool *more);
 /* When to call catchup_feed_turn at the latest. */
 int64_t catchup_feed_at(const struct catchup_feed *);
 void catchup_feed_clock_stepped(struct catchup_feed *, int64_t step);

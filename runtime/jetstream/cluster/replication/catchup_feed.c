@@ -17,6 +17,7 @@ struct catchup_feed {
     struct byte_buf body;
     uint64_t next;
     uint64_t last;
+    uint64_t index; /* of catchup_feed_turn */
     bool ranges;
     bool deletes;      /* the replica wants them */
     bool sent_deletes; /* and the last sequence had a message then, or not: */
@@ -128,7 +129,7 @@ static bool send_deletes(struct catchup_feed *f, bool has_last)
         return false;
     f->sent_deletes = true;
     f->sent_with_last = has_last;
-    f->failed = store_encode_state(stream_store(f->stream), 0, &state, &len) != STORE_OK;
+    f->failed = store_encode_state(stream_store(f->stream), f->index, &state, &len) != STORE_OK;
     f->body.len = 0;
     buf_u8(&f->body, CATCHUP_DELETES);
     buf_slice(&f->body, slice_make(state, len));
@@ -162,9 +163,10 @@ static bool send_next(struct catchup_feed *f)
     return true;
 }
 
-bool catchup_feed_turn(struct catchup_feed *f, int64_t now, bool *more)
+bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool *more)
 {
     int i = 0;
+    f->index = index;
     f->turned = now;
     while (i < PIECE && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
         i++;

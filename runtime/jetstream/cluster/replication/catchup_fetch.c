@@ -105,6 +105,8 @@ static const char *take_deletes(struct catchup_fetch *f, slice state)
     uint64_t end = last_of(f) + 1;
     if (entry_read_state(state, &f->room, &head, &blocks) != ENTRY_OK)
         return "bad catchup msg";
+    if (head.failed > f->feeder_index)
+        f->feeder_index = head.failed;
     enum store_rc rc = stream_trim(f->stream, head.first < end ? head.first : end, blocks);
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }

@@ -319,6 +319,7 @@ static void take_lead(struct stream_group *g, int64_t now)
         return;
     bool beyond_log = group_is_replaying(g) || (!g->has_state && group_state(g).last > 0);
     group_advance(g, group_state(g).last);
+    g->ahead_through = 0;
     if (!g->decides)
         group_follow_configuration(g);
     group_resume(g);

@@ -62,6 +62,7 @@ struct stream_group {
     struct open_batch batch;
     /* The stream's last sequence at this position of the log. Below the store's, entries are replayed. */
     uint64_t cursor;
+    uint64_t ahead_through; /* a catch-up has brought the removals of the log up to this index */
     struct group_policy policy;
     uint64_t failed;       /* clfs */
     uint64_t saved_failed; /* the same in the last snapshot */

@@ -74,6 +74,8 @@ void stream_group_message(struct stream_group *g, slice subject, slice reply, sl
     if (slice_eq_str(subject, g->sync)) {
         take_request(g, reply, body, now);
     } else if (catchup_fetch_message(&g->fetch, subject, reply, body, now)) {
+        if (g->fetch.feeder_index > g->ahead_through)
+            g->ahead_through = g->fetch.feeder_index;
         catchup_fetch_end(&g->fetch);
         g->save_soon = true;
         g->sink.pause(g->sink.ctx, false);
@@ -84,6 +86,14 @@ void stream_group_message(struct stream_group *g, slice subject, slice reply, sl
     g->sink.wake(g->sink.ctx);
 }
 
+/* Returns the last index of the log that has changed the store, in whole or in part. */
+static uint64_t store_index(const struct stream_group *g)
+{
+    const struct committed *c = g->log.first;
+    uint64_t index = c != NULL && (c->at > 0 || g->policy.expiring) ? c->index : g->processed;
+    return index > g->ahead_through ? index : g->ahead_through;
+}
+
 bool group_peers_turn(struct stream_group *g, int64_t now)
 {
     bool any = false, more;
@@ -91,7 +101,7 @@ bool group_peers_turn(struct stream_group *g, int64_t now)
         catchup_fetch_turn(&g->fetch, slice_str(g->sync), now);
     for (struct feed **at = &g->feeds; *at != NULL;) {
         more = false;
-        if (catchup_feed_turn((*at)->engine, now, &more))
+        if (catchup_feed_turn((*at)->engine, store_index(g), now, &more))
             at = &(*at)->next;
         else
             drop_feed(at);
