@@ -17,6 +17,7 @@ struct replica {
     unsigned snapshots;
     uint64_t applied;
     bool unable; /* to lead */
+    bool may_stop;
 };
 
 struct world {
@@ -68,7 +69,8 @@ static void step_down(void *ctx)
 
 static void trouble(void *ctx, const char *why)
 {
-    (void)ctx;
+    if (((struct replica *)ctx)->may_stop)
+        return;
     CU_FAIL("trouble");
     fprintf(stderr, "%s\n", why);
 }
@@ -384,12 +386,34 @@ static void test_many_entries(void)
     stop(&w);
 }
 
+/* It saves no snapshot, so the time of the next one would stay in the past and spin its owner's timer. */
+static void test_stopped_group_has_no_deadline(void)
+{
+    static struct world w;
+    const struct raft_entry unknown = {RAFT_NORMAL, SLICE_LIT("\x7f")};
+    struct replica *r = &w.replicas[1];
+    start(&w, PULL);
+    choose(&w, 0, 1);
+    put(&w.rig, "a.x", "one");
+    fetch(&w.rig, "to", "{\"batch\":2}");
+    commit(&w);
+    put(&w.rig, "a.x", "two");
+    commit(&w);
+    CU_ASSERT(consumer_group_at(r->group) != STORE_TIME_NONE);
+    r->may_stop = true;
+    consumer_group_committed(r->group, w.index + 1, &unknown, 1);
+    turns(&w);
+    CU_ASSERT_EQUAL(consumer_group_at(r->group), STORE_TIME_NONE);
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_waits_for_the_log), UNIT_TEST(test_next_leader), UNIT_TEST(test_older_members),
-        UNIT_TEST(test_lost_lead),         UNIT_TEST(test_snapshot),    UNIT_TEST(test_unable),
-        UNIT_TEST(test_many_entries),
+        UNIT_TEST(test_waits_for_the_log), UNIT_TEST(test_next_leader),
+        UNIT_TEST(test_older_members),     UNIT_TEST(test_lost_lead),
+        UNIT_TEST(test_snapshot),          UNIT_TEST(test_unable),
+        UNIT_TEST(test_many_entries),      UNIT_TEST(test_stopped_group_has_no_deadline),
     };
     return unit_run("consumer_group", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

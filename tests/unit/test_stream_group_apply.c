@@ -547,6 +547,8 @@ static void a_catch_up_is_saved_when_the_log_has_reached_the_feeder(void)
     stream_group_state(late->group, leader->state_index, buf_view(&leader->state));
     turns(&w);
     IS(late, "1 2 2");
+    pass(300);
+    CU_ASSERT(stream_group_at(late->group) > late->rig.now); /* an overdue snapshot does not spin the timer */
     stream_group_rest(late->group, late->rig.now);
     CU_ASSERT_EQUAL(late->snapshots, snapshots);
     give(&w, late, after_snapshot, w.committed);

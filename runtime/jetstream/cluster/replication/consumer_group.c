@@ -204,7 +204,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
 
 int64_t consumer_group_at(const struct consumer_group *g)
 {
-    return g->since_entries > 0 ? g->save_at : STORE_TIME_NONE;
+    return g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
 }
 
 void consumer_group_status(const struct consumer_group *g, struct consumer_group_status *out)

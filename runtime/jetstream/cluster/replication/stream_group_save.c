@@ -88,6 +88,9 @@ static bool is_due(struct stream_group *g, int64_t now)
 
 void group_save_when_due(struct stream_group *g, int64_t now)
 {
+    /* A time in the past would fire the owner's timer again and again, for example during a long catch-up. */
+    if (g->state_at != STORE_TIME_NONE && g->state_at <= now && (g->stopped || !is_between_entries(g)))
+        g->state_at = now + S;
     if (g->stopped)
         return;
     /* What was refused can not be found out again from the messages: that is saved at once. */
