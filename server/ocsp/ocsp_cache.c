@@ -193,7 +193,7 @@ static void take_item(struct ocsp_cache *c, const char *key, const struct item *
     struct entry e = {.status = slice_eq_str(it->resp_status, "good")      ? OCSP_GOOD
                                 : slice_eq_str(it->resp_status, "revoked") ? OCSP_REVOKED
                                                                            : OCSP_UNKNOWN};
-    snprintf(e.key, sizeof e.key, "%s", key);
+    snprintf(e.key, sizeof e.key, "%.*s", OCSP_KEY_CHARS, key);
     snprintf(e.cached_at, sizeof e.cached_at, "%.*s", LOG_SLICE(it->cached_at));
     snprintf(e.expires, sizeof e.expires, "%.*s", LOG_SLICE(it->resp_expires));
     if (s2_stream_decode(it->resp, OCSP_ANSWER_MAX, &e.der, &e.len) != S2_OK)
