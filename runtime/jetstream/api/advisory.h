@@ -1,31 +1,32 @@
-/* advisory.h: what the API tells those who listen to $JS.EVENT.ADVISORY.> (docs/spec/jetstream-api.md 21).
- * For api/.
+/* advisory.h: publishes the API's advisories on $JS.EVENT.ADVISORY.> (docs/spec/jetstream-api.md 21).
  *
- * Nothing is written when nobody listens. */
+ * The functions run on the API loop and publish through the API's sink. They build an advisory only if its
+ * subject has a subscriber, and drop it on allocation failure. */
 #ifndef JETSTREAM_ADVISORY_H
 #define JETSTREAM_ADVISORY_H
 
 #include "jetstream/api/api_i.h"
 
-/* A request and its answer. */
+/* Publishes the audit advisory with a request and its response. */
 void advise_audit(struct js_call *, slice response);
-/* Requests were lost, because too many waited. */
+/* Publishes API.LIMIT_REACHED in the system account, with the number of dropped requests. */
 void advise_limit(struct js_api *, size_t dropped, int64_t now);
 
-/* A stream was made, changed or removed: `event` is CREATED, UPDATED or DELETED, `action` create, modify or
+/* Publishes a stream action. `event` is CREATED, UPDATED or DELETED, and `action` is create, modify or
  * delete. */
 void advise_stream(const struct js_call *, const char *event, const char *action);
 
-/* A backup begins (`state` of the stream), or a restore does. */
+/* Publish the start of a backup, with the stream's `state` as JSON, or of a restore. */
 void advise_snapshot_create(const struct js_call *, slice state);
 void advise_restore_create(const struct js_call *);
+/* Publishes the end of a backup. `error` is NULL on success. */
 void advise_snapshot_complete(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
-/* STREAM.CREATED for a stream that a restore has made. */
+/* Publishes STREAM.CREATED for a stream that a restore has created. */
 void advise_stream_restored(struct js_api *, const struct js_transfer *, int64_t now);
 void advise_restore_complete(struct js_api *, const struct js_transfer *, int64_t now);
 
-/* A text that nobody else has: 22 letters and digits. */
 enum { JS_ID_LEN = 22 };
+/* Fills `id` with random letters and digits, and returns it as a slice. */
 slice js_id(const struct js_api_sink *, char id[JS_ID_LEN]);
 
 #endif

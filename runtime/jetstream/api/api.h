@@ -1,21 +1,19 @@
-/* api.h: what clients ask JetStream on $JS.API.>, and what they are answered.
+/* api.h: the engine that handles requests on $JS.API.> (docs/spec/jetstream-api.md 1 to 12 and 21).
  *
- * An engine without I/O. A request comes in by js_api_request; it is decoded and checked, meta
- * (jetstream/meta) decides whether it may be done, and what is left to do goes out as tasks. Streams live on
- * other threads, so a task may be answered whenever it is done, by js_api_done; then the client gets its
- * document. The facts stand in docs/spec/jetstream-api.md 1 to 12 and 21.
+ * js_api_request parses and validates a request, and meta/meta.h decides whether it is allowed. The
+ * remaining work becomes a *task*, which the sink runs on the stream's thread. The owner returns the
+ * task's result with js_api_done, and the engine then sends the reply. Tasks for the same stream must run
+ * in the order in which they were issued.
  *
- * Order. Tasks about one stream must be carried out in the order in which they were given: a stream that was
- * made is there for the info that comes after it.
+ * In a cluster every server receives every request, and the sink decides which one replies. The meta
+ * leader decides on changes to streams and consumers. The server that carries out the change replies,
+ * through js_api_tell.
  *
- * In a cluster its leader decides what changes streams and consumers, and whoever runs them answers when it
- * is done: he is told by js_api_tell. All other requests are those of whoever can answer them alone.
+ * The engine does not handle DIRECT.GET, CONSUMER.MSG.NEXT or CONSUMER.RESET (reset.h), which go to their
+ * stream or consumer. The owner removes a domain's prefix from the subject.
  *
- * Not here: requests that a stream or consumer answers itself ($JS.API.DIRECT.GET, CONSUMER.MSG.NEXT), and
- * domains: `subject` is without the domain's prefix. CONSUMER.RESET has its two documents in reset.h.
- *
- * Owner thread: one, meta's. The functions of the sink may call js_api_done, nothing else of this. Times are
- * nanoseconds of the Unix epoch. */
+ * The engine has no I/O and belongs to the API loop. Of its functions, the sink may call only js_api_done.
+ * Times are nanoseconds of the Unix epoch. */
 #ifndef JETSTREAM_API_H
 #define JETSTREAM_API_H
 
@@ -23,46 +21,46 @@
 
 struct js_api;
 
-/* ---- what is to be done ---- */
+/* ---- tasks ---- */
 
+/* Each comment names the fields of struct js_task that the kind uses, and after "->" the fields of struct
+ * js_answer that its result needs. "state" includes `mirror`, `sources` and `cluster`. */
 enum js_task_kind {
-    JS_STREAM_CREATE,   /* stream_config, created. Answer: state ... */
-    JS_STREAM_UPDATE,   /* stream_config. Answer: state ... */
-    JS_STREAM_DELETE,   /* its consumers go, too */
-    JS_STREAM_INFO,     /* info. Answer: state ... */
-    JS_STREAM_PURGE,    /* purge. Answer: count */
-    JS_STREAM_SNAPSHOT, /* snapshot: begin one. Answer: state; the chunks follow when js_api_done has returned
-                         */
-    JS_STREAM_RESTORE,  /* stream_config: take one in. Answer: object, the subject to upload to as a JSON
-                           string */
-    JS_MSG_GET,         /* get. Answer: object, js_message_write; none when there is no such message */
+    JS_STREAM_CREATE,   /* stream_config, created -> state */
+    JS_STREAM_UPDATE,   /* stream_config -> state */
+    JS_STREAM_DELETE,   /* also deletes its consumers */
+    JS_STREAM_INFO,     /* info -> state, count */
+    JS_STREAM_PURGE,    /* purge -> count */
+    JS_STREAM_SNAPSHOT, /* snapshot -> state; the chunks are sent after js_api_done */
+    JS_STREAM_RESTORE,  /* stream_config -> object: the upload subject as a JSON string */
+    JS_MSG_GET,         /* get -> object from js_message_write; empty if not found */
     JS_MSG_DELETE,      /* remove */
-    JS_CONSUMER_CREATE, /* consumer_config, created. Answer: object, consumer_info_write */
-    JS_CONSUMER_UPDATE, /* consumer_config. Answer: the same */
+    JS_CONSUMER_CREATE, /* consumer_config, created -> object from consumer_info_write */
+    JS_CONSUMER_UPDATE, /* consumer_config -> object, as above */
     JS_CONSUMER_DELETE,
-    JS_CONSUMER_INFO,  /* Answer: the same */
-    JS_CONSUMER_PAUSE, /* consumer_config: that of the consumer from now on. No answer but success */
-    JS_CONSUMER_UNPIN, /* no answer but success */
-    JS_ACCOUNT_PURGE,  /* remove all that there is of JetStream in the account */
-    /* In a cluster alone. No answer but success: */
-    JS_REPLACE_PEER, /* replace. Of the stream, or of the consumer when one is named */
+    JS_CONSUMER_INFO,  /* -> object, as above */
+    JS_CONSUMER_PAUSE, /* consumer_config, with the new pause */
+    JS_CONSUMER_UNPIN,
+    JS_ACCOUNT_PURGE, /* deletes all JetStream data of the account */
+    /* Only in a cluster. The result is success or a failure. */
+    JS_REPLACE_PEER, /* replace; for the consumer if one is named, else for the stream */
     JS_CANCEL_MOVE,
-    JS_MOVE,          /* replace: off that server, or (empty) off the first one */
-    JS_STEP_DOWN,     /* step_down. Of the cluster when no stream is named */
+    JS_MOVE,          /* move */
+    JS_STEP_DOWN,     /* step_down; for the meta leader if no stream is named */
     JS_SERVER_REMOVE, /* replace */
 };
 
-/* Details of an info that can be long. */
+/* The optional lists of a stream's info. */
 struct js_info_request {
     bool deleted;    /* list deleted sequences */
     slice subjects;  /* list subjects that match; empty: none */
-    uint64_t offset; /* how many of these to leave out */
-    uint64_t limit;  /* how many to list at most */
+    uint64_t offset; /* the number of matching subjects to skip */
+    uint64_t limit;  /* the most subjects to list */
 };
 
 struct js_purge_request {
     slice filter; /* empty: all */
-    uint64_t seq; /* below this one; 0: no bound */
+    uint64_t seq; /* purge below this sequence; 0: no bound */
     uint64_t keep;
 };
 
@@ -82,37 +80,38 @@ struct js_remove_request {
 struct js_snapshot_request {
     slice deliver_subject;
     int64_t chunk_size;  /* bytes */
-    int64_t window_size; /* bytes that may be on their way */
+    int64_t window_size; /* the most unacknowledged bytes */
     bool no_consumers;
-    bool check; /* look at all messages first */
+    bool check; /* verify all messages first */
 };
 
 struct js_replace_request {
-    slice peer; /* name or id of the server that goes */
-    slice id;   /* JS_SERVER_REMOVE: its id; empty: by name */
-    bool wait;  /* until the others have the data */
+    slice peer; /* name or id of the server to remove */
+    slice id;   /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
+    bool wait;  /* keep the server until the others have the data */
 };
 
 struct js_move_request {
-    slice server, cluster, domain;  /* that the stream is to leave; empty: any */
-    struct codec_json_strings tags; /* of the one that gets it, beside those of its placement */
+    slice server, cluster, domain;  /* names of the server to leave; may be empty */
+    struct codec_json_strings tags; /* tags that the new server needs, besides those of the placement */
 };
 
 struct js_step_down_request {
-    bool wished; /* for who is to lead then: */
+    bool wished; /* `to` says where the next leader should be */
     struct stream_placement to;
 };
 
-/* Lives until it is answered, and does not change: another thread may read it. */
+/* A unit of work for the sink. The engine owns it and leaves it unchanged until js_api_done, so another
+ * thread may read it. */
 struct js_task {
     enum js_task_kind kind;
     slice account;
     slice stream;
     slice consumer;
-    slice client;                       /* who asked: a JSON object, for advisories */
-    slice subject, reply;               /* of the request */
-    slice group;                        /* its name in the table of a cluster, also without replicas */
-    struct stream_config stream_config; /* lent */
+    slice client;         /* the requester as a JSON object, for advisories */
+    slice subject, reply; /* of the request */
+    slice group;          /* the name of its group in a cluster's assignment, even with one replica */
+    struct stream_config stream_config; /* owned by the task, like `consumer_config` */
     struct consumer_config consumer_config;
     int64_t created;
     bool unanswered; /* no client waits for the reply: the task replays an entry of the meta group's log */
@@ -126,153 +125,165 @@ struct js_task {
         struct js_move_request move;
         struct js_step_down_request step_down;
     };
-    struct js_call *call; /* the API's */
+    struct js_call *call; /* private to the engine */
 };
 
-/* Texts are JSON, and are copied. Empty: there is none. */
+/* The result of a task. The slices are JSON, or empty if absent. They need to be valid only during
+ * js_api_done. */
 struct js_answer {
-    const struct js_failure *failure; /* NULL: it was done */
-    slice state;                      /* of a stream: stream_state_write */
-    slice mirror;                     /* how its mirror is doing: an object */
-    slice sources;                    /* how its sources are doing: an array */
-    slice object;                     /* for lists also: the info as another server tells it */
-    slice cluster;                    /* of a stream with replicas: who has it, an object */
-    uint64_t count;                   /* messages purged; subjects that match */
-    bool known;                       /* what was to be made was there, just like that */
-    bool elsewhere;                   /* somebody else is going to answer the client */
+    const struct js_failure *failure; /* NULL: success */
+    slice state;                      /* the stream's state, from stream_state_write */
+    slice mirror;                     /* the status of its mirror: an object */
+    slice sources;                    /* the status of its sources: an array */
+    slice object;                     /* depends on the task; in a list, also an info from another server */
+    slice cluster;                    /* the `cluster` object of a stream */
+    uint64_t count;                   /* purged messages, or matching subjects */
+    bool known;                       /* the stream to create already existed with this configuration */
+    bool elsewhere;                   /* another server will reply to the client */
     bool stale;                       /* the reply gets the header Midge-Stale */
 };
 
-/* ---- one server of a cluster ---- */
+/* ---- which server of a cluster replies ---- */
 
-/* Each server hears each request, and one answers: who knows (docs/spec/jetstream-cluster.md 7.2). */
+/* Which leader is responsible for a request (docs/spec/jetstream-cluster.md 7.2). */
 enum js_asked {
-    JS_ASKED_META,   /* the leader of the cluster */
-    JS_ASKED_SYSTEM, /* the same; without one nobody answers */
-    JS_ASKED_STREAM, /* the leader of the stream; the three below alike */
+    JS_ASKED_META,   /* the meta leader */
+    JS_ASKED_SYSTEM, /* the meta leader; without one there is no reply */
+    JS_ASKED_STREAM, /* the stream's leader; the next three follow the same pattern */
     JS_ASKED_STREAM_INFO,
     JS_ASKED_CONSUMER,
     JS_ASKED_CONSUMER_INFO,
-    JS_ASKED_LATER, /* the body says it */
+    JS_ASKED_LATER, /* decided after the body has been parsed */
 };
+/* What this server does with a request: handle it, leave it to another server, or reply with an error. */
 enum js_share {
     JS_SHARE_OURS,
     JS_SHARE_OTHERS,
-    JS_SHARE_ERROR,      /* it can not be answered, and we say so */
-    JS_SHARE_LATE_ERROR, /* the same, unless somebody else knows better within half a second */
+    JS_SHARE_ERROR,      /* reply with the error at once */
+    JS_SHARE_LATE_ERROR, /* reply with the error after half a second, so that a real reply comes first */
 };
 
-/* ---- what it needs ---- */
+/* ---- the sink and the options ---- */
 
 struct js_usage {
     uint64_t memory; /* bytes in use */
     uint64_t storage;
-    uint64_t requests; /* to the API, answered by other servers of the cluster */
+    uint64_t requests; /* API requests that other servers of the cluster have handled */
     uint64_t errors;
 };
 
+/* The callbacks of the engine. The last two are required only in a cluster, the others always. */
 struct js_api_sink {
     void *ctx;
-    /* Carry out. May be answered from within. */
+    /* Runs a task. It may call js_api_done before it returns. */
     void (*run)(void *ctx, struct js_task *);
-    /* Publish in an account: an answer, or an advisory. `hdr` may be empty. `after`, if not: another server
-     * gets it behind what it is told of subscriptions in that account. */
+    /* Publishes a reply or an advisory in an account. `hdr` may be empty. If `after` names an account,
+     * other servers get the message after this server's interest updates for that account. */
     void (*send)(void *ctx, slice account, slice subject, slice hdr, slice data, slice after);
+    /* Returns true if the subject has a subscriber in the account. */
     bool (*interest)(void *ctx, slice account, slice subject);
-    /* Of the streams with so many replicas; 0: of all. */
+    /* Returns the usage of the account's streams with that number of replicas, or of all if it is 0. */
     struct js_usage (*usage)(void *ctx, slice account, int64_t replicas);
     void (*random)(void *ctx, void *buf, size_t len);
     void (*log)(void *ctx, int level, const char *line); /* 0 debug, 1 notice, 2 warning, 3 error */
-    /* In a cluster: is it ours to answer? */
+    /* Decides what this server does with a request, and fills in `why` for an error. */
     enum js_share (*whose)(void *ctx, enum js_asked, slice account, slice stream, slice consumer,
                            struct js_failure *why);
-    /* In a cluster: the member `alternates` of a stream's info, when it has mirrors; nearest first. */
+    /* Writes the `alternates` field of a stream's info if the stream has mirrors, the nearest to the
+     * client first. */
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
 };
 
-/* Slices are lent for its life. */
+/* The engine borrows the slices and `meta` for its lifetime. */
 struct js_api_options {
-    struct meta *meta; /* lent */
+    struct meta *meta;
     struct js_api_sink sink;
-    slice server;             /* its name */
-    slice version;            /* of the server, as metadata tells it */
-    slice domain;             /* may be empty */
-    slice system_account;     /* its name */
-    size_t max_inflight;      /* so many requests must not wait for their tasks: the last is lost. 0: 10000 */
-    size_t max_info_inflight; /* the same for those that ask what there is, counted apart. 0: max_inflight */
-    bool lenient;             /* take requests with members that nobody knows */
-    slice cluster;            /* its name */
-    bool clustered;           /* what is there already is given to the sink again, which answers for all */
+    slice server;         /* the server's name */
+    slice version;        /* the server's version, for the metadata of replies */
+    slice domain;         /* may be empty */
+    slice system_account; /* the system account's name */
+    /* A request that would bring the number of unfinished requests to this limit is dropped. The default
+     * for 0 is 10000. */
+    size_t max_inflight;
+    /* The same limit for names, lists and infos, which are counted separately. The default for 0 is
+     * `max_inflight`. */
+    size_t max_info_inflight;
+    bool lenient;   /* accept requests with unknown JSON fields, and log a warning */
+    slice cluster;  /* the cluster's name */
+    bool clustered; /* this server is part of a JetStream cluster */
 };
 
-/* ---- life ---- */
+/* ---- lifecycle and requests ---- */
 
-struct js_api *js_api_new(const struct js_api_options *); /* NULL without memory */
-/* Requests that still wait get no answer; nobody may answer their tasks any more. */
+/* Creates the engine. Returns NULL on allocation failure. */
+struct js_api *js_api_new(const struct js_api_options *);
+/* Frees the engine, which may be NULL, and all tasks. Unfinished requests get no reply, and js_api_done
+ * must not be called for their tasks. */
 void js_api_free(struct js_api *);
 
+/* A request as it was published. The engine copies what it keeps. */
 struct js_api_request {
-    slice account; /* whose JetStream is asked: that of the requester */
+    slice account; /* the requester's account */
     slice subject;
     slice reply;    /* may be empty */
-    slice reply_in; /* the account in which that is a subject; empty: the requester's */
+    slice reply_in; /* the account of the reply subject; empty: the requester's */
     slice hdr;
     slice data;
     slice client;   /* the requester as a JSON object */
-    bool elsewhere; /* leaf nodes may have a JetStream for accounts that have none here: do not answer for
-                       them */
+    bool elsewhere; /* do not reply if the account has no JetStream here: a leaf node may have it */
 };
 
-/* Slices are copied when they are needed longer. */
-/* Does the client ask for a server that can do more? */
+/* [any thread] Returns true if the header Nats-Required-Api-Level is invalid or above this server's level. */
 bool js_api_needs_more(slice hdr);
-/* Nothing at all, or {}. */
+/* [any thread] Returns true if the body has no bytes or is an empty JSON object. */
 bool js_body_is_empty(slice data);
+/* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
+ * allocation fails. */
 void js_api_request(struct js_api *, const struct js_api_request *, int64_t now);
-/* This request was decided by the leader of the cluster, and is done: answer it, with what there is to say of
- * the stream or consumer then, or (not NULL) with this. `consumer`: whom it is about, since the subject may
- * not say it. */
+/* Replies to a request that the meta leader has decided and this server has carried out. The reply is
+ * built from the given result or, if that is NULL, from a new info task. `consumer` names the consumer if
+ * there is one, because the subject may not. */
 void js_api_tell(struct js_api *, const struct js_api_request *, slice consumer, const struct js_answer *,
                  int64_t now);
-/* Another server needs this stream (or consumer, when one is named) for a list: the reply gets its info
- * alone. */
+/* Replies with only the info of a stream, or of a consumer if one is named, for a list that another server
+ * assembles. It sends nothing on failure. */
 void js_api_describe(struct js_api *, const struct js_api_request *, slice stream, slice consumer,
                      int64_t now);
 /* In a cluster: sends the delayed errors that are due. Call it after each request, and at the time that it
  * returns (INT64_MAX: never). That time and `mono` are monotonic. */
 int64_t js_api_tick(struct js_api *, int64_t now, int64_t mono);
-/* The document of a stored message, for the answer to JS_MSG_GET. */
+/* [any thread] Writes a stored message as a JSON object, for the result of JS_MSG_GET. */
 void js_message_write(struct codec_json_writer *, const struct store_msg *, bool no_hdr);
 
-/* Once for each task, which is gone then. */
+/* Completes a task. Call it exactly once for each task, which is invalid afterwards. */
 void js_api_done(struct js_task *, const struct js_answer *, int64_t now);
 
-/* A batch of a stream has ended without a commit; the account and the system account hear of it. */
+/* Publishes the BATCH_ABANDONED advisory in the account and in the system account. */
 void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice batch, const char *reason,
                             int64_t now);
 
-/* Requests whose tasks are not all answered. */
+/* Returns the number of unfinished requests. */
 size_t js_api_inflight(const struct js_api *);
 
-/* ---- backups: what JS_STREAM_SNAPSHOT and JS_STREAM_RESTORE have begun ends long after they were answered
- * ---- */
+/* ---- backups and restores, which continue after their tasks have been completed ---- */
 
 struct js_transfer {
     slice account;
     slice stream;
-    slice client;  /* of the task */
-    int64_t start; /* when it began */
-    /* A restore: */
-    slice reply;                    /* of the last message, may be empty */
-    const struct js_answer *answer; /* the state of the stream that has come, or why there is none */
-    int64_t created;                /* as the backup says; STORE_TIME_NONE: it does not */
-    uint64_t bytes;                 /* taken in */
+    slice client;  /* as in the task */
+    int64_t start; /* when the transfer began */
+    /* The remaining fields apply only to a restore. */
+    slice reply;                    /* the reply subject of the last chunk; may be empty */
+    const struct js_answer *answer; /* the state of the restored stream, or the failure */
+    int64_t created;                /* the creation time in the backup, or STORE_TIME_NONE */
+    uint64_t bytes;                 /* bytes received */
 };
 
-/* All chunks are sent, or `error` (NULL: none) has ended it. */
+/* Publishes the advisory for the end of a backup. `error` is NULL on success. */
 void js_api_snapshot_ended(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
-/* The stream is there for everybody from now on, or its name is free again. Its consumers are meta's already
- * (meta_consumer_load). `silent`: the client has gone, and nobody is told. */
+/* Ends a restore. On success the stream becomes visible; the caller has already added its consumers with
+ * meta_consumer_load. On failure its name is released. With `silent`, because the client has gone, there
+ * is no reply and no RESTORE_COMPLETE advisory. */
 void js_api_restore_ended(struct js_api *, const struct js_transfer *, bool silent, int64_t now);
 
 #endif

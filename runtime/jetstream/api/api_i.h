@@ -1,4 +1,9 @@
-/* api_i.h: the inside of the API, for api/. */
+/* api_i.h: the state of the API engine and the functions that its source files share. Private to this
+ * directory. Everything runs on the API loop.
+ *
+ * A *route* describes one endpoint, and a *call* is one request from its arrival until its reply. A
+ * function that *ends* a call sends its reply, if any, and frees it; the caller must not use the call
+ * afterwards. */
 #ifndef JETSTREAM_API_I_H
 #define JETSTREAM_API_I_H
 
@@ -9,155 +14,156 @@
 
 struct js_api {
     struct js_api_options options;
-    struct js_call *calls; /* that wait for tasks */
+    struct js_call *calls; /* the unfinished calls */
     size_t inflight;
-    size_t info_inflight; /* of them, those that only ask */
-    size_t lost;          /* requests since `told` */
+    size_t info_inflight; /* how many of them are names, lists and infos */
+    size_t lost;          /* requests dropped since the last warning, at time `told` */
     int64_t told;
 };
 
-/* What a request of one kind means. `pattern` follows "$JS.API.", `type` "io.nats.jetstream.api.v1.". */
+/* An endpoint. `pattern` follows "$JS.API.", and `type` follows "io.nats.jetstream.api.v1.". */
 struct route {
     const char *pattern;
     const char *type;
-    /* What follows an error: the members that Go's structs always show. */
+    /* JSON fields that the Go server includes even in an error reply. */
     const char *zeros;
     enum js_asked asked;
-    uint8_t stream_at; /* tokens of the subject, from 1; 0: there is none */
+    uint8_t stream_at; /* the subject's token that names it, from 1; 0: none */
     uint8_t consumer_at;
-    /* Check, decide, and either answer or give tasks. */
+    /* Validates the request, and either ends the call or runs its tasks. */
     void (*start)(struct js_call *);
-    /* Its task is answered. */
+    /* Handles the result of the call's task and ends the call. NULL if the route has no task. */
     void (*finish)(struct js_call *, const struct js_answer *);
-    /* Lists have several tasks, whose answers come in any order: keep what is to be shown of this one.
-     * `finish` then gets NULL. */
+    /* Records the result of one task of a list; results arrive in any order. `finish` is then called with
+     * NULL after the last. NULL for other routes. */
     void (*gather)(struct js_call *, size_t task, const struct js_answer *);
 };
 
-/* A request until it is answered. */
+/* One request, from its arrival until its reply. */
 struct js_call {
     struct js_api *api;
     struct js_call *next, *before;
     const struct route *route;
     struct js_api_request r;
     struct js_failure failure;
-    int64_t now; /* of the present step */
+    int64_t now; /* the time of the current step */
     slice stream;
     slice consumer;
     struct js_task *tasks;
     size_t task_count;
-    /* lists: for how many answers it waits, and for whoever still gives tasks */
+    /* For a list: the tasks without a result, plus one while they are being issued. */
     size_t waiting;
-    struct codec_out *texts; /* what came of each task */
-    struct codec_out tail;   /* members behind the list */
-    void *names;             /* of what the tasks ask */
-    bool *silent;            /* by task: nobody has answered; NULL: somebody always did */
+    struct codec_out *texts; /* the JSON of each task's result */
+    struct codec_out tail;   /* fields that follow the list */
+    void *names;             /* memory for names that are not in the request */
+    bool *silent;            /* by task: its server did not reply; NULL if all did */
     uint64_t total;
     uint64_t offset;
-    /* what to put back when a change can not be carried out */
+    /* What is needed to undo a change whose task fails. */
     enum meta_verdict verdict;
-    uint64_t serial; /* of the stream or consumer in question: another one may have its name when the answer
-                        comes */
+    uint64_t serial; /* identifies the stream or consumer, whose name may be reused meanwhile */
     uint64_t revision;
     struct stream_config old_stream;
     struct consumer_config old_consumer;
-    void *body; /* the decoded request, on the heap, and what it is */
+    void *body; /* the parsed request, which `body_table` describes */
     const struct codec_json_table *body_table;
-    int64_t until;    /* of a pause */
-    char identity[8]; /* of the stream, when the answer has to tell it */
+    int64_t until;    /* the end of a pause */
+    char identity[8]; /* the stream's identity, for the reply's header if `identified` */
     bool identified;
-    bool told;       /* it was decided elsewhere, and is done: js_api_tell */
-    bool uncounted;  /* its errors do not count as such */
-    bool unaudited;  /* it does not count, and nobody is told */
-    bool stale;      /* js_answer */
+    bool told;       /* the call comes from js_api_tell */
+    bool uncounted;  /* an error is not counted in the account's statistics */
+    bool unaudited;  /* the call is neither counted nor audited */
+    bool stale;      /* see js_answer.stale */
     bool delayed;    /* it waits for `due` to send its error, not for tasks */
     int64_t due;     /* monotonic; 0: js_api_tick has not set it yet */
-    uint8_t bytes[]; /* the request's texts */
+    uint8_t bytes[]; /* copies of the request's slices */
 };
 
-/* routes.c. NULL: nobody answers to that. */
+/* Returns the route for a subject, or NULL if the request gets no reply. `of_system` selects the routes of
+ * the system account. */
 const struct route *js_route_find(slice subject, bool of_system);
 
 /* ---- api.c ---- */
 
-/* With copies of all texts. NULL without memory. */
+/* Creates a call with a copy of the request. Returns NULL on allocation failure. */
 struct js_call *call_new(struct js_api *, const struct route *, const struct js_api_request *, int64_t now);
-/* In a cluster: is it ours to answer that? Else the call has ended, or will by itself. */
+/* Returns true if this server handles the call. Otherwise the call has ended, or js_api_tick will end it. */
 bool call_is_ours(struct js_call *, enum js_asked);
 
-/* The API level that the client asks for is ours: else the call has ended. */
+/* Returns true if this server has the API level that the client requires. Otherwise it ends the call. */
 bool call_level(struct js_call *);
-/* The account's JetStream. NULL: it has none, and the call has ended. */
+/* Returns the requester's account. If that has no JetStream, it ends the call and returns NULL. */
 struct meta_account *call_need_account(struct js_call *);
-/* Both. */
+/* Calls call_level and then call_need_account. Returns NULL if the call has ended. */
 struct meta_account *call_admit(struct js_call *);
 
-/* The account's JetStream; NULL when it has gone. */
+/* Returns the requester's account, or NULL if it has no JetStream. */
 struct meta_account *call_account(const struct js_call *);
-/* What the subject names; NULL: there is none. */
+/* Return the stream or consumer that the call names, or NULL. */
 struct meta_stream *call_stream(const struct js_call *);
 struct meta_consumer *call_consumer(const struct js_call *);
-/* The same for those who can not go on without: the call has ended when it is NULL. */
+/* Return the stream or consumer. If it is missing or offline, they end the call and return NULL. */
 struct meta_stream *call_need_stream(struct js_call *);
 struct meta_consumer *call_need_consumer(struct js_call *);
 
-/* Tasks: make them (they know what the call knows; NULL: no memory), fill in the rest, run them. The route's
- * `finish` goes on; it may be called before call_run returns, and then the call has ended. */
+/* Allocates `count` tasks with the call's account, names and subjects, for the caller to complete. The
+ * call owns them. Returns NULL on allocation failure, without ending the call. */
 struct js_task *call_tasks(struct js_call *, enum js_task_kind, size_t count);
+/* Passes the tasks to the sink. The call may have ended when this returns. */
 void call_run(struct js_call *);
-/* The same for one that needs no more. */
+/* Allocates and runs one task that needs no further fields, or ends the call with an error. */
 void call_run_one(struct js_call *, enum js_task_kind);
 
-/* The end of a call: all of these free it. */
-void call_refuse(struct js_call *);                     /* with call->failure */
-void call_fail(struct js_call *, enum js_error);        /* with this one */
-void call_answer(struct js_call *, struct codec_out *); /* with this document, whose memory is freed */
-void call_drop(struct js_call *);                       /* without an answer */
-/* The task has failed: then the call has ended, too. */
+/* These four functions end the call. */
+void call_refuse(struct js_call *);                     /* replies with call->failure */
+void call_fail(struct js_call *, enum js_error);        /* replies with this error */
+void call_answer(struct js_call *, struct codec_out *); /* replies with the JSON and frees it */
+void call_drop(struct js_call *);                       /* sends no reply */
+/* If the result is a failure, ends the call with it and returns true. */
 bool call_failed(struct js_call *, const struct js_answer *);
 
 /* ---- body.c ---- */
 
-/* A name that would leave its folder: it has / or \ in it. */
+/* Returns true if the name contains a slash or a backslash, and so cannot be a directory name. */
 bool js_name_has_separator(slice name);
 
-/* The body has no members. */
-/* It is to be read: its first character begins an object or an array. */
+/* Returns true if the body starts with a JSON object or array. */
 bool js_body_is_json(slice data);
-/* Read it into a struct, which lives as long as the call; NULL: the call has ended. Requests that the Go
- * server reads without a decoder are not strict: keys that nobody knows are no error then. */
+/* Parses the body into a struct that the call owns. `strict` refuses unknown fields, unless the server is
+ * lenient. On failure it ends the call and returns NULL. */
 void *js_body_read(struct js_call *, const struct codec_json_table *, bool strict);
 
 /* ---- answer.c ---- */
 
-void answer_type(struct codec_json_writer *,
-                 const char *type); /* the member, behind "io.nats.jetstream.api.v1." */
-/* Members of the open object: `members` as they stand between braces. */
+/* Writes the `type` field, with the prefix "io.nats.jetstream.api.v1.". */
+void answer_type(struct codec_json_writer *, const char *type);
+/* Appends fields, given as JSON without braces, to the open object. */
 void answer_members(struct codec_json_writer *, slice members);
-/* An answer of the call up to its type; the object stays open, until answer_end sends it and ends the call.
- */
+/* Initializes the buffer and opens the reply's object with its `type`. */
 struct codec_json_writer answer_begin(const struct js_call *, struct codec_out *);
+/* Closes the object, sends it and ends the call. */
 void answer_end(struct js_call *, struct codec_json_writer *);
-/* An answer with success and nothing else. */
+/* Ends the call with a reply that says only `"success":true`. */
 void answer_success(struct js_call *);
-/* `text` is the answer, and nobody is told. */
+/* Ends the call with this JSON as its reply, without counting or auditing it. */
 void answer_bare(struct js_call *, struct codec_out *);
 
-/* Members of a stream's info, from `config` to `ts`. */
+/* Flags that select the optional parts of a stream's info. */
 enum stream_parts {
     STREAM_PLAIN = 0,
-    STREAM_VERSIONS = 1, /* what the server says of itself, among the metadata */
+    STREAM_VERSIONS = 1, /* add the server's version and API level to the metadata */
     STREAM_DOMAIN = 2,
     STREAM_CLUSTER = 4,
-    STREAM_NO_TIME = 8, /* others write more, and then that */
+    STREAM_NO_TIME = 8, /* omit `ts`, which the caller writes after further fields */
 };
+/* Writes the fields of a stream's info, from `config` to `ts`, into the open object. */
 void answer_stream(const struct js_api *, int64_t now, struct codec_json_writer *, const struct meta_stream *,
                    const struct js_answer *, int parts);
-/* Members of a consumer's info, as `object` has them, with what the server says of itself in its
- * configuration. */
+/* Copies the fields of a consumer's info from `object` into the open object. It replaces `config` with the
+ * given configuration, whose metadata gets the server's version and API level. */
 void answer_consumer(struct codec_json_writer *, const struct consumer_config *, slice version, slice object);
 
-/* ---- the functions of the routes ---- */
+/* ---- the `start`, `finish` and `gather` functions of the routes in routes.c ---- */
 
 void start_account_info(struct js_call *);
 void start_account_purge(struct js_call *);
@@ -166,14 +172,14 @@ void start_replace_peer(struct js_call *);
 void start_evacuate_peer(struct js_call *);
 void start_cancel_move(struct js_call *);
 void start_step_down(struct js_call *);
-void call_step_down(struct js_call *); /* the same, of the cluster, too */
+void call_step_down(struct js_call *); /* the part shared with start_meta_step_down */
 void start_meta_step_down(struct js_call *);
 void start_server_remove(struct js_call *);
 void start_server_evacuate(struct js_call *);
 void start_account_move(struct js_call *);
 void start_account_cancel_move(struct js_call *);
 void finish_cluster_call(struct js_call *, const struct js_answer *);
-void start_nothing(struct js_call *); /* "not enabled" */
+void start_nothing(struct js_call *); /* replies that JetStream is not enabled */
 
 void start_stream_create(struct js_call *);
 void finish_stream_create(struct js_call *, const struct js_answer *);

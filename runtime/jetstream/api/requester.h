@@ -6,7 +6,8 @@
 
 #include <midge/json.h>
 
-/* Is the requester a client connection, rather than a server that acts for one of its streams? */
+/* Returns true if the requester is a client connection rather than a server that acts for one of its
+ * streams. A description that cannot be parsed counts as a client. */
 bool js_requester_is_client(slice description);
 /* Appends the result of the request's screening (screen.h), or nothing unless the requester is a NATS client
  * or a leaf connection of this account. */

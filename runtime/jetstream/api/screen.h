@@ -26,7 +26,9 @@ struct delivery_publisher;
 struct message;
 struct origin;
 
-/* delivery_host.screen */
+/* Implements delivery_host.screen. If the message is such a request, it publishes a copy with the result,
+ * sets *takers to the number of its receivers, and returns true. Otherwise it returns false, and the
+ * caller publishes the message. */
 bool js_screen(struct delivery *, struct origin *, struct account *, const struct message *,
                const struct delivery_publisher *, uint32_t *takers);
 

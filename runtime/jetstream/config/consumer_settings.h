@@ -29,7 +29,7 @@ struct consumer_settings {
  * even then, because a configuration that another server stored was never checked. */
 bool consumer_settings_read(const struct consumer_config *, struct consumer_settings *out,
                             struct js_failure *);
-/* The usable settings alone. */
+/* Returns the usable settings and ignores errors. */
 struct consumer_settings consumer_settings_of(const struct consumer_config *);
 
 /* Returns whether any key of the metadata begins with "midge.", known or not. */

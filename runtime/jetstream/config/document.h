@@ -1,24 +1,30 @@
-/* document.h: structs that a JSON table describes and that own what they point to.
+/* document.h: parses, copies and compares *documents*: structs that a JSON table describes and that own
+ * their strings and arrays.
  *
- * Such a struct begins with `void *memory`, one block of the heap. Zeroed, it is empty. For config/ and api/;
- * any thread. */
+ * A document's first field is `void *memory`, the single heap block that holds them. A zeroed document is
+ * empty. The functions may be called on any thread. */
 #ifndef JETSTREAM_DOCUMENT_H
 #define JETSTREAM_DOCUMENT_H
 
 #include "jetstream/config/errors.h"
 
-/* Read over *into, which is empty. As the Go server does it, a strict reader refuses keys that the table does
- * not name, and reads any number of values, also none, over one another. false: *into is empty again. */
+/* Parses JSON into a document that owns no memory yet; fields that the JSON omits keep their values. Like
+ * the Go server, `strict` refuses unknown keys, and accepts any number of consecutive values, including
+ * none. On failure it zeroes the document and returns false with JS_ERR_INVALID_JSON or
+ * JS_ERR_INSUFFICIENT_RESOURCES. */
 bool js_document_read(const struct codec_json_table *, void *into, slice json, bool strict,
                       struct js_failure *);
-/* false without memory: *to is empty. */
+/* Makes a deep copy, and does not free what *to held. On allocation failure it zeroes *to and returns
+ * false. */
 bool js_document_copy(const struct codec_json_table *, void *to, const void *from);
+/* Frees the document's memory and zeroes it. */
 void js_document_free(const struct codec_json_table *, void *document);
 
-/* Both would be written alike. Without memory they are not equal. */
+/* Returns true if both documents have the same JSON. Returns false on allocation failure. */
 bool js_document_equal(const struct codec_json_table *, const void *, const void *);
 
-/* A sink on the heap; free its ptr. It is full (codec_out_ok) only when memory is. */
+/* Returns an empty output buffer that grows on the heap. The caller frees its `ptr`. codec_out_ok is false
+ * only after an allocation failure. */
 struct codec_out js_out(void);
 
 #endif

@@ -1,7 +1,8 @@
-/* error_table.h: every error that JetStream may tell, X(err_code, code, name, description).
+/* error_table.h: all JetStream API errors, as rows X(err_code, code, name, description).
  *
- * `code` is a class as in HTTP. Text in braces stands for what the error carries. The table is whole, codes
- * without a gap: clients and peers know errors by their number (docs/spec/jetstream-api.md 5). */
+ * `code` is an HTTP-like status, and text in braces is a placeholder (errors.h). The table has no gaps in
+ * `err_code`, because clients and other servers identify errors by that number (docs/spec/jetstream-api.md
+ * 5). */
 #ifndef JETSTREAM_ERROR_TABLE_H
 #define JETSTREAM_ERROR_TABLE_H
 

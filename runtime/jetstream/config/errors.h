@@ -1,14 +1,14 @@
-/* errors.h: why JetStream refused something, as clients are told.
+/* errors.h: the errors of the JetStream API, as clients receive them.
  *
- * A function that can refuse takes a struct js_failure, fills it by one of the functions below and returns
- * false. Pure functions; any thread. */
+ * A function that can refuse a request takes a struct js_failure, fills it in with one of the functions
+ * below, and returns false. The functions do not allocate, and may be called on any thread. */
 #ifndef JETSTREAM_ERRORS_H
 #define JETSTREAM_ERRORS_H
 
 #include "jetstream/config/error_table.h"
 #include <midge/json.h>
 
-/* Each has its err_code as value. */
+/* The value of each error is its `err_code`. */
 enum js_error {
     JS_OK = 0,
 #define JS_ERROR_ENUM(number, code, name, text) JS_ERR_##name = (number),
@@ -16,7 +16,7 @@ enum js_error {
 #undef JS_ERROR_ENUM
 };
 
-/* What is longer is cut at a character's end. */
+/* The size of an error's text. Longer text is cut at a UTF-8 character boundary. */
 #define JS_FAILURE_TEXT 1280
 
 struct js_failure {
@@ -24,20 +24,20 @@ struct js_failure {
     char text[JS_FAILURE_TEXT];
 };
 
-/* The class of an error ("code", 400 ...), and its description with its {placeholders}. 0 and "" for a number
- * that is not in the table. */
+/* Return an error's HTTP-like status, and its static description with {placeholders}. For an unknown error
+ * they return 0 and "". */
 int js_error_code(enum js_error);
 const char *js_error_text(enum js_error);
 
-/* All return false, so that a check can say `return js_fail(...)`. The first is for errors without
- * placeholders; js_fail_text puts a formatted text for the first placeholder, js_fail_two two slices for two.
- */
+/* Fill in the failure and return false, so that a check can end in `return js_fail(...)`. js_fail is for
+ * errors without placeholders. js_fail_text replaces the first placeholder with formatted text, and
+ * js_fail_two the first two with slices. */
 bool js_fail(struct js_failure *, enum js_error);
 __attribute__((format(printf, 3, 4))) bool js_fail_text(struct js_failure *, enum js_error, const char *fmt,
                                                         ...);
 bool js_fail_two(struct js_failure *, enum js_error, slice first, slice second);
 
-/* The member `error` of an answer: {"code":C,"err_code":E,"description":"..."}. */
+/* Writes the value of a reply's `error` field: {"code":C,"err_code":E,"description":"..."}. */
 void js_failure_write(struct codec_json_writer *, const struct js_failure *);
 
 #endif

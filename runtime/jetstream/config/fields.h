@@ -1,7 +1,9 @@
-/* fields.h: rows of the tables that describe configurations. For config/ and api/.
+/* fields.h: macros for the rows of the JSON tables (struct codec_json_field) of configurations and
+ * requests.
  *
- * A row names a member of the struct, which has the name of the JSON key, and its type in Go where an error
- * would show it. */
+ * A row names a struct member, whose name is also the JSON key. The flag OMIT leaves out an empty value
+ * when writing, and KEEP does not. `go` is the name of the Go type, which error texts show. The functions
+ * are the callbacks of these rows; they are pure and may be called on any thread. */
 #ifndef JETSTREAM_FIELDS_H
 #define JETSTREAM_FIELDS_H
 
@@ -19,13 +21,14 @@ enum { KEEP = 0, OMIT = CODEC_JSON_OMIT_EMPTY };
 #define FIELD_INT64(T, member, flag)    FIELD_AS(T, member, CODEC_JSON_T_INT, flag, "int64")
 #define FIELD_DURATION(T, member, flag) FIELD_AS(T, member, CODEC_JSON_T_INT, flag, "time.Duration")
 
-/* An array of structs; Go has one of pointers to them, or of structs. */
+/* An array of structs that `tab` describes. */
 #define FIELD_ARRAY(T, member, flag, tab, go)                                                            \
     {                                                                                                    \
         .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_OBJECTS, .flags = (flag), \
         .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab), .go_type = (go) \
     }
-/* An object that may be absent, and one that is always there. */
+/* FIELD_OBJECT is an optional object with a flag has_<member>. FIELD_FIXED is an object that is always
+ * written. */
 #define FIELD_OBJECT(T, member, tab) CODEC_JSON_FIELD_OBJECT(T, member, has_##member, #member, OMIT, tab)
 #define FIELD_FIXED(T, member, tab)                                                                   \
     {                                                                                                 \
@@ -33,9 +36,10 @@ enum { KEEP = 0, OMIT = CODEC_JSON_OMIT_EMPTY };
         .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .table = (tab)               \
     }
 
-/* A time with a `has_` of its own, and one that is always there. */
-/* The place of a member that must be a struct js_time. */
+/* The offset of a member, which must be a struct js_time. */
 #define TIME_AT(T, member) _Generic(((T *)0)->member, struct js_time : offsetof(T, member))
+/* FIELD_TIME is an optional time with a flag has_<member>. FIELD_TIME_FIXED is a time that is always
+ * written. */
 #define FIELD_TIME(T, member)                                                                         \
     {                                                                                                 \
         .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = OMIT, \
@@ -54,8 +58,9 @@ bool js_time_field_read(slice value, void *member, struct codec_arena *);
 void js_time_field_refusal(struct codec_out *, slice value);
 void js_time_field_write(struct codec_json_writer *, const void *member);
 
-/* An enumeration whose values are 0, 1, 2 ... : FIELD_ENUM(struct s, member, OMIT, colour) beside
- * ENUM_WORDS(colour, WORDS_PLAIN, "none", "red", "blue"). OMIT leaves out the first. */
+/* An enum with the values 0, 1, 2 and so on, written as words. Use FIELD_ENUM(struct s, member, OMIT,
+ * colour) together with ENUM_WORDS(colour, WORDS_PLAIN, "none", "red", "blue"). OMIT leaves out the first
+ * value. */
 #define FIELD_ENUM(T, member, flag, word)                                                               \
     {                                                                                                   \
         .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = (flag), \
@@ -63,7 +68,7 @@ void js_time_field_write(struct codec_json_writer *, const void *member);
         .empty = js_enum_field_empty, .write = word##_write                                             \
     }
 
-/* The same with a word##_refusal of its own (codec_json_field.refusal). */
+/* Like FIELD_ENUM, with a function word##_refusal that writes the error text (codec_json_field.refusal). */
 #define FIELD_ENUM_TOLD(T, member, flag, word)                                                          \
     {                                                                                                   \
         .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = (flag), \
@@ -74,8 +79,8 @@ void js_time_field_write(struct codec_json_writer *, const void *member);
 enum js_words_how {
     WORDS_PLAIN = 0,
     WORDS_ANY_CASE = 1,
-    WORDS_UNESCAPED = 2, /* escapes in the JSON string count as what they stand for */
-    WORDS_SYNONYM = 4,   /* the last word is another one for the first value, never written */
+    WORDS_UNESCAPED = 2, /* JSON escapes are decoded before the comparison */
+    WORDS_SYNONYM = 4,   /* the last word is an alias of the first value, and is never written */
 };
 
 struct js_words {

@@ -1,7 +1,8 @@
-/* js_time.h: a time as documents have it (RFC 3339), with the zone in which it was written.
+/* js_time.h: RFC 3339 timestamps in JSON documents, which keep the zone offset that they were written
+ * with.
  *
- * The rest of the program counts nanoseconds of the Unix epoch; js_time_ns and js_time_at lead there and
- * back. Pure functions; any thread. */
+ * The rest of the server uses nanoseconds of the Unix epoch; js_time_ns and js_time_at convert. The
+ * functions are pure and may be called on any thread. */
 #ifndef JETSTREAM_JS_TIME_H
 #define JETSTREAM_JS_TIME_H
 
@@ -10,25 +11,28 @@
 struct js_time {
     int64_t seconds; /* of the Unix epoch; years 0 to 9999 */
     int32_t nanos;   /* 0 to 999999999 */
-    int32_t zone;    /* minutes east of UTC; says nothing about when it is */
+    int32_t zone;    /* minutes east of UTC; affects only the text */
 };
 
-/* Nanoseconds of the Unix epoch. What lies outside of them (before 1677, after 2262) becomes the least above
- * STORE_TIME_NONE or the greatest; Go's zero time is STORE_TIME_NONE. */
+/* Converts to nanoseconds of the Unix epoch. Go's zero time becomes STORE_TIME_NONE. Other times before
+ * 1677 or after 2262 are clamped to STORE_TIME_NONE + 1 and INT64_MAX. */
 int64_t js_time_ns(struct js_time);
-/* In UTC; STORE_TIME_NONE is Go's zero time, 0001-01-01T00:00:00Z. */
+/* Converts from nanoseconds, with the zone UTC. STORE_TIME_NONE becomes Go's zero time,
+ * 0001-01-01T00:00:00Z. */
 struct js_time js_time_at(int64_t ns);
-/* Before, equal or after: negative, 0, positive. */
+/* Returns a negative value, 0 or a positive value if the first time is earlier, equal or later. */
 int js_time_cmp(struct js_time, struct js_time);
+/* Returns true for Go's zero time. */
 bool js_time_is_zero(struct js_time);
 
-/* The text between the quotes; false: it is no time, and *out is as it was. */
+/* Parses a time without its quotes. Returns false and leaves *out unchanged if the text is invalid. */
 bool js_time_read(slice text, struct js_time *out);
+/* Writes the time as a JSON string. */
 void js_time_write(struct codec_json_writer *, struct js_time);
-/* Key and value, of a time in ns. */
+/* Writes a key and a time, given in nanoseconds, into an open object. */
 void js_time_put(struct codec_json_writer *, const char *key, int64_t ns);
 
-/* Why js_time_read refuses a text, in Go's words. */
+/* Appends Go's error text for a time that js_time_read has refused. */
 void js_time_error(struct codec_out *, slice text);
 
 #endif

@@ -1,25 +1,27 @@
-/* limits.h: what server and account allow of JetStream, as far as configurations are checked against it. */
+/* limits.h: the JetStream limits of the server and of accounts, against which configurations are
+ * validated. The structs are plain values. */
 #ifndef JETSTREAM_LIMITS_H
 #define JETSTREAM_LIMITS_H
 
 #include <midge/slice.h>
 
-#define JS_API_LEVEL 5 /* what this server can do (docs/spec/jetstream-api.md 4) */
+#define JS_API_LEVEL 5 /* the API level that this server supports (docs/spec/jetstream-api.md 4) */
 
 #define JS_NAME_MAX        255 /* bytes of a stream's or consumer's name */
 #define JS_DESCRIPTION_MAX 4096
-#define JS_METADATA_MAX    131072 /* keys and values together */
+#define JS_METADATA_MAX    131072 /* bytes of all keys and values together */
 #define JS_REPLICAS_MAX    5
 
-/* The block jetstream.limits of the server's configuration. 0: no limit. */
+/* The block jetstream.limits of the server's configuration. 0 means no limit. */
 struct js_server_limits {
     int64_t max_ack_pending;
     int64_t max_request_batch;
     int64_t duplicate_window;      /* ns */
-    int64_t default_max_consumers; /* of a stream that neither itself nor its account limits */
+    int64_t default_max_consumers; /* applies if neither the stream nor its account sets a limit */
 };
 
-/* Of open batches, of each kind; 0 in any: the default (docs/spec/jetstream-semantics.md 8.1). */
+/* The limits on open batches, for each kind of batch. A field that is 0 takes its default
+ * (docs/spec/jetstream-semantics.md 8.1). */
 struct js_batch_limits {
     size_t per_stream;
     int64_t total;
@@ -27,8 +29,8 @@ struct js_batch_limits {
     int64_t timeout_ns;
 };
 
-/* Of an account, or of one of its tiers. -1: no limit, 0: nothing is allowed for the first two; for the
- * others no limit is whatever is not positive. */
+/* The limits of an account or of one of its tiers. For `max_memory` and `max_storage`, -1 means no limit
+ * and 0 allows nothing. For the other numbers, any value that is not positive means no limit. */
 struct js_account_limits {
     int64_t max_memory;
     int64_t max_storage;

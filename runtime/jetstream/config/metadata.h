@@ -1,26 +1,28 @@
-/* metadata.h: the members of a configuration's metadata that the server writes itself.
+/* metadata.h: the keys that the server itself writes into the metadata of a stream or consumer.
  *
- * _nats.req.level is the API level that the configuration needs; it is stored. _nats.ver and _nats.level tell
- * of the server that answers, and stand only in answers. What clients write under these names does not count.
- * For config/ and api/. */
+ * _nats.req.level is the API level that the configuration requires, and is stored. _nats.ver and
+ * _nats.level describe the replying server, and appear only in replies. Values that clients send for these
+ * keys are discarded. Maps are sorted by key. The functions may be called on any thread. */
 #ifndef JETSTREAM_METADATA_H
 #define JETSTREAM_METADATA_H
 
 #include <midge/json.h>
 
-/* Bytes of all keys and values. */
+/* Returns the bytes of all keys and values. */
 size_t js_metadata_size(const struct codec_json_map *);
 
-/* The API level that a stored configuration asks for, as text; empty: none. */
+/* Returns the value of _nats.req.level, or an empty slice. */
 slice js_metadata_required(const struct codec_json_map *);
-/* That is a number up to JS_API_LEVEL, in Go's eyes, or there is none: it can run here. */
+/* Returns true if _nats.req.level is absent, or a number up to JS_API_LEVEL. */
 bool js_metadata_supported(const struct codec_json_map *);
 
-/* Put `level` in the place of whatever the client wrote under the names above. *map then points into the
- * result, which is on the heap, and into the strings of old. NULL without memory. */
+/* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes the other two
+ * keys. *map then points to the returned array, which the caller frees, and to the old strings. Returns
+ * NULL and leaves *map unchanged on allocation failure. */
 struct codec_json_pair *js_metadata_settle(struct codec_json_map *map, int level);
 
-/* The same with the members of an answer by a server of that version. */
+/* Changes *map for a reply: sets _nats.ver to `version`, and _nats.level. The result is as for
+ * js_metadata_settle. */
 struct codec_json_pair *js_metadata_answer(struct codec_json_map *map, slice version);
 
 #endif

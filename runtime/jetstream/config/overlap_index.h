@@ -18,7 +18,7 @@ struct overlap_index {
     size_t count;
 };
 
-/* Returns false on allocation failure. */
+/* Builds the index over the list. Returns false on allocation failure. */
 bool overlap_index_init(struct overlap_index *, const slice *subjects, size_t count);
 void overlap_index_free(struct overlap_index *);
 

@@ -1,13 +1,14 @@
-/* stream_config.h: what a stream is told to be.
+/* stream_config.h: a stream's configuration: its JSON form, defaults and validation.
  *
- * Members have the names of the JSON document, which is that of the API, of meta.inf and of the meta layer
- * (docs/spec/jetstream-api.md 7). Durations are nanoseconds, times a
- * struct js_time. In a checked configuration a limit that does not apply is -1, as in Go.
+ * The fields have the names of the JSON document, which the API, meta.inf and the meta group share
+ * (docs/spec/jetstream-api.md 7). Durations are nanoseconds. After validation a limit that does not apply
+ * is -1, as in the Go server, unless its comment says otherwise.
  *
- * Everything that a configuration points to lies in one block of its own, `memory`: free it with
- * stream_config_free, pass it on by copying the struct, duplicate it with stream_config_copy. A zeroed struct
- * is an empty configuration. To change one by hand, point its slices where you like, then stream_config_copy
- * it. Functions are pure; any thread. */
+ * A configuration owns everything that it points to, in the single block `memory`. Assigning the struct
+ * moves it, stream_config_copy duplicates it, and stream_config_free frees it. A zeroed struct is empty.
+ * To edit one, change the slices of a shallow copy and pass that to stream_config_copy.
+ *
+ * The functions may be called on any thread. */
 #ifndef JETSTREAM_STREAM_CONFIG_H
 #define JETSTREAM_STREAM_CONFIG_H
 
@@ -25,19 +26,19 @@ struct subject_mapping {
     slice dest;
 };
 
-/* The stream of another account or domain, by the prefixes under which it is reached. */
+/* The subject prefixes through which a stream of another account or domain is reached. */
 struct external_stream {
     slice api;
     slice deliver;
 };
 
-/* A consumer made beforehand, through which a mirror or source is filled. */
+/* An existing consumer on the origin that feeds a mirror or source. */
 struct source_consumer {
     slice name;
     slice deliver_subject;
 };
 
-/* Where a mirror's or a source's messages come from. */
+/* The origin of a mirror or source. */
 struct stream_source {
     slice name;
     uint64_t opt_start_seq;
@@ -63,7 +64,7 @@ struct stream_republish {
     bool headers_only;
 };
 
-/* What consumers of this stream get unless they say otherwise, and may not exceed. 0: nothing said. */
+/* The defaults and upper bounds for this stream's consumers. 0 means not set. */
 struct stream_consumer_limits {
     int64_t inactive_threshold;
     int64_t max_ack_pending;
@@ -86,7 +87,7 @@ struct stream_config {
     int64_t max_age; /* 0: no limit */
     int64_t max_msgs_per_subject;
     int64_t num_replicas;
-    int64_t duplicate_window; /* 0: none */
+    int64_t duplicate_window; /* 0: duplicates are not detected */
     uint64_t first_seq;
     int64_t subject_delete_marker_ttl;
     struct stream_placement placement;
@@ -115,18 +116,19 @@ struct stream_config {
     bool allow_batched;
 };
 
+/* Returns source number `i`, which must be below sources.count. */
 static inline const struct stream_source *stream_config_source(const struct stream_config *c, size_t i)
 {
     return &((const struct stream_source *)c->sources.items)[i];
 }
 
-/* How a configuration is written and read; also inside other documents (config/document.h). */
+/* The JSON tables, for use inside other documents (config/document.h). */
 extern const struct codec_json_table stream_config_table;
 extern const struct codec_json_table stream_source_table;
 extern const struct codec_json_table stream_placement_table;
 
-/* The body of a request to create or update a stream has `pedantic` beside the members of the configuration,
- * and meta.inf the time of creation. */
+/* A configuration with the fields that accompany it: `pedantic` in a create or update request
+ * (stream_request_table), and `created` in meta.inf. */
 struct stream_document {
     struct stream_config config;
     struct js_time created;
@@ -134,44 +136,48 @@ struct stream_document {
 };
 extern const struct codec_json_table stream_request_table;
 
-/* A configuration out of its document. `strict` refuses fields that nobody knows. false: *out is empty, and
- * the failure is JS_ERR_INVALID_JSON in Go's words (or JS_ERR_INSUFFICIENT_RESOURCES without memory). */
+/* Parses a configuration into *out, which the caller frees. `strict` refuses unknown fields. On failure
+ * *out is empty, and it returns false with JS_ERR_INVALID_JSON or JS_ERR_INSUFFICIENT_RESOURCES. */
 bool stream_config_read(slice json, bool strict, struct stream_config *out, struct js_failure *);
+/* Writes the configuration as a JSON object. */
 void stream_config_write(struct codec_json_writer *, const struct stream_config *);
 
-/* false without memory: *to is empty. */
+/* Makes a deep copy, and does not free what *to held. On allocation failure it empties *to and returns
+ * false. */
 bool stream_config_copy(struct stream_config *to, const struct stream_config *from);
-void stream_config_free(struct stream_config *); /* leaves an empty one */
+/* Frees the memory and leaves an empty configuration. */
+void stream_config_free(struct stream_config *);
 
-/* What a check needs to know beside the configuration itself. */
+/* The context of a validation. */
 struct stream_rules {
     struct js_server_limits server;
-    struct js_account_limits account; /* those that hold for the tier of this configuration */
-    bool pedantic;                    /* refuse what would have to be changed */
-    bool restored;                    /* it comes with a backup: its metadata stays as it is */
-    /* The configuration of another stream of the account, NULL when there is none; the pointer is good until
-     * the check returns. `find` may be NULL: then no rule that needs it is applied. */
+    struct js_account_limits account; /* the limits of this configuration's tier */
+    bool pedantic;                    /* refuse values that would have to be changed */
+    bool restored;                    /* the configuration comes from a backup, and keeps its metadata */
+    /* Returns the configuration of another stream of the account, or NULL. It must stay valid until the
+     * validation returns. If `find` is NULL, the rules about other streams are skipped. */
     const struct stream_config *(*find)(void *ctx, slice name);
     void *ctx;
 };
 
-/* Defaults and validation in one, since each rule builds on the defaults before it: fills in what was left
- * out, and refuses what makes no sense. false: the configuration is as it was. */
+/* Fills in defaults and validates. On success it replaces the configuration's memory. Otherwise it returns
+ * false with a failure and leaves the configuration unchanged. */
 bool stream_config_check(struct stream_config *, const struct stream_rules *, struct js_failure *);
 
-/* May the stream `old` become `next`? Both are checked; sealing changes other members of *next, too. What
- * other streams, consumers and limits have to say to it is not asked here. */
+/* Returns true if an update from `old` to `next` is allowed, or false with a failure. Both must be
+ * validated. If `next` is sealed, it also sets the fields that sealing implies. meta/meta.h checks the
+ * update against other streams, consumers and limits. */
 bool stream_config_check_update(const struct stream_config *old, struct stream_config *next,
                                 struct js_failure *);
 
-/* The same in every member; of the metadata, what the server itself writes does not count. */
+/* Compares all fields except the server's own metadata keys. Returns false on allocation failure. */
 bool stream_config_equal(const struct stream_config *, const struct stream_config *);
 
-/* The lowest API level that has all that this configuration uses. */
+/* Returns the lowest API level that supports the configuration. */
 int stream_config_level(const struct stream_config *);
 
-/* The document of meta.inf: the configuration behind the time of creation. A strict reader refuses members
- * that nobody knows. */
+/* Parse and write meta.inf, which holds the creation time and the configuration. Parsing works like
+ * stream_config_read. */
 bool stream_meta_read(slice json, bool strict, int64_t *created, struct stream_config *out,
                       struct js_failure *);
 void stream_meta_write(struct codec_out *, int64_t created, const struct stream_config *);

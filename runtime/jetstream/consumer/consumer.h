@@ -1,49 +1,50 @@
-/* consumer.h: one consumer of a stream, as an engine.
+/* consumer.h: the engine of one consumer. It decides which message to deliver to which client and when,
+ * and tracks the acknowledgements.
  *
- * It decides which message goes to whom and when, and remembers what became of it. It has no I/O, clock or
- * thread: its owner tells it what happened and what time it is, and it answers through a sink. The rules are
- * docs/spec/jetstream-semantics.md 12 and 13; docs/internals/consumers.md tells how the pieces work together.
+ * A consumer has no I/O, clock or thread. Its owner passes in events and the time, and receives the
+ * effects through a struct consumer_sink. docs/internals/consumers.md describes the design; "semantics N"
+ * refers to a section of docs/spec/jetstream-semantics.md.
  *
- * Owner thread: that of the stream. Every call and every callback happens on it.
+ * Terms. A message is *pending* from its delivery until it is *settled* by an ack, a termination or its
+ * removal. It is *exhausted* after max_deliver deliveries. The *floor* is the sequence up to which nothing
+ * is pending.
  *
- * Turns. Inputs (a pull request, an ack, a new message ...) only change what the consumer knows, and answer
- * what can be answered at once. Messages leave in consumer_run, a bounded piece at a time. When it has
- * something to do, now or later, it calls sink->wake with the time for the next consumer_run. That is its one
- * timer: a call replaces the one before, and a consumer that has never called it, or has CONSUMER_IDLE, costs
- * its owner nothing.
+ * Turns. An input, such as a pull request, an ack or a new message, only updates the state and sends
+ * immediate replies. consumer_run delivers messages, a bounded number at a time. The consumer requests
+ * that call through sink->wake, its only timer, so an idle consumer costs its owner nothing.
  *
- * Times are nanoseconds of the Unix epoch, durations nanoseconds, as in store.h.
+ * Replication. Only the leader runs the engine. It expresses its decisions as entries (struct
+ * consumer_entry) and applies them to its durable state, the consumer_store, with consumer_apply.
+ * Followers apply the same entries.
  *
- * Two halves. What a leader decides ends in entries (struct consumer_entry), and consumer_apply is the only
- * thing that changes the state that survives: the consumer_store. With one replica an entry is applied as
- * soon as it is decided.
+ * Limits. At most max_waiting pull requests wait, or a million if that is unlimited, and at most
+ * max_ack_pending messages await an ack. On allocation failure a pull request is refused as if the queue
+ * were full.
  *
- * Limits: max_waiting requests wait, max_ack_pending messages are out at a time (1 million when the
- * configuration says "no limit" to either). Without memory an input is answered as if the consumer were full,
- * and nothing is lost. */
+ * All calls and callbacks run on the stream's thread. Times are nanoseconds of the Unix epoch, and
+ * durations are nanoseconds. */
 #ifndef JETSTREAM_CONSUMER_H
 #define JETSTREAM_CONSUMER_H
 
 #include "jetstream/config/consumer_config.h"
 #include "store/consumer_store.h"
 
-#define CONSUMER_NOW  0         /* wake: in this turn, behind the others */
-#define CONSUMER_IDLE INT64_MAX /* wake: not before the next input */
+#define CONSUMER_NOW  0         /* for sink->wake: later in this turn */
+#define CONSUMER_IDLE INT64_MAX /* for sink->wake: not before the next input */
 
 struct consumer;
 struct consumer_entry;
 
-/* ---- what it sees of its stream
- * ---------------------------------------------------------------------------------- */
+/* ---- the stream ---- */
 
-/* One a stream, lent to its consumers; the owner keeps it true and tells them of changes by the inputs below.
- */
+/* What consumers see of their stream. All consumers of a stream borrow the same struct. The owner keeps it
+ * current, and reports changes through the inputs below. */
 struct consumer_stream {
     const struct stream_config *config;
     struct store *store;
-    uint64_t visible;    /* the highest sequence that may be shown (its durable mark, or the commit) */
-    int64_t created;     /* of the stream: its identity */
-    slice account;       /* name */
+    uint64_t visible;    /* the highest sequence that is durable or committed, and may be delivered */
+    int64_t created;     /* the stream's creation time, which identifies it */
+    slice account;       /* the account's name */
     slice account_hash;  /* 8 characters (semantics 13.9); only needed with ack_v2 */
     slice domain;        /* empty: none */
     int64_t max_payload; /* bytes, of the account or server */
@@ -54,213 +55,223 @@ struct consumer_stream {
     void *owner;
 };
 
-/* ---- effects
- * ------------------------------------------------------------------------------------------------------ */
+/* ---- effects ---- */
 
 enum consumer_verdict {
     CONSUMER_TAKEN,
-    CONSUMER_NOBODY,  /* nobody subscribes to `to`: the message was not delivered */
-    CONSUMER_NOT_NOW, /* the reader is behind: the same message comes again after consumer_resume */
+    CONSUMER_NOBODY,  /* `to` has no subscriber: the message was not delivered */
+    CONSUMER_NOT_NOW, /* backpressure: the message is offered again after consumer_resume */
 };
 
 struct consumer_request;
 
-/* A message on its way. Slices live during the call. */
+/* A message to deliver. The slices are valid during the callback. */
 struct consumer_message {
-    slice to;      /* matched: the deliver subject, or the reply subject of a pull request */
-    slice subject; /* shown: the subject under which it is stored */
-    slice reply;   /* where its ack goes */
+    slice to;      /* the subject to route by: the deliver subject, or a pull request's reply subject */
+    slice subject; /* the subject that the client sees, under which the message is stored */
+    slice reply;   /* the ack subject */
     slice hdr;     /* the whole block, or empty */
     slice data;
     uint64_t seq;
 };
 
-/* The functions are shared, `ctx` is the consumer's own (struct consumer_options). None may call the consumer
- * back but where it says so. Slices live during the call. */
+/* The callbacks through which a consumer emits its effects. Consumers may share a sink, and `ctx` is that
+ * of consumer_options. A callback must not call the consumer unless its comment allows it. Slices are
+ * valid during the call. */
 struct consumer_sink {
+    /* Delivers a message. The consumer records the delivery only after CONSUMER_TAKEN. */
     enum consumer_verdict (*deliver)(void *ctx, const struct consumer_message *);
-    /* A status (`hdr`) or the answer to an ack (no header), always without payload. */
+    /* Sends a message without a payload: a status in `hdr`, or the confirmation of an ack without headers. */
     void (*answer)(void *ctx, slice to, slice reply, slice hdr);
-    /* Would anybody get what is sent to this subject? Asked before advisories are written, and of those who
-     * wait. */
+    /* Returns true if the subject has a subscriber. The consumer checks this before it builds an advisory,
+     * and for the reply subjects of waiting pull requests. */
     bool (*interest)(void *ctx, slice subject);
-    /* An advisory or metric. */
+    /* Publishes an advisory or a metric. */
     void (*advise)(void *ctx, slice subject, slice json);
-    /* Streams with interest or workqueue retention: this consumer does not need the message any more. The
-     * owner may remove it at once and call consumer_removed of all consumers, this one too. Sequence 0 stands
-     * for any number of messages. Not called on limits retention. */
+    /* Reports that the consumer no longer needs a message; sequence 0 stands for any number of messages.
+     * It is called only under interest or work queue retention. The owner may remove the message at once
+     * and call consumer_removed for all consumers, including this one. */
     void (*settled)(void *ctx, uint64_t seq);
-    /* Call consumer_run at this time; replaces the time of the call before. */
+    /* Requests a call of consumer_run at time `at`, and replaces the previous request. */
     void (*wake)(void *ctx, int64_t at);
-    /* Nobody has used it for inactive_threshold: delete it, after this call. Called once. */
+    /* Reports that inactive_threshold has passed without use. The owner deletes the consumer after the
+     * call has returned. The call is repeated every 30 seconds while the consumer stays inactive. */
     void (*inactive)(void *ctx);
-    /* Bytes for ids: not guessable. */
+    /* Fills the buffer with unpredictable bytes, for ids. */
     void (*random)(void *ctx, void *buf, size_t len);
-    /* Publishers may have been told of messages that are not here yet: a request that does not wait comes
-     * again, as `late`, when they are. false: all are here. May be NULL: that is always so. */
+    /* Defers a no_wait pull request until this replica of the stream has every acknowledged message.
+     * Returns true if the owner will pass the request to consumer_pull again, with `late` set. Returns
+     * false, or is NULL, if the replica is current. */
     bool (*postpone)(void *ctx, const struct consumer_request *);
-    /* A line for the server's log. May be NULL. */
-    void (*log)(void *ctx, int level, const char *line); /* as store_hooks.log */
+    /* Writes a line to the server's log. May be NULL. */
+    void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
     /* Publishes a dead letter: `to`, `hdr` and `data`. The owner chooses the reply subject, and passes
      * replies to consumer_dead_letter_reply with `seq`. Only consumers with midge.dead_letter call it. */
     enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
-    /* With several replicas, else NULL: the state has changed like this, and the others are to follow; a pull
-     * request waits for messages, or does not any more. */
+    /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
+     * replicated. */
     void (*decided)(void *ctx, const struct consumer_entry *);
+    /* Reports that a pull request has started or stopped waiting. NULL if the consumer is not replicated. */
     void (*waits)(void *ctx, slice reply, bool on);
 };
 
-/* ---- life
- * ---------------------------------------------------------------------------------------------------------
- */
+/* ---- lifecycle ---- */
 
 struct consumer_options {
-    const struct consumer_stream *stream; /* lent for its life */
-    const struct consumer_sink *sink;     /* lent for its life */
-    void *ctx;                            /* of the sink */
-    struct consumer_store *state; /* lent for its life: the owner opens and closes it, the consumer flushes */
-    struct consumer_config config; /* checked; taken over, unless the call fails */
+    const struct consumer_stream *stream; /* borrowed for the consumer's lifetime */
+    const struct consumer_sink *sink;     /* borrowed for the consumer's lifetime */
+    void *ctx;                            /* passed to the sink */
+    struct consumer_store *state;  /* borrowed; the owner opens and closes it, the consumer flushes it */
+    struct consumer_config config; /* validated; the consumer owns it if consumer_new succeeds */
     slice name;                    /* copied */
     int64_t created;
-    enum store_rc *why; /* gets the reason when there is none; may be NULL */
+    enum store_rc *why; /* receives the store's error if consumer_new fails; may be NULL */
 };
 
-/* A new consumer chooses where it starts; one whose state says where it was goes on there. NULL: out of
- * memory, or the stream or the state is in trouble. */
+/* Creates the engine. If the state is empty, the deliver policy chooses the start; otherwise the consumer
+ * resumes from the state. It calls sink->wake before it returns. Returns NULL on allocation failure or a
+ * store error. */
 struct consumer *consumer_new(const struct consumer_options *, int64_t now);
-/* Forget it; the state stays. Nobody is told. */
+/* Frees the consumer and its configuration, but not its state store. It sends nothing to clients. */
 void consumer_free(struct consumer *);
 
-/* Why waiting requests end: "Consumer Deleted", "Server Shutdown" or "Leadership Change". */
+/* Selects the 409 status: "Consumer Deleted", "Server Shutdown" or "Leadership Change". */
 enum consumer_end { CONSUMER_DELETED, CONSUMER_SHUTDOWN, CONSUMER_LEADER_LOST };
-/* Tell everybody who waits, before it is freed. */
+/* Ends all waiting pull requests with that status. Call it before consumer_free. */
 void consumer_end(struct consumer *, enum consumer_end);
 
+/* Accessors. The results stay owned by the consumer. */
 slice consumer_name(const struct consumer *);
 const struct consumer_config *consumer_config(const struct consumer *);
 int64_t consumer_created(const struct consumer *);
 struct consumer_store *consumer_state_store(const struct consumer *);
 
-/* ---- turns
- * -------------------------------------------------------------------------------------------------------- */
+/* ---- turns ---- */
 
-/* Deliver at most `budget` messages, and do what is due. The next call is asked for by sink->wake. */
+/* Handles the timers that are due and delivers at most `budget` messages. It then requests the next call
+ * through sink->wake. */
 void consumer_run(struct consumer *, int64_t now, unsigned budget);
 
-/* ---- inputs: the stream
- * ------------------------------------------------------------------------------------------- */
+/* ---- inputs from the stream ---- */
 
-/* stream->visible has risen, and something new may match its filters. Once a turn is enough. */
+/* Reports that stream->visible has advanced and a new message may match. One call per turn is enough. */
 void consumer_stored(struct consumer *);
-/* No message in from..before-1 matches its filters, so it need not read them. */
+/* Reports that no message in from..before-1 matches the filters, so the consumer need not read them. */
 void consumer_no_match(struct consumer *, uint64_t from, uint64_t before);
-/* One message is gone, by whatever but an ack; only of messages that match its filters. */
+/* Reports the removal of one message that matches the consumer's filters. */
 void consumer_removed(struct consumer *, uint64_t seq, int64_t now);
-/* The store holds no message in first..last that matches `filter` (empty: all). */
+/* Reports that the store no longer has any message in first..last that matches `filter` (empty: all). */
 void consumer_purged(struct consumer *, slice filter, uint64_t first, uint64_t last, int64_t now);
-/* Some are gone, of any place and subject: it looks which of its own are. */
+/* Reports that unknown messages were removed. The consumer checks its pending messages and counts again. */
 void consumer_thinned(struct consumer *, int64_t now);
-/* The stream lost its end (a write was undone): its last sequence is `last` now. */
+/* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
-/* Must the message stay because of it (semantics 12.2)? Asked only when its filters match. */
+/* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
 bool consumer_needs(const struct consumer *, uint64_t seq);
+/* Returns true if the subject matches the consumer's filters. */
 bool consumer_matches(const struct consumer *, slice subject);
-/* What the store was fetching has come (store_hooks.ready): it may have waited for that. */
+/* Reports that the store has completed a read from disk (store_hooks.ready). */
 void consumer_fetched(struct consumer *);
-/* Everything through this sequence is settled. */
+/* Returns the floor: no message up to this sequence is pending or left to deliver. */
 uint64_t consumer_floor(const struct consumer *);
-/* The consumer needs no message through this sequence. Exhausted messages may lie below the floor. */
+/* Returns the sequence up to which the consumer needs no message. It is below the floor if an exhausted
+ * message lies there. */
 uint64_t consumer_needs_none_through(const struct consumer *);
 /* The wall clock has jumped by `step`. Moves every deadline along, except the end of a pause. Calls only
  * sink->wake. */
 void consumer_clock_stepped(struct consumer *, int64_t step);
 
-/* ---- inputs: clients
- * ---------------------------------------------------------------------------------------------- */
+/* ---- inputs from clients ---- */
 
+/* A client's message. The consumer copies what it keeps. */
 struct consumer_request {
     slice subject;
     slice reply; /* empty: none */
     slice hdr;
     slice data;
-    bool late; /* it was postponed */
+    bool late; /* the request was deferred by sink->postpone, and is not deferred again */
 };
 
-/* What arrives on $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>. */
+/* Handles a request on $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>: queues it, or replies with a status. */
 void consumer_pull(struct consumer *, const struct consumer_request *, int64_t now);
-/* On its ack subjects. Whether it has any: */
+/* Handles a message on an ack subject: an ack, nak, termination, progress report or +NXT. */
 void consumer_ack(struct consumer *, const struct consumer_request *, int64_t now);
+/* Returns true if the ack policy is explicit or all, so that the owner must subscribe to the ack subjects. */
 bool consumer_takes_acks(const struct consumer *);
-/* On $JS.FC.<stream>.<consumer>.*, with flow_control. */
+/* Handles a flow control reply on $JS.FC.<stream>.<consumer>.*. */
 void consumer_flow(struct consumer *, const struct consumer_request *, int64_t now);
 
-/* A reply to the dead letter of this sequence. NULL: sink->dead_letter took it, and found nobody later. */
+/* Handles a reply to the dead letter of message `seq`. A NULL request reports that sink->dead_letter
+ * accepted the copy but later found no subscriber. */
 void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
                                 int64_t now);
 
-/* Push: somebody (with deliver_group: a queue subscriber of it) subscribes to exactly the deliver subject, or
- * nobody any more. A new consumer has nobody. */
+/* Sets whether a push consumer is bound: whether a client subscribes to exactly its deliver subject, in
+ * the deliver_group if it has one. A new consumer is unbound. */
 void consumer_bound(struct consumer *, bool bound, int64_t now);
-/* Whoever was told "not now" can take messages again. */
+/* Resumes deliveries after CONSUMER_NOT_NOW. */
 void consumer_resume(struct consumer *);
 
-/* ---- inputs: the API
- * ---------------------------------------------------------------------------------------------- */
+/* ---- inputs from the API ---- */
 
-/* A checked configuration (consumer_config_check_update) in exchange for the old one, which the caller frees.
- * With interest retention the stream may then hold messages that nobody needs. */
+/* Swaps in a configuration that has passed consumer_config_check_update. The argument receives the old
+ * one, which the caller frees. With interest retention the stream may then hold messages that no consumer
+ * needs (stream_consumer_update removes them). */
 void consumer_update(struct consumer *, struct consumer_config *, int64_t now);
-/* Until then nothing is delivered; STORE_TIME_NONE or a time that has passed: go on. */
+/* Pauses deliveries until that time. STORE_TIME_NONE or a past time resumes them. */
 void consumer_pause(struct consumer *, int64_t until, int64_t now);
+/* Returns true if the consumer is paused at `now`. */
 bool consumer_paused(const struct consumer *, int64_t now);
-/* Start over at `seq` (0: behind the ack floor); *at gets the sequence. false: not allowed, or not written.
- */
+/* Forgets all pending messages and restarts at `seq`, or after the floor if `seq` is 0. Sets *at to the
+ * new start. Returns false with a failure if the deliver policy forbids that start or the state cannot be
+ * written. */
 bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *);
-/* Take the pin from the client that has it. */
+/* Releases the pin of the pinned client, if there is one. */
 void consumer_unpin(struct consumer *, int64_t now);
 
-/* On a large stream the first num_pending takes some turns. Until then an answer that tells it should wait.
- */
+/* Returns true while num_pending or the key index is being computed, which takes several turns on a large
+ * stream. An info reply should wait until then. */
 bool consumer_counting(const struct consumer *);
-/* The members of the consumer's info document from stream_name to priority_groups, into an open object.
- * `cluster` is the value of that member, empty: it has none. */
+/* Writes the fields of the consumer's info into an open JSON object. `cluster` is the JSON value of that
+ * field, or empty to omit it. */
 void consumer_info_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);
-/* The same for who has made it, who compares num_pending with what he gets: as it was before the first
- * delivery. So it is told once, unless somebody has asked before. */
+/* Writes the info for the reply to a create request. If it is the first info of a new consumer, it shows
+ * the state before any delivery, because clients compare num_pending with the messages that they receive. */
 void consumer_made_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);
-/* The same for monitoring, which shows the configuration only when it is asked for. */
+/* Writes the info for monitoring, with the configuration only if `config` is set. */
 void consumer_view_write(struct codec_json_writer *, struct consumer *, int64_t now, bool config);
 
-/* The same of one that another server runs, by what is known of it here. `cluster` may be empty. */
+/* Writes the info of a consumer whose engine does not run on this server, from its replicated state.
+ * `cluster` may be empty. */
 void consumer_rest_write(struct codec_json_writer *, slice stream, slice name, int64_t created,
                          const struct consumer_config *, const struct consumer_state *, slice cluster,
                          int64_t now, bool config);
 
-/* $JS.EVENT.ADVISORY.CONSUMER.CREATED or DELETED, and PAUSE for one that begins with a pause. Direct
- * consumers have no such events. */
+/* Publishes the CREATED or DELETED advisory, except for a direct consumer. It also publishes PAUSE for a
+ * consumer that is created paused. */
 void consumer_advise_action(struct consumer *, bool created, int64_t now);
 
-/* ---- the half that is applied
- * ------------------------------------------------------------------------------------- */
+/* ---- replicated state ---- */
 
 enum consumer_entry_kind {
-    CONSUMER_ENTRY_DELIVERED, /* all members */
-    CONSUMER_ENTRY_ACKED,     /* consumer, stream */
-    CONSUMER_ENTRY_SKIPPED,   /* stream: nothing below it is left to deliver */
-    CONSUMER_ENTRY_RESET,     /* stream: start there */
+    CONSUMER_ENTRY_DELIVERED, /* uses all fields */
+    CONSUMER_ENTRY_ACKED,     /* uses `consumer` and `stream` */
+    CONSUMER_ENTRY_SKIPPED,   /* nothing below `stream` is left to deliver */
+    CONSUMER_ENTRY_RESET,     /* the consumer restarts at `stream` */
 };
 
 struct consumer_entry {
     enum consumer_entry_kind kind;
     uint64_t consumer; /* consumer sequence */
     uint64_t stream;   /* stream sequence */
-    /* Deliveries of this message, with this one. In SKIPPED and RESET, unless 0:
-     * consumer_state.lasts_through. */
+    /* The number of deliveries of the message, including this one. In SKIPPED and RESET, a value other
+     * than 0 sets consumer_state.lasts_through. */
     uint64_t count;
-    int64_t ts; /* or one of the marks of consumer_state.h */
+    int64_t ts; /* the delivery time, or one of the marks of consumer_state.h */
 };
 
-/* Change the state as the entry says; the same on every replica. */
+/* Applies an entry to the durable state, with the same result on every replica. Returns the store's
+ * result. */
 enum store_rc consumer_apply(struct consumer_store *, const struct consumer_entry *, int64_t now);
 
 #endif

@@ -34,6 +34,7 @@ enum dead_reply {
     DEAD_REFUSED,     /* `error` says why */
     DEAD_NOT_A_PUBACK /* a subscriber that is not a stream has replied */
 };
+/* Classifies a reply to the copy. For DEAD_REFUSED it writes a printable message into `error`. */
 enum dead_reply dead_copy_read_reply(slice hdr, slice data, char error[DEAD_ERROR_MAX]);
 
 #endif

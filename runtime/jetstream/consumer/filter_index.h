@@ -1,7 +1,8 @@
-/* filter_index.h: who has a filter that matches a subject.
+/* filter_index.h: finds the owners of the subject filters that match a subject.
  *
- * A tree of tokens whose edges are one hash, so that a lookup costs O(tokens) times the wildcards on the way
- * however many filters there are. One owner. */
+ * The index is a trie of tokens whose edges share one hash table. The cost of a lookup depends on the
+ * subject's tokens and the wildcard branches that match, not on the number of filters. An owner is an
+ * opaque pointer. One thread owns the index, also for lookups. */
 #ifndef JETSTREAM_FILTER_INDEX_H
 #define JETSTREAM_FILTER_INDEX_H
 
@@ -9,19 +10,21 @@
 
 struct filter_index;
 
-/* NULL without memory. `seed` of the hash: random. */
+/* Returns an empty index, or NULL on allocation failure. `seed` is a random seed for the hash. */
 struct filter_index *filter_index_new(uint64_t seed);
+/* Frees the index, which may be NULL. */
 void filter_index_free(struct filter_index *);
 
-/* `pattern` is a valid subscription subject; empty means ">". The same pair may be added once. false without
- * memory: nothing has changed. */
+/* Adds a filter for an owner, and copies the pattern. `pattern` must be a valid subscription subject, and
+ * an empty one means ">". A pair may be added only once. Returns false, with no effect, on allocation
+ * failure. */
 bool filter_index_add(struct filter_index *, slice pattern, void *who);
-/* It was added. */
+/* Removes a pair that was added. */
 void filter_index_remove(struct filter_index *, slice pattern, void *who);
 
-/* Call fn for each who has a filter that matches, once for each such filter, until it returns false; then the
- * result is false. fn must not change the index. *failed is set when memory was short and somebody may have
- * been passed over. */
+/* Calls `fn` with the owner of each matching filter. Stops and returns false as soon as `fn` returns
+ * false. `fn` must not change or search the index. Sets *failed on allocation failure, when matches may
+ * have been missed. */
 bool filter_index_each(struct filter_index *, slice subject, bool (*fn)(void *ctx, void *who), void *ctx,
                        bool *failed);
 

@@ -36,11 +36,11 @@ bool key_index_is_free(const struct key_index *, uint64_t key);
 /* Returns the lowest waiting message that may go out, or 0. */
 uint64_t key_index_first_ready(const struct key_index *);
 
-/* The sequence must be above those of the key's waiting messages. */
+/* Adds a message as waiting or as out. A waiting one must come after the key's other waiting messages. */
 bool key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
-/* A waiting message goes out. */
+/* Changes a message from waiting to out. It must be the first waiting message of its key. */
 bool key_index_deliver(struct key_index *, uint64_t seq);
-/* A message is settled or gone, whether it was out or waiting. An unknown one is ignored. */
+/* Removes a message that is out or waiting. An unknown sequence is ignored. */
 bool key_index_remove(struct key_index *, uint64_t seq);
 
 #endif

@@ -10,14 +10,14 @@
 
 struct consumer;
 
-/* Zeroed at first. Free `entries` with buf_free. */
+/* Zeroed memory is an empty list. The owner frees `entries` with buf_free. */
 struct purge_list {
     struct byte_buf
         entries; /* for each message: the sequence (8 bytes), the subject's length (4), the subject */
     size_t count;
 };
 
-/* Returns false if the list is full or an allocation has failed. */
+/* Appends a message. Returns false if the list is full or an allocation has failed. */
 static inline bool purge_list_add(struct purge_list *l, uint64_t seq, slice subject)
 {
     if (l->count == PURGE_LIST_MAX)
@@ -29,8 +29,8 @@ static inline bool purge_list_add(struct purge_list *l, uint64_t seq, slice subj
     return !l->entries.failed;
 }
 
-/* As consumer_purged. `list` is NULL or names all that the purge has removed; in that case the consumer must
- * not have counted or delivered since the first of these removals. */
+/* Reports a purge like consumer_purged. `list` is NULL or names all that the purge has removed; in that
+ * case the consumer must not have counted or delivered since the first of these removals. */
 void consumer_purged_listed(struct consumer *, slice filter, uint64_t first, uint64_t last,
                             const struct purge_list *list, int64_t now);
 

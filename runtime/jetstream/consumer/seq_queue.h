@@ -1,8 +1,8 @@
-/* seq_queue.h: stream sequences that wait in order, each at most once; any of them can leave early.
+/* seq_queue.h: a FIFO queue of distinct stream sequences, from which any sequence can be removed.
  *
- * A ring of sequences and a table of where each stands: who leaves early only leaves the table, and his place
- * in the ring is passed over. An operation costs one of the table. One owner. Zeroed memory is an
- * empty queue. */
+ * The queue is a ring and a map from each sequence to its position. A removal changes only the map, and
+ * the stale slot in the ring is skipped later. An operation costs about one map operation. One thread owns
+ * the queue. Zeroed memory is an empty queue. */
 #ifndef JETSTREAM_SEQ_QUEUE_H
 #define JETSTREAM_SEQ_QUEUE_H
 
@@ -11,11 +11,12 @@
 struct seq_queue {
     uint64_t *ring;
     size_t cap;           /* 0 or a power of two */
-    uint64_t front, back; /* places are numbered from the first one ever; ring[place % cap] */
-    struct seqmap places; /* sequence -> a: 1 + its place */
+    uint64_t front, back; /* positions, which only grow; the slot is ring[position % cap] */
+    struct seqmap places; /* sequence -> a: 1 + its position */
 };
 
-void seq_queue_free(struct seq_queue *); /* leaves an empty queue */
+/* Frees the memory and leaves an empty queue. */
+void seq_queue_free(struct seq_queue *);
 
 static inline size_t seq_queue_count(const struct seq_queue *q)
 {
@@ -25,11 +26,13 @@ static inline bool seq_queue_has(const struct seq_queue *q, uint64_t seq)
 {
     return seqmap_get(&q->places, seq) != NULL;
 }
-/* To the end; nothing happens when it is there already. false: out of memory. */
+/* Appends a sequence unless it is queued already. Returns false on allocation failure. */
 bool seq_queue_push(struct seq_queue *, uint64_t seq);
-/* The first one, which stays; 0: the queue is empty. */
+/* Returns the first sequence without removing it, or 0 if the queue is empty. */
 uint64_t seq_queue_peek(struct seq_queue *);
+/* Removes a sequence if it is queued. */
 void seq_queue_remove(struct seq_queue *, uint64_t seq);
+/* Removes all sequences that are less than `seq`. */
 void seq_queue_remove_below(struct seq_queue *, uint64_t seq);
 
 #endif

@@ -1,9 +1,11 @@
-/* claims.h: which subjects of an account belong to which stream.
+/* claims.h: an index from the subjects of an account to the streams that own them.
  *
- * Sorted by what stands before the first wildcard: two patterns can only have a subject in common when one of
- * these beginnings begins the other. So asking looks at few of them, whatever their number; adding and
- * removing pass once over all. Subjects stay where they are: their owner removes them before they go. A
- * zeroed struct is empty; free `items`. */
+ * Entries are sorted by their literal prefix, the bytes before the first wildcard. Two patterns can
+ * overlap only if one prefix starts the other, so a lookup compares few entries. Adding and removing take
+ * one pass over all entries.
+ *
+ * The index borrows the subjects, so an owner must be removed before its subjects are freed. One thread
+ * owns the index. Zeroed memory is an empty index; free `items` at the end. */
 #ifndef JETSTREAM_CLAIMS_H
 #define JETSTREAM_CLAIMS_H
 
@@ -21,10 +23,11 @@ struct claims {
     size_t cap;
 };
 
-/* Room for so many more; false without memory. */
+/* Reserves room for `more` subjects. Returns false on allocation failure. */
 bool claims_reserve(struct claims *, size_t more);
-/* With room for them. */
+/* Adds an owner's subjects. Room for them must have been reserved. */
 void claims_add(struct claims *, const struct codec_json_strings *subjects, const void *owner);
+/* Removes all subjects of the owner. */
 void claims_remove(struct claims *, const void *owner);
 /* Returns an owner other than `owner` whose subjects overlap these, or NULL. */
 const void *claims_clash(const struct claims *, const struct codec_json_strings *subjects, const void *owner);

@@ -1,4 +1,5 @@
-/* meta_i.h: the inside of meta, for meta/. */
+/* meta_i.h: the state of the catalog and the checks that its source files share. Private to this
+ * directory. Everything runs on the API loop. A check returns true, or false with the failure filled in. */
 #ifndef JETSTREAM_META_I_H
 #define JETSTREAM_META_I_H
 
@@ -6,9 +7,9 @@
 
 struct meta {
     struct meta_options options;
-    struct names accounts; /* of struct meta_account */
-    uint64_t serials;      /* given so far */
-    uint64_t reserved[2];  /* bytes that all accounts have reserved, by enum store_kind */
+    struct names accounts; /* name -> struct meta_account */
+    uint64_t serials;      /* the last serial or revision that was issued */
+    uint64_t reserved[2];  /* bytes that all accounts have reserved, indexed by enum store_kind */
 };
 
 static inline struct meta_stream *stream_at(const struct meta_account *a, size_t i)
@@ -20,23 +21,23 @@ static inline struct meta_consumer *consumer_at(const struct meta_stream *s, siz
     return s->consumers.items[i].value;
 }
 
-/* Count a stream, with its consumers and what it reserves, or (-1) no longer: around every change of these.
- */
+/* Adds a stream with its consumers and reserved bytes to the totals (`sign` 1), or subtracts it (-1).
+ * Subtract before each change of those, and add afterwards. */
 void meta_count(const struct meta_stream *, int sign);
-/* May there be this stream as well; may it grow to this? What a stream grows by has to fit in, not all of it.
- */
+/* Check a new stream, or an update, against the limits of the account and the server. For an update only
+ * the growth has to fit. */
 bool meta_check_new(const struct meta_account *, const struct stream_config *, struct js_failure *);
 bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
                        const struct stream_config *, struct js_failure *);
 
-/* May a new consumer of that name stand beside the others? */
+/* Checks a new consumer against max_consumers and the rules of work queues. */
 bool meta_check_join(const struct meta_stream *, slice name, const struct consumer_config *,
                      struct js_failure *);
-/* On a work queue: does it leave their messages to them? */
+/* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
 bool meta_check_filters(const struct meta_stream *, slice name, const struct consumer_config *,
                         struct js_failure *);
 
-/* Do its dead letters stay out of its own way? */
+/* Checks that the consumer's dead letters cannot come back to it. */
 bool meta_check_dead_letter(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
 
 #endif

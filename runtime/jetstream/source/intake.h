@@ -1,9 +1,6 @@
-/* intake.h: one mirror or source, from inside. For source/.
- *
- *     source.c    all intakes of a stream, and their time      ask.c       the consumer at the origin
- *     names.c     what origins and consumers are called        receive.c   what it delivers
- *     info.c      how they are doing
- */
+/* intake.h: the state of one upstream of a mirror or a sourcing stream, and the functions that the files
+ * of this directory share. Private to it. Everything runs on the stream's thread, and source.h defines the
+ * terms. */
 #ifndef JETSTREAM_INTAKE_H
 #define JETSTREAM_INTAKE_H
 
@@ -14,61 +11,61 @@
 
 enum { HASH_LEN = 8 };
 
-/* What the origin's server is asked for; it may be older than this one. */
+/* The API level of the consumer request. An upstream lowers it when the origin's server is too old. */
 enum ask_level {
-    ASK_IDENTITY = 5, /* tell us when the stream is another one of that name */
-    ASK_SOURCING = 4, /* a consumer that works for interest and work queue streams, too */
+    ASK_IDENTITY = 5, /* the origin also checks that the stream has not been recreated */
+    ASK_SOURCING = 4, /* the consumer also works on interest streams and work queues */
     ASK_PLAIN = 0,
 };
 
 enum intake_state {
-    INTAKE_WAITS, /* until `at`, then it asks */
-    INTAKE_ASKS,  /* for a consumer; an answer must come until `at` */
-    INTAKE_RUNS,  /* looked after at `at` */
+    INTAKE_WAITS, /* requests a consumer at `at` */
+    INTAKE_ASKS,  /* awaits the reply to that request, which times out at `at` */
+    INTAKE_RUNS,  /* receives messages; checks for missed heartbeats at `at` */
 };
 
 struct intake {
     struct sourcing *all;
     uint32_t slot;
-    uint16_t generation;                /* of its subscriptions: the lower half of their tags */
-    const struct stream_source *config; /* in the configuration of `all` */
-    struct codec_out name; /* of a source: as stream_source_position knows it; empty: the mirror */
+    uint16_t generation;                /* counts its subscriptions, and is the lower half of their tags */
+    const struct stream_source *config; /* points into all->config */
+    struct codec_out name;              /* a source's name for stream_source_position; empty for a mirror */
     struct transform **transforms;
     size_t transform_count;
-    bool wanted; /* by the configuration that is being taken over */
+    bool wanted; /* during sourcing_update: the new configuration has this upstream */
     /* Other sources name the same stream, so the consumer's name includes the filters. */
     bool shares_origin;
-    bool renamed; /* that has changed: the consumer of the old name is deleted once the new one exists */
-    bool placed;  /* it is known where it stands */
+    bool renamed; /* `shares_origin` changed: the old consumer is deleted once the new one exists */
+    bool placed;  /* its position is known */
     enum intake_state state;
     int64_t at;
 
-    /* the consumer */
+    /* The consumer on the origin. */
     void *answers, *deliveries; /* subscriptions, or NULL */
     uint32_t answer_tag, delivery_tag;
     enum ask_level level;
-    struct codec_out consumer; /* its name there */
-    struct codec_out deliver;  /* where it sends to */
-    int64_t asked;             /* when it was last asked for; STORE_TIME_NONE: never */
-    unsigned fails;            /* in a row */
-    unsigned unanswered;       /* the same for requests that timed out */
+    struct codec_out consumer; /* the consumer's name */
+    struct codec_out deliver;  /* its deliver subject */
+    int64_t asked;             /* time of the last request, or STORE_TIME_NONE */
+    unsigned fails;            /* consecutive failures */
+    unsigned unanswered;       /* consecutive requests that timed out */
 
-    /* how far it is */
-    uint64_t seq;      /* of the origin's last message that was dealt with */
-    uint64_t delivery; /* of the consumer */
+    /* Progress. */
+    uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */
+    uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
-    bool near;                 /* it has been nearly at the end */
-    int64_t heard;             /* STORE_TIME_NONE: never */
+    bool near;                 /* it has come within 10 messages of the origin's end */
+    int64_t heard;             /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
     struct codec_out identity; /* of the origin; may be empty */
     /* A mirror that has messages but knew no identity: it reads its last message again and compares. */
     bool unverified;
-    bool recreated; /* the origin is another stream of that name: from its beginning */
+    bool recreated; /* the origin was recreated, so it is read from its beginning */
     struct js_failure error;
 
-    /* flow control: an answer that waits until `safe` is visible */
+    /* A flow control reply that waits until sequence `safe` is visible. */
     struct codec_out flow_reply;
     uint64_t flow_delivery, flow_seq, safe;
-    struct codec_out stalled; /* the origin believes that our answers do not reach it: where to */
+    struct codec_out stalled; /* the reply subject that heartbeats report as stalled */
     unsigned stalls;
 };
 
@@ -77,10 +74,10 @@ struct sourcing {
     struct stream_config *config; /* a copy of the stream's */
     struct intake **slots;
     size_t count;
-    size_t first_free;    /* no slot below it is free */
-    struct names by_name; /* of struct intake */
-    uint64_t losses;      /* stream_losses when it was last looked at */
-    bool locating;        /* it is not known yet where the intakes are */
+    size_t first_free;    /* no slot below this index is free */
+    struct names by_name; /* name -> upstream */
+    uint64_t losses;      /* the last value of stream_losses */
+    bool locating;        /* the positions of some upstreams are still being searched */
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
     int64_t told_wake;
@@ -93,40 +90,45 @@ static inline bool intake_is_mirror(const struct intake *in)
 
 /* ---- names.c ---- */
 
-/* "STREAM FILTER DESTINATION", as messages name their source. */
+/* Appends "STREAM FILTER DESTINATION", the name under which messages refer to their source. */
 void source_name(const struct stream_source *, struct codec_out *);
-/* Of the durable consumer that fills this stream there: JS_MIRROR_hash or JS_SRC_hash. `config` has the
- * source. false without memory. */
+/* Appends the name of the consumer on the origin, JS_MIRROR_<hash> or JS_SRC_<hash>. The source must be
+ * part of `config`. Returns false on allocation failure. */
 bool source_consumer_name(const struct sourcing *, const struct stream_config *config,
                           const struct stream_source *, bool shares_origin, struct codec_out *);
-/* A subject of the API, as the origin is reached: `subject` begins with $JS.API. */
+/* Appends `subject`, with its prefix $JS.API replaced by the source's external API prefix if it has one. */
 void source_api_subject(const struct stream_source *, slice subject, struct codec_out *);
-/* 8 random letters and digits. */
+/* Appends 8 random letters and digits. */
 void source_random(const struct sourcing *, struct codec_out *);
 
 /* ---- ask.c ---- */
 
+/* Requests a consumer from the origin, or resets the one that the configuration names. */
 void intake_ask(struct intake *, int64_t now);
+/* Handles the reply: starts receiving, falls back to a lower API level, or schedules a retry. */
 void intake_answered(struct intake *, const struct sourcing_letter *, int64_t now);
-/* The answer did not come. */
+/* Handles the timeout of the request and schedules a retry. */
 void intake_unanswered(struct intake *, int64_t now);
-/* Asks the origin to delete the durable consumer of an intake that ends. `config` has the intake's source. */
+/* Requests that the origin delete the consumer of an upstream that ends, unless the user created that
+ * consumer. `config` contains the source. */
 void intake_remove_consumer(const struct intake *, const struct stream_config *config);
 
 /* ---- receive.c ---- */
 
+/* Handles a message, heartbeat or flow control request. The result is that of sourcing_receive. */
 bool intake_receive(struct intake *, const struct sourcing_letter *, int64_t now);
-/* Answer flow control when all before it is safe. */
+/* Sends the waiting flow control reply if all earlier messages are durable. */
 void intake_confirm(struct intake *);
 
 /* ---- source.c ---- */
 
-/* Listen no more, and ask anew: as soon as may be, or later the more often it has failed. */
+/* Unsubscribes and schedules a new consumer request. `failed` increases the exponential backoff. */
 void intake_retry(struct intake *, bool failed, int64_t now);
-/* The next subscription has this tag. */
+/* Returns a fresh tag for a subscription. */
 uint32_t intake_tag(struct intake *);
+/* Ends the subscription, if there is one, and sets it to NULL. */
 void intake_deaf(struct intake *, void **subscription);
-/* Where it stands, as the stream has it. */
+/* Reads the upstream's position from the stream. */
 void intake_locate(struct intake *);
 void source_log(const struct sourcing *, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -1,19 +1,20 @@
-/* source.h: how a stream is filled from other streams: as the mirror of one, or from sources.
+/* source.h: the engine that fills a stream from other streams, as a mirror or from sources.
  *
- * An engine without I/O. For the mirror or for each source there is an *intake*: it asks the API of the
- * origin for a consumer, takes what that delivers, and stores it. When something is missing or nothing is
- * heard any more, it asks for another one, behind what it has. The facts stand in
- * docs/spec/jetstream-semantics.md 14.
+ * An *origin* is a stream that is read, and its *identity* distinguishes it from a later stream of the
+ * same name. The engine has one *upstream* for the mirror or for each source. An upstream requests a push
+ * consumer from the origin's API and stores what it delivers. After a gap or missed heartbeats it requests
+ * a new consumer that starts after the last stored message. See docs/spec/jetstream-semantics.md 14.
  *
- * What survives. Only who a mirror's origin was (sourcing_mirrored): a mirror goes on behind its last
- * sequence, which is the origin's, and a source behind the last message that names it in Nats-Stream-Source
- * (stream_source_position). After a write that failed they begin anew from there.
+ * Persistence. The owner saves only the identity of a mirror's origin (sourcing_mirrored). A mirror
+ * resumes after its last sequence, which equals the origin's. A source resumes after the last message that
+ * names it in Nats-Stream-Source (stream_source_position). They do the same after a failed write.
  *
- * Flow control. The origin waits with further messages, and with the removal of those that a work queue has
- * given away, until it is answered. That answer waits until all before it is safe (stream_visible).
+ * Flow control. The engine replies to a flow control request only after all earlier messages are durable
+ * (stream_visible), because the reply lets a work queue origin remove them.
  *
- * Owner thread: that of the stream; callbacks too, which must not call this again. Times are nanoseconds of
- * the Unix epoch. Slices that go in are copied when they are needed longer. */
+ * The engine has no I/O, and runs only on the stream's leader. All calls and callbacks run on the stream's
+ * thread, and a callback must not call the engine. Times are nanoseconds of the Unix epoch. The engine
+ * copies the slices that it keeps. It supports at most 65535 upstreams. */
 #ifndef JETSTREAM_SOURCE_H
 #define JETSTREAM_SOURCE_H
 
@@ -21,29 +22,28 @@
 
 struct sourcing;
 
+/* The callbacks through which the engine emits its effects. All are required. */
 struct sourcing_sink {
     void *ctx;
-    /* Publish in the stream's account. false: nobody is there who would take it. */
+    /* Publishes in the stream's account. Returns false if the subject has no subscriber. */
     bool (*send)(void *ctx, const struct stream_message *);
-    /* Subscribe in the stream's account; what comes goes to sourcing_receive with that tag. NULL without
-     * memory. */
+    /* Subscribes in the stream's account. The owner passes the messages to sourcing_receive with this tag.
+     * Returns a handle, or NULL on allocation failure. */
     void *(*subscribe)(void *ctx, slice subject, uint32_t tag);
-    /* What is still on its way may come, with the old tag. */
+    /* Ends a subscription. Messages that are already queued may still arrive with its tag. */
     void (*unsubscribe)(void *ctx, void *subscription);
-    /* Call sourcing_run at that time, in place of what was said before (STORE_TIME_NONE: no more). */
+    /* Requests a call of sourcing_run at time `at`, and replaces the previous request. */
     void (*wake_at)(void *ctx, int64_t at);
     void (*random)(void *ctx, void *buf, size_t len);
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
 };
 
 struct sourcing_options {
-    struct stream *stream; /* lent for its life, and ready */
-    slice account;         /* its name, and the domain of this JetStream (may be empty): lent */
+    struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
+    slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice mirrored; /* which one of the streams of its origin's name a mirror has followed; empty: not known.
-                       Lent, too */
-    bool at_once; /* the stream is new: its origins are asked without the delay that spreads those of a start
-                   */
+    slice mirrored; /* the saved result of sourcing_mirrored, or empty; borrowed */
+    bool at_once;   /* the stream is new: skip the jitter that spreads the requests at startup */
     struct sourcing_sink sink;
 };
 
@@ -51,44 +51,51 @@ struct sourcing_options {
  * (stream_track_sources). Returns false on allocation failure. */
 bool sourcing_track(struct stream *);
 
-/* For the stream's present configuration. NULL without memory. */
+/* Creates the engine for the stream's current configuration. Returns NULL on allocation failure. */
 struct sourcing *sourcing_new(const struct sourcing_options *, int64_t now);
-/* The stream has another configuration: intakes that it still has go on. What is no longer wanted ends, and
- * its durable consumer is removed. false without memory: then it is as if there were no sources. */
+/* Adopts the stream's new configuration. Unchanged upstreams continue; removed ones end, and their
+ * consumers are deleted. Returns false on allocation failure, which may leave the engine without
+ * upstreams. */
 bool sourcing_update(struct sourcing *, int64_t now);
-/* The stream is deleted: so are the durable consumers that its origins have for it. */
+/* Requests that the origins delete the consumers that this engine created. Call it when the stream is
+ * deleted. */
 void sourcing_leave(struct sourcing *);
-/* Its other consumers are forgotten by their streams when nobody listens any more. */
+/* Unsubscribes and frees the engine, which may be NULL. Ephemeral consumers on the origins expire by
+ * themselves. */
 void sourcing_free(struct sourcing *);
 
-/* The time of wake_at has come, or the stream had a turn. */
+/* Handles timeouts, retries and waiting flow control replies. Call it at the time that sink.wake_at
+ * requested, and after each turn of the stream. */
 void sourcing_run(struct sourcing *, int64_t now);
 
 /* The wall clock has jumped by `step`. Moves every deadline along. */
 void sourcing_clock_stepped(struct sourcing *, int64_t step);
 
+/* A message that arrived on a subscription of the engine. */
 struct sourcing_letter {
     uint32_t tag;
-    slice subject; /* as the message is stored at its origin */
+    slice subject; /* the subject under which the origin stores the message */
     slice reply;
     slice hdr;
     slice data;
 };
-/* false: the stream's store has to fetch something first. Offer the same letter again, before others. */
+/* Handles a message, and ignores one with an outdated tag. Returns false if the stream cannot take it yet;
+ * the caller then offers the same message again, before any other. */
 bool sourcing_receive(struct sourcing *, const struct sourcing_letter *, int64_t now);
 
-/* For the next start: which one of the streams of its origin's name the mirror follows. Empty: not known, or
- * no mirror. Valid until the next call. */
+/* Returns the identity of the mirror's origin, to be saved for the next start. It is empty if the identity
+ * is unknown or the stream is no mirror, and valid until the next call into the engine. */
 slice sourcing_mirrored(const struct sourcing *);
 
-/* Each origin has given a consumer, or can not now. */
+/* Returns true if every upstream is running or has failed to get a consumer. */
 bool sourcing_settled(const struct sourcing *);
 
-/* A mirror that is nearly as far as its origin: it may answer direct gets for it. */
+/* Returns true once a mirror has nearly caught up with its origin, so that it may serve the origin's
+ * direct gets. */
 bool sourcing_caught_up(const struct sourcing *);
 
-/* The values of `mirror` and `sources` in the stream's info: an object, or an array. Nothing when it has
- * none. */
+/* Write the JSON values of `mirror` (an object) and `sources` (an array) for the stream's info. Each
+ * writes nothing if the stream has none. */
 void sourcing_mirror_write(struct sourcing *, struct codec_json_writer *, int64_t now);
 void sourcing_sources_write(struct sourcing *, struct codec_json_writer *, int64_t now);
 

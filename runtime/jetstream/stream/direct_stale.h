@@ -8,12 +8,11 @@
 
 enum get_freshness {
     GET_CURRENT,
-    GET_STALE, /* every reply, also a status or one that was asked for without headers, has Midge-Stale: true
-                */
+    GET_STALE,   /* every reply has the header Midge-Stale: true, even a status or one under no_hdr */
     GET_REFUSED, /* the only reply is the status 503 No Quorum */
 };
 
-/* As stream_direct_get. */
+/* Serves a request like stream_direct_get, and marks or refuses the reply according to the freshness. */
 void stream_direct_get_as(struct stream *, const struct stream_message *, const slice *subject,
                           enum get_freshness, int64_t now);
 

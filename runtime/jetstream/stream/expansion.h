@@ -20,7 +20,7 @@ struct expansion {
     slice *subjects;          /* the same names as a list, once complete */
 };
 
-/* Could one store call with these filters take longer than a step? */
+/* Returns true if one store call with these filters could take longer than a step. */
 bool expansion_is_needed(struct store *, struct store_filter);
 /* Takes the next step; call it again with the same filters after STORE_MORE. Subjects whose messages all
  * come after `up_to` are left out. With STORE_OK,
@@ -28,6 +28,7 @@ bool expansion_is_needed(struct store *, struct store_filter);
  * EXPANSION_SUBJECTS_MAX subjects do. */
 enum store_rc expansion_step(struct expansion *, struct store *, struct store_filter, uint64_t up_to,
                              size_t budget, struct store_filter *literals);
+/* Frees the subjects and leaves a zeroed struct. */
 void expansion_free(struct expansion *);
 
 #endif

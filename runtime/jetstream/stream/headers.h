@@ -1,7 +1,7 @@
-/* headers.h: the headers that mean something to a stream, all found in one pass over a block.
+/* headers.h: finds all message headers that a stream acts on, in one pass over the header block.
  *
- * Names count as codec_headers_get finds them: exact bytes behind a CR LF, the first one of a name. Values
- * are slices of the block. Pure functions; any thread. */
+ * Names match as in codec_headers_get: they are case-sensitive, start a line, and the first occurrence
+ * wins. Values point into the block. The functions are pure and may be called on any thread. */
 #ifndef JETSTREAM_STREAM_HEADERS_H
 #define JETSTREAM_STREAM_HEADERS_H
 
@@ -45,25 +45,28 @@ enum header {
 };
 
 struct headers {
-    uint32_t found;            /* bit (1u << header) */
-    slice value[HEADER_COUNT]; /* of those that were found */
+    uint32_t found;            /* bit (1u << header) is set for each header that is present */
+    slice value[HEADER_COUNT]; /* valid only for the headers in `found` */
 };
 
+/* Fills the struct from a header block, which may be empty. */
 void headers_read(struct headers *, slice block);
+/* Returns the header's name on the wire, as a static string. */
 slice header_name(enum header);
 
 static inline bool header_found(const struct headers *h, enum header name)
 {
     return (h->found >> name & 1) != 0;
 }
-/* Empty when there is none. */
+/* Returns the header's value, or an empty slice if the header is absent. */
 static inline slice header_value(const struct headers *h, enum header name)
 {
     return header_found(h, name) ? h->value[name] : SLICE_EMPTY;
 }
 
-#define HEADER_NO_NUMBER UINT64_MAX /* what no sequence ever equals */
-/* Decimal digits; HEADER_NO_NUMBER for anything else. false: absent or empty. */
+#define HEADER_NO_NUMBER UINT64_MAX /* equals no sequence */
+/* Parses the header as a decimal number of at most 19 digits; any other text gives HEADER_NO_NUMBER.
+ * Returns false if the header is absent or empty. */
 bool header_number(const struct headers *, enum header name, uint64_t *value);
 
 #endif

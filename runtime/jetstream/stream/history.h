@@ -13,11 +13,12 @@
 /* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a
  * later entry may remove. */
 void stream_history_write(const struct stream *, struct byte_buf *);
-/* Goes back, or forward, to the history at sequence `last`, which the store has reached. With empty `bytes`
- * the stream keeps what it knows itself. Returns false if the bytes are malformed. */
+/* Sets the history to that of sequence `last`, which the store has reached. `bytes` come from
+ * stream_history_write; if they are empty, the stream keeps what it knows itself. Returns false if the
+ * bytes are malformed. */
 bool stream_history_read(struct stream *, slice bytes, uint64_t last);
 
-/* Is the position of every configured source known? */
+/* Returns true if the position of every configured source is known. */
 bool stream_knows_positions(const struct stream *);
 /* Moves a source forward to a position from a snapshot. Ignores names that are not tracked. */
 void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity);

@@ -1,8 +1,10 @@
-/* inflight.h: messages that are on their way into a stream and not in it yet.
+/* inflight.h: a summary of messages that have been admitted to a stream but are not stored yet.
  *
- * Those that a leader has proposed and that its log has not given back, and those of a batch that is being
- * checked. Whoever checks the next message counts them in. One owner; zeroed memory but for `seed` is empty.
- */
+ * A leader keeps one for the entries that it has proposed and not yet applied, and another while it
+ * validates an atomic batch. The checks of the next message (limits, duplicates, expected sequences) count
+ * these messages as if they were stored.
+ *
+ * One thread owns the struct. Zeroed memory with a `seed` is an empty summary. */
 #ifndef JETSTREAM_INFLIGHT_H
 #define JETSTREAM_INFLIGHT_H
 
@@ -11,25 +13,26 @@
 #include <midge/slice.h>
 
 struct inflight {
-    uint64_t seed; /* of the hash: random */
+    uint64_t seed; /* random seed of the hash tables */
     uint64_t msgs;
     uint64_t bytes; /* as the store counts them */
     struct table subjects;
     struct table ids;
 };
 
+/* The in-flight messages of one subject. */
 struct inflight_subject {
     struct table_item item; /* first */
     uint64_t msgs;
     uint64_t bytes;
-    bool schedule; /* the last one is a schedule */
-    slice hdr;     /* of the last one, where that was to be kept */
+    bool schedule; /* the last message is a schedule */
+    slice hdr;     /* with `data`, the last message that was added with `keep` */
     slice data;
     uint8_t subject[];
 };
 
-/* One message more. With `keep`, hdr and data are copied: a counter's next increment adds to them. false
- * without memory: nothing has changed. An empty id is none. */
+/* The argument of inflight_add. An empty `id` means that the message has none. With `keep`, `hdr` and
+ * `data` are copied, because the next increment of a counter adds to them. */
 struct inflight_message {
     slice subject;
     slice id;
@@ -39,12 +42,16 @@ struct inflight_message {
     slice hdr;
     slice data;
 };
+/* Counts a message. Returns false on allocation failure; the counts are then unchanged. */
 bool inflight_add(struct inflight *, const struct inflight_message *);
-/* It has landed, or never will. */
+/* Removes a message that has been applied or dropped. The arguments must equal those of inflight_add. */
 void inflight_remove(struct inflight *, slice subject, slice id, uint64_t bytes);
 
-const struct inflight_subject *inflight_find(const struct inflight *, slice subject); /* NULL: none */
+/* Returns the subject's entry, which is valid until the next change, or NULL. */
+const struct inflight_subject *inflight_find(const struct inflight *, slice subject);
+/* Returns true if a message with this Nats-Msg-Id is in flight. */
 bool inflight_has_id(const struct inflight *, slice id);
-void inflight_free(struct inflight *); /* leaves an empty one */
+/* Frees all entries. The struct stays usable and keeps its seed. */
+void inflight_free(struct inflight *);
 
 #endif

@@ -1,47 +1,55 @@
-/* mark_queue.h: who waits for the mark of what he is to be told, in order.
+/* mark_queue.h: a FIFO queue of replies that wait until the writes that they report are durable.
  *
- * Nobody overtakes: an answer that tells no state still leaves behind those of earlier messages. One owner;
- * zeroed memory is an empty queue. What is put is copied. */
+ * Each item has a *mark*, a position in the store's writes (store_progress). The stream sends the first
+ * item once the store's durable watermark has reached that mark. Items never overtake each other, so even
+ * a reply that depends on no write waits for the earlier ones.
+ *
+ * One thread owns the queue. Zeroed memory is an empty queue. The queue has no limit of its own. */
 #ifndef JETSTREAM_MARK_QUEUE_H
 #define JETSTREAM_MARK_QUEUE_H
 
 #include "jetstream/stream/stream.h"
 
 enum mark_kind {
-    MARK_ANSWER,    /* to a publisher: when the write fails he is told that instead */
-    MARK_REPUBLISH, /* then there is nothing to tell */
-    MARK_GET,       /* to who reads: then the read has failed */
-    MARK_DONE,      /* a stream_done_fn */
+    MARK_ANSWER,    /* a reply to a publisher; becomes an error if the write fails */
+    MARK_REPUBLISH, /* a republished message; dropped if the write fails */
+    MARK_GET,       /* a reply to a direct get; becomes status 500 if the write fails */
+    MARK_DONE,      /* a call of `done` with `ctx` and `count` */
 };
 
 struct mark_item {
     enum mark_kind kind;
-    uint64_t mark;                 /* of the store's writes; 0: it tells nothing that could be undone */
-    struct stream_message message; /* the first two */
+    uint64_t mark;                 /* 0: the item depends on no write */
+    struct stream_message message; /* for every kind except MARK_DONE */
     stream_done_fn done;
     void *ctx;
     uint64_t count;
-    enum store_rc failed; /* what he is told of did not happen */
+    enum store_rc failed; /* not STORE_OK: the write was rolled back */
 };
 
 struct mark_queue {
     uint8_t *ptr;
+    /* The offset of the first item. */
     size_t head;
-    size_t len; /* end of the last item */
+    size_t len; /* offset after the last item */
     size_t cap;
 };
 
-/* false without memory. */
+/* Appends a copy of the item and of its message. Returns false on allocation failure. */
 bool mark_queue_put(struct mark_queue *, const struct mark_item *);
-/* The first one; its slices are valid until the next put. false: there is none. */
+/* Reads the first item without removing it, or returns false if the queue is empty. The item's slices are
+ * valid until the queue changes. */
 bool mark_queue_first(const struct mark_queue *, struct mark_item *);
+/* Removes the first item, which must exist. */
 void mark_queue_drop_first(struct mark_queue *);
+/* Returns the bytes that the queued items occupy. */
 static inline size_t mark_queue_bytes(const struct mark_queue *w)
 {
     return w->len - w->head;
 }
-/* All with a mark above `durable` have failed. */
+/* Records the error in every item whose mark is above `durable`. */
 void mark_queue_fail(struct mark_queue *, uint64_t durable, enum store_rc);
-void mark_queue_free(struct mark_queue *); /* leaves an empty queue */
+/* Frees the memory and leaves an empty queue. */
+void mark_queue_free(struct mark_queue *);
 
 #endif

@@ -1,6 +1,11 @@
-/* members.h: a stream's consumers, as far as the stream cares: who wants what, and what they have been told.
+/* members.h: a stream's registry of its consumers. Private to this directory; stream.h has the interface
+ * that consumers use.
  *
- * For the files of the stream only. The contract of the consumers stands in stream.h. */
+ * The registry matches stored and removed messages against the consumers' filters and notifies the
+ * consumers once per turn. It also drives interest and work queue retention (retention.c). A *sweep* is a
+ * pass over a range of messages that removes those that no consumer needs.
+ *
+ * All functions run on the stream's thread. */
 #ifndef JETSTREAM_MEMBERS_H
 #define JETSTREAM_MEMBERS_H
 
@@ -8,52 +13,59 @@
 #include "jetstream/stream/stream.h"
 #include "store/format/bytes.h"
 
+/* One registered consumer. */
 struct stream_member {
     const struct consumer_config *config;
     const struct stream_consumer_ops *ops;
     void *consumer;
-    uint64_t first_new; /* the first message that matches and that it has not been woken for; 0: none */
+    uint64_t first_new; /* the first match that the consumer has not been woken for; 0: none */
     uint64_t last_new;
     /* No message from here up to first_new matches, or up to the stream's end when first_new is 0. */
     uint64_t quiet_from;
-    struct stream_member *next_new; /* of those with one */
+    struct stream_member *next_new; /* the next consumer that has new matches */
 };
 
 struct members {
-    struct stream_member **list; /* by name */
+    struct stream_member **list; /* sorted by name */
     size_t count;
-    size_t internal; /* of these, those of mirrors and sources that keep no place */
+    size_t internal; /* how many are direct consumers of mirrors and sources */
     struct filter_index *filters;
+    /* The consumers that have new matches. */
     struct stream_member *news;
-    struct byte_buf gone; /* messages that have left and are to be told of */
+    struct byte_buf gone; /* removed messages that consumers have not been notified of */
+    /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
-    struct byte_buf settled; /* sequences to look at */
-    uint64_t sweep_from;     /* messages to look at one by one, whether anybody needs them; 0: none */
+    struct byte_buf settled; /* acknowledged sequences that retention has yet to check */
+    uint64_t sweep_from;     /* the next sequence of the sweep; 0: no sweep is running */
     uint64_t sweep_to;
-    uint64_t early_from, early_to; /* acknowledged somewhere, and not here yet; 0: none */
+    uint64_t early_from, early_to; /* acknowledged before this replica stored them; 0: none */
 };
 
+/* Initializes a zeroed registry. `seed` is random. Returns false on allocation failure. */
 bool members_start(struct members *, uint64_t seed);
+/* Frees the registry. All consumers must have left. */
 void members_free(struct members *);
 
-/* The store has fetched something. */
+/* Notifies all consumers that the store has completed a read from disk. */
 void members_fetched(const struct members *);
-/* A message was stored, or is gone. */
+/* Records a stored message for the consumers whose filters match. members_tell wakes them. */
 void members_stored(struct members *, uint64_t seq, slice subject);
-void members_gone(struct members *, uint64_t seq, slice subject); /* seq 0: several */
-/* Would any of them get it? */
+/* Queues the removal of a message for members_tell. Sequence 0 stands for a bulk removal. */
+void members_gone(struct members *, uint64_t seq, slice subject);
+/* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
 bool members_interest(struct members *, slice subject);
 
-/* Tell them what has gone, and wake those who have something new that may be shown. */
+/* Reports the queued removals, then wakes the consumers that have new visible messages. */
 void members_tell(struct stream *, int64_t now);
-/* A purge: told at once. */
+/* Reports the queued removals and then a purge to all consumers, at once. */
 void members_purged(struct stream *, const struct stream_purged *, int64_t now);
-/* The stream has another retention. */
+/* Wakes all consumers after a change of the retention policy, and starts a sweep for interest retention. */
 void members_retention_changed(struct stream *);
+/* Notifies all consumers that the store now ends at `last`. */
 void members_rewound(struct stream *, uint64_t last, int64_t now);
-/* A piece of retention's work: true when there is more. */
+/* Takes one bounded step of retention. Returns true if more work is ready. */
 bool members_retain(struct stream *);
-/* Look at all messages from this one on. */
+/* Starts a sweep from sequence `from` to the stream's current end, or extends the running sweep. */
 void members_sweep(struct stream *, uint64_t from);
 
 #endif

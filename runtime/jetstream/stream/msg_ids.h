@@ -1,10 +1,11 @@
-/* msg_ids.h: the message ids that a stream has seen within its duplicate window.
+/* msg_ids.h: the message ids (Nats-Msg-Id) of a stream's duplicate window.
  *
- * Entries are in the order in which they came, so those that are too old go from the front, and those whose
- * messages a failed write has taken back go from the end. An id is known by 96 bits of a hash under secret
- * seeds: two of a billion ids are taken for the same one once in 10^11 times, and nobody can choose such two.
- * One owner; zeroed memory but for the seeds is an empty table. Memory: 36 to 72 bytes an entry, however long
- * its id is. */
+ * Entries are kept in the order of arrival: expired ones leave at the front, and those of a failed write
+ * leave at the back. The table stores only 96 bits of a hash with secret seeds. Among a billion ids, a
+ * collision has a probability of about 10^-11, and a client cannot construct one. An entry takes 36 to 72
+ * bytes, whatever the length of its id.
+ *
+ * One thread owns the table. Zeroed memory with random seeds is an empty table. Times are in nanoseconds. */
 #ifndef JETSTREAM_MSG_IDS_H
 #define JETSTREAM_MSG_IDS_H
 
@@ -13,35 +14,38 @@
 struct msg_id;
 
 struct msg_ids {
-    uint64_t seed; /* of the hash: random */
+    uint64_t seed; /* random, like `other_seed` */
     uint64_t other_seed;
-    struct msg_id *ring; /* a power of two, or none */
-    uint32_t *slots;     /* as many: where in the ring each chain begins */
+    struct msg_id *ring; /* `cap` entries; `cap` is 0 or a power of two */
+    uint32_t *slots;     /* `cap` hash buckets, each the head of a chain in the ring */
     size_t cap;
-    size_t begin; /* the oldest one */
-    size_t used;  /* with those that were replaced */
+    size_t begin; /* index of the oldest entry */
+    size_t used;  /* entries in the ring, including replaced ones */
     size_t count;
 };
 
-/* false without memory. An id that is there already is replaced. `seq` is not below those before. */
+/* Records the id with its sequence and timestamp, and replaces an earlier entry for it. `seq` must not be
+ * below any earlier one. Returns false on allocation failure. */
 bool msg_ids_add(struct msg_ids *, slice id, uint64_t seq, int64_t ts);
-/* The sequence that was stored under this id; 0: none, or not within `window` before now. */
+/* Returns the sequence that was stored under this id within `window` before `now`, or 0. */
 uint64_t msg_ids_find(const struct msg_ids *, slice id, int64_t now, int64_t window);
-/* Forget at most `max` entries that are out of the window. *due: when the next one will be; INT64_MIN: there
- * is none. */
+/* Removes at most `max` expired entries. Sets *due to the time at which the next entry expires, or to
+ * INT64_MIN if the table is empty. */
 void msg_ids_expire(struct msg_ids *, int64_t now, int64_t window, size_t max, int64_t *due);
 /* Moves the time of every entry by `step`, but not beyond `now`. */
 void msg_ids_shift(struct msg_ids *, int64_t step, int64_t now);
-/* Forget those above this sequence. */
+/* Removes the entries whose sequence is above `last`. */
 void msg_ids_undo(struct msg_ids *, uint64_t last);
-/* The sequence of the newest entry; 0: there is none. */
+/* Returns the sequence of the newest entry, or 0 if the table is empty. */
 uint64_t msg_ids_newest(const struct msg_ids *);
-void msg_ids_free(struct msg_ids *); /* leaves an empty table */
+/* Frees the memory and leaves an empty table with the same seeds. */
+void msg_ids_free(struct msg_ids *);
 
-/* All entries up to the sequence `through`, for a file; msg_ids_read puts them, with the seeds, into an empty
- * table. false: the bytes are no such file, damaged, or of a server with another hash; then the table is as
- * it was. */
+/* Appends the seeds and all entries up to sequence `through`, in the format of ids.db. */
 void msg_ids_write(const struct msg_ids *, uint64_t through, struct byte_buf *);
+/* Loads what msg_ids_write produced, including the seeds, into an empty table. Returns false and leaves
+ * the table unchanged if the bytes are damaged, if they were written with another hash function, or on
+ * allocation failure. */
 bool msg_ids_read(struct msg_ids *, slice bytes, uint64_t *through);
 
 #endif

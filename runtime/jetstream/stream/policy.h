@@ -23,13 +23,15 @@ struct stream_policy {
     bool interest; /* retention: interest */
 };
 
+/* Extracts the policy from a configuration. */
 struct stream_policy stream_policy_of(const struct stream_config *);
 bool stream_policy_equal(const struct stream_policy *, const struct stream_policy *);
+/* Appends the policy in the encoding of the stream's log. */
 void stream_policy_write(const struct stream_policy *, struct byte_buf *);
-/* Sets the reader's `bad` if the bytes are no policy. */
+/* Decodes a policy. Sets the reader's `bad` if the bytes are malformed. */
 void stream_policy_read(struct byte_reader *, struct stream_policy *);
 
-/* The policy that the log has set, or NULL in local mode. */
+/* Returns the policy that the log has set, or NULL in local mode. */
 const struct stream_policy *stream_ordered_policy(const struct stream *);
 /* Enters ordered mode with a copy of the policy, or local mode with NULL. Enforces the limits unless the
  * policy is suspended; returns the store's error. */
@@ -47,7 +49,8 @@ uint64_t stream_age_bound(struct stream *, const struct stream_policy *policy, i
  * bound, or is NULL if there is none. Returns STORE_MORE if the caller has to call again with the same range,
  * in a later turn, before it applies the next entry. */
 enum store_rc stream_expire_at(struct stream *, int64_t time, struct store_age_range *range);
-/* Returns true once for each time that the leader has to propose the time, because a message is due. */
+/* Returns true if a message is due to expire, so that the leader must propose the current time. The call
+ * clears the request. */
 bool stream_take_expiry_request(struct stream *);
 
 /* Says whether this server has seen every change of the stream and its consumers that the log knows of. Until

@@ -1,6 +1,5 @@
-/* purge_report.h: how a purge gets from the store's hook to the consumers.
- *
- * For the files of the stream only, on the stream's thread. */
+/* purge_report.h: carries the result of a purge from the store's hook to the consumers. Private to this
+ * directory. All functions run on the stream's thread. */
 #ifndef JETSTREAM_STREAM_PURGE_REPORT_H
 #define JETSTREAM_STREAM_PURGE_REPORT_H
 
@@ -13,9 +12,9 @@ struct purge_report {
     const struct purge_list *list; /* NULL: the removed messages are not known one by one */
 };
 
-/* Takes what store_hooks.changed reports during a step of a purge. */
+/* Records what store_hooks.changed reports during a step of a purge. */
 void purge_note_change(struct stream *, int64_t msgs, uint64_t seq, slice subject);
-/* As members_purged. */
+/* Reports a purge like members_purged, with the list of the removed messages if it is known. */
 void members_report_purge(struct stream *, struct purge_report, int64_t now);
 
 #endif

@@ -1,7 +1,8 @@
-/* schedule.h: when a scheduled message is due: "@at TIME", "@every DURATION", six cron fields or a name for
- * some.
+/* schedule.h: parses the pattern of a message schedule and computes when it fires.
  *
- * Pure functions; any thread. Facts: docs/spec/jetstream-semantics.md 7.3. */
+ * A pattern is "@at TIME", "@every DURATION" (at least a second), six cron fields, or an alias such as
+ * "@daily". The functions are pure and may be called on any thread. See docs/spec/jetstream-semantics.md
+ * 7.3. */
 #ifndef JETSTREAM_SCHEDULE_H
 #define JETSTREAM_SCHEDULE_H
 
@@ -9,29 +10,33 @@
 
 enum schedule_kind { SCHEDULE_AT, SCHEDULE_EVERY, SCHEDULE_CRON };
 
-/* Bit n: the value n is allowed. */
+/* The cron fields as bit sets: bit n is set if the value n matches. */
 struct schedule_cron {
     uint64_t second, minute, hour, day, month, weekday;
-    bool any_day; /* the field says nothing: then a day must satisfy both */
+    /* If `any_day` or `any_weekday` is set, that field was "*", and a date must match both fields.
+     * Otherwise either field suffices. */
+    bool any_day;
     bool any_weekday;
 };
 
 struct schedule {
     enum schedule_kind kind;
-    int64_t ns; /* the time, or the interval */
+    int64_t ns; /* the Unix time of SCHEDULE_AT, or the interval of SCHEDULE_EVERY */
     struct schedule_cron cron;
 };
 
-/* How many seconds the clocks of a place are ahead of UTC at a time (seconds of the Unix epoch); NULL: never.
- */
+/* A time zone. `ahead` returns its offset from UTC in seconds at the Unix time `at`, also in seconds. A
+ * NULL zone or function means UTC. */
 struct schedule_zone {
     int32_t (*ahead)(void *ctx, int64_t at);
     void *ctx;
 };
 
+/* Parses a pattern. Returns false if it is invalid. */
 bool schedule_read(slice pattern, struct schedule *out);
-/* When it is due after `last` (nanoseconds of the Unix epoch). What was missed until `now` counts once.
- * false: not within five years. */
+/* Sets *due to the first firing after `last`. A repeating schedule skips the firings that lie before
+ * `now`. Times are nanoseconds of the Unix epoch. Returns false if a cron pattern has no match in about
+ * six years. */
 bool schedule_next(const struct schedule *, const struct schedule_zone *, int64_t last, int64_t now,
                    int64_t *due);
 

@@ -1,30 +1,33 @@
-/* stream.h: one stream: what may enter it, what becomes of it, and who is told.
+/* stream.h: the engine of one stream. It validates and stores messages and replies to publishers.
  *
- * An engine: it has the messages (a struct store), the rules of its configuration, and what follows from both
- * (known message ids, schedules, positions of sources, open batches). It reads no clock, opens no file and
- * touches no socket: it is given events and the time, and calls a struct stream_sink for its effects. The
- * facts stand in docs/spec/jetstream-semantics.md, the way of a message through the files in
- * docs/internals/jetstream.md.
+ * A stream holds its messages (a struct store), its configuration, and the state derived from both:
+ * message ids, schedules, positions of sources and open batches. It has no clock, file or socket of its
+ * own. Its owner passes in events and the time, and receives the effects through a struct stream_sink.
+ * docs/internals/jetstream.md follows a message through the engine; "semantics N" refers to a section of
+ * docs/spec/jetstream-semantics.md.
  *
- * Admit, apply, tell. stream_apply is the only thing that changes a stream. With one replica a message is
- * applied at once. With more it is first admitted (asked against what is proposed and not yet applied), then
- * proposed to the log, and every replica applies what the log gives back, in its order.
+ * Replication. With one replica, stream_apply stores a message at once. With several, the leader first
+ * *admits* the message: it validates it against the store and against the entries in flight. It then
+ * proposes the message to the Raft log, and every replica applies the committed entries in order.
  *
- * The mark. Nobody is told of a change before it is safe: with one replica when a power cut can not undo it
- * any more (store_progress), with more when the log has committed it. Answers wait in the order of what they
- * answer; the owner need not care. When a write fails, what was above the mark is undone here, too, and those
- * who wait for it get an error: so a retry is never answered "duplicate" for a message that is nowhere.
+ * Durability. The stream reveals a change only when it is durable: with one replica when the store's
+ * durable watermark has passed it (store_progress), with several when the log has committed it. The stream
+ * queues replies until then and keeps them in order. If a write fails, the stream rolls back the state
+ * above the watermark and sends errors to the waiting publishers. A retry is therefore never called a
+ * duplicate of a message that was lost.
  *
- * Owner thread. A stream, its store and its consumers belong to one thread; all calls and callbacks happen
- * there. A callback must not call the stream (but for those that say so): it queues.
+ * Turns. After any call into a stream, the owner calls stream_turn at the end of the same turn of its
+ * loop, and also at the time that sink.wake_at requests. stream_turn commits the turn's writes, wakes
+ * consumers, and takes bounded steps of long work such as recovery, purges, expiry and schedules.
  *
- * Turns. Whoever has called a stream calls stream_turn at the end of the same turn of its loop: that hands
- * all writes over at once, wakes consumers, and does a bounded piece of whatever takes long (recovery,
- * purges, expiry, schedules). It is also what to call when the time of sink.wake_at has come. So no call
- * holds the thread for long, whatever the size of the stream.
+ * Lifetime. The owner calls stream_new, opens a store with stream_store_hooks, and passes it to
+ * stream_open. At the end it calls stream_end, closes the store, and calls stream_free.
  *
- * Times are nanoseconds of the Unix epoch (STORE_TIME_NONE: none). Slices that go in are copied when they are
- * needed longer; slices that come out are valid during the callback. */
+ * Threads. A stream, its store and its consumers belong to one thread, where all calls and callbacks run.
+ * A callback must not call the stream unless its comment allows it.
+ *
+ * Times are nanoseconds of the Unix epoch, and STORE_TIME_NONE means no time. The stream copies the slices
+ * that it keeps. Slices passed to a callback are valid only during the call. */
 #ifndef JETSTREAM_STREAM_H
 #define JETSTREAM_STREAM_H
 
@@ -35,14 +38,13 @@
 #include "jetstream/stream/schedule.h"
 #include "store/store.h"
 
-#define STREAM_NOW 0 /* a time that has come */
+#define STREAM_NOW 0 /* a time that is always due */
 
 struct stream;
 
-/* ---- what a stream tells ----------------------------------------------------------------------------------
- */
+/* ---- effects ---- */
 
-/* Something to publish in the stream's account. `reply` may be empty, as may be `hdr` and `data`. */
+/* A message in the stream's account. `reply`, `hdr` and `data` may be empty. */
 struct stream_message {
     slice subject;
     slice reply;
@@ -50,235 +52,258 @@ struct stream_message {
     slice data;
 };
 
-/* What a traced message has met here (semantics 20). */
+/* The outcome of a traced message in this stream (semantics 20). */
 struct stream_trace_event {
-    slice subject;     /* as stored; empty: it was refused before that was settled */
-    const char *error; /* NULL: none */
+    slice subject;     /* the subject to be stored; empty if the message failed validation */
+    const char *error; /* NULL: no error */
     bool no_interest;
 };
 
-/* All members but `trace` must be there. */
+/* The callbacks through which a stream emits its effects. Only `offer` and `trace` may be NULL. */
 struct stream_sink {
     void *ctx;
-    /* To the one who published or asked: `subject` is the reply subject that he gave. */
+    /* Sends a reply. The message's `subject` is the reply subject of the publish or request. */
     void (*answer)(void *ctx, const struct stream_message *);
-    /* The same, but returns false and sends nothing if the receiver's buffer is nearly full. May be NULL. */
+    /* Sends a reply like `answer`, but returns false and sends nothing if the receiver's buffer is nearly
+     * full. Batched direct gets use it for backpressure. */
     bool (*offer)(void *ctx, const struct stream_message *);
-    /* A copy of a stored message for `subject`. Always before the answer to the same message. */
+    /* Publishes the republished copy of a stored message. It precedes the PubAck of that message. */
     void (*republish)(void *ctx, const struct stream_message *);
-    /* The advisory BATCH_ABANDONED. `reason`: timeout, large, incomplete or unsupported. */
+    /* Publishes the BATCH_ABANDONED advisory. `reason` is timeout, large, incomplete or unsupported. */
     void (*batch_abandoned)(void *ctx, slice batch, const char *reason);
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
-    /* Call stream_turn at that time, or soon after (STREAM_NOW: in this turn, STORE_TIME_NONE: not before
-     * something else happens); what was said before no longer holds. Called from within storage_poll, too. */
+    /* Requests a call of stream_turn at time `at` or soon after, and replaces the previous request.
+     * STREAM_NOW means in this turn, and STORE_TIME_NONE cancels. It may be called from within
+     * storage_poll. */
     void (*wake_at)(void *ctx, int64_t at);
-    /* The stream's part of a message trace, for what came as stream_publish.trace. */
+    /* Reports the outcome of a traced message. `trace` is the value of stream_publish.trace. */
     void (*trace)(void *ctx, void *trace, const struct stream_trace_event *);
 };
 
-/* What account and server still have room for. Shared by many streams and threads; the functions take no lock
- * for long. Bytes as the store counts them, of one replica. */
+/* The storage quotas of the account and the server. Many streams and threads share them, so the functions
+ * must not block. Bytes are those of one replica, as the store counts them. All functions are required. */
 struct stream_quota {
     void *ctx;
-    /* false: the server's storage of this kind is full (10023). */
+    /* Returns false if the server's storage of this kind is full (error 10023). */
     bool (*server_has_room)(void *ctx);
-    /* Take so many bytes of what the account may have; JS_ERR_ACCOUNT_RESOURCES_EXCEEDED or JS_ERR_NO_LIMITS,
-     * and nothing was taken. */
+    /* Reserves bytes in the account's quota and returns JS_OK. Otherwise it reserves nothing and returns
+     * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED or JS_ERR_NO_LIMITS. */
     enum js_error (*reserve)(void *ctx, int64_t bytes);
-    /* The stream has become larger or smaller than what was reserved: that much more (or less) is in use. */
+    /* Adds `bytes`, which may be negative, to the usage. It reports changes that `reserve` did not cover. */
     void (*changed)(void *ctx, int64_t bytes);
 };
 
-/* ---- its consumers ----------------------------------------------------------------------------------------
- */
+/* ---- consumers ---- */
 
-/* Several messages are gone: those with a sequence in first..last that match `filter` (empty: all). */
+/* A bulk removal of the messages in first..last that match `filter`. An empty filter matches all. */
 struct stream_purged {
     slice filter;
     uint64_t first;
     uint64_t last;
-    bool some; /* only some of them, and nobody says which */
+    bool some; /* only some of these messages were removed, and it is unknown which */
 };
 
-/* What the stream asks and tells a consumer (consumer.h has each of them). */
+/* The calls that a stream makes to a registered consumer. consumer.h implements them. */
 struct stream_consumer_ops {
-    /* Messages through stream_visible may be delivered, and one that the consumer has not been woken for
-     * matches its filters. Called from stream_turn, once for all new messages of a turn. */
+    /* Signals that a new message up to stream_visible matches the consumer's filters. stream_turn calls it
+     * once for all new messages of a turn. */
     void (*wake)(void *consumer);
-    /* Before wake: no message in from..before-1 matches its filters. May be NULL. */
+    /* Reports, before `wake`, that no message in from..before-1 matches the filters. May be NULL. */
     void (*no_match)(void *consumer, uint64_t from, uint64_t before);
-    /* What the store was asked for has been fetched. Told to all consumers; may be NULL. */
+    /* Reports to every consumer that the store has completed a read from disk. May be NULL. */
     void (*fetched)(void *consumer);
-    /* Must the message stay because of it? Asked only when its filters match (semantics 12.2). */
+    /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
     bool (*needs)(void *consumer, uint64_t seq);
-    /* Everything through this sequence has been acknowledged to it. */
+    /* Returns the sequence up to which the consumer needs no message. */
     uint64_t (*floor)(void *consumer);
-    /* One message is gone whose subject matches its filters, by whatever. */
+    /* Reports the removal, for any reason, of one message that matches the filters. */
     void (*removed)(void *consumer, uint64_t seq, int64_t now);
-    /* Several are; told to all consumers. */
+    /* Reports a bulk removal to every consumer. */
     void (*purged)(void *consumer, const struct stream_purged *, int64_t now);
-    /* A write has failed, and the store was loaded anew: its last sequence is `last`. */
+    /* Reports that the store now ends at `last`, after a failed write or a truncation. */
     void (*rewound)(void *consumer, uint64_t last, int64_t now);
 };
 
-/* Those of struct consumer. */
+/* The operations for a struct consumer (consumer.h). */
 extern const struct stream_consumer_ops stream_consumer_engine;
-/* What its consumers see of this stream, lent for its life (struct consumer_options). */
+/* Returns the value for consumer_options.stream. It is valid for the stream's lifetime. */
 const struct consumer_stream *stream_for_consumers(const struct stream *);
 
 struct stream_member;
 
-/* A consumer joins: NULL when there is no memory. The configuration is lent until it leaves or is updated; it
- * has been checked, and has the consumer's name. */
+/* Registers a consumer and returns its handle, or NULL on allocation failure. The configuration must be
+ * validated and contain the consumer's name. The stream borrows it until the consumer leaves or is
+ * updated. */
 struct stream_member *stream_consumer_join(struct stream *, const struct consumer_config *,
                                            const struct stream_consumer_ops *, void *consumer);
-/* It has a new configuration: false without memory, and nothing has changed. With interest retention,
- * messages that nobody needs any more go. */
+/* Replaces the borrowed configuration; the old one must still be valid during the call. With interest
+ * retention, messages that no consumer needs any more are then removed. Returns false and keeps the old
+ * configuration on allocation failure. */
 bool stream_consumer_update(struct stream *, struct stream_member *, const struct consumer_config *);
-/* It is gone (`deleted`), or only stops with the server: then nothing that it needs may go. */
+/* Unregisters a consumer and frees the handle. With `deleted`, interest retention removes the messages
+ * that only this consumer needed. Pass false at shutdown, so that they stay. */
 void stream_consumer_leave(struct stream *, struct stream_member *, bool deleted);
-/* All consumers of before a restart have joined: what they were done with goes. */
+/* Starts removing the messages that no consumer needs. Call it after a restart, once all consumers have
+ * joined. It does nothing under limits retention. */
 void stream_check_interest(struct stream *);
 
-/* Consumers hear now of all that has gone so far: before one of them is made, updated or reset, which counts
- * what is there. */
+/* Reports all queued removals to the consumers now. Call it before a consumer is created, updated or
+ * reset, because the consumer then counts the stored messages. */
 void stream_tell_removals(struct stream *, int64_t now);
 
-void *stream_consumer_find(const struct stream *, slice name); /* NULL: there is none of that name */
-size_t stream_consumer_count(const struct stream *);           /* without those of mirrors and sources */
-/* Each, in the order of their names, until fn returns false; nobody may join or leave meanwhile. */
+/* Returns the `consumer` that was registered under this name, or NULL. */
+void *stream_consumer_find(const struct stream *, slice name);
+/* Returns the number of consumers, without the direct consumers of mirrors and sources. */
+size_t stream_consumer_count(const struct stream *);
+/* Calls `fn` for each consumer in the order of their names, until it returns false. No consumer may join
+ * or leave meanwhile. */
 void stream_consumer_each(struct stream *, bool (*fn)(void *ctx, void *consumer), void *ctx);
 
-/* [a consumer] It is done with a message: acknowledged, terminated, or delivered without acks. The message
- * goes in one of the next turns when the stream's retention says so. 0: it may be done with any of them. May
- * be called from anywhere. */
+/* Records that a consumer is done with a message, which was acknowledged, terminated or delivered without
+ * acks. If retention allows, a later turn removes the message. Sequence 0 makes the stream check all
+ * messages. Callbacks may call this function. */
 void stream_settled(struct stream *, uint64_t seq);
-/* The last sequence that may be shown to anybody: whoever reads the store himself stops there. */
+/* Returns the highest sequence that may be shown to clients. Code that reads the store directly must stop
+ * there. */
 uint64_t stream_visible(const struct stream *);
+/* Returns the store, or NULL before stream_open. */
 struct store *stream_store(const struct stream *);
 
-/* ---- life -------------------------------------------------------------------------------------------------
- */
+/* ---- lifecycle ---- */
 
-/* Limits of batches (semantics 8.1, 9.1). */
+/* Limits of atomic and fast batches (semantics 8.1, 9.1). A field that is 0 takes its default. */
 struct stream_batch_limits {
-    size_t atomic_per_stream; /* 0 in any: the default */
+    size_t atomic_per_stream; /* open atomic batches; default 50 */
     size_t fast_per_stream;
     size_t max_msgs;
     int64_t timeout_ns;
 };
 
-/* The log of a stream with several replicas. */
 struct stream_entry;
+/* The Raft log of a replicated stream. */
 struct stream_log {
     void *ctx;
-    /* Propose, as leader: false when it can not be proposed now, and then nobody is answered. Entries with
-     * `more` and the one behind them belong together: the log takes all or none. What comes back from the log
-     * goes to stream_apply on each replica, what will never come to stream_refused. */
+    /* Proposes an entry on the leader. Returns false if it cannot be proposed now; the publisher then gets
+     * no reply. Entries with `more` and the entry that follows them form a batch, of which the log takes
+     * all or none. The owner passes each committed entry to stream_apply on every replica, and each entry
+     * that will never be committed to stream_refused. */
     bool (*propose)(void *ctx, const struct stream_entry *);
     bool decides; /* the log keeps each entry's struct stream_decision */
-    bool replays; /* it may begin before the store's end: the stream opens with its policy suspended
-                     (policy.h) */
+    /* The log may replay entries that the store already has, so the stream opens with its policy suspended
+     * (policy.h). */
+    bool replays;
 };
 
 struct stream_options {
-    const struct stream_config *config; /* checked; copied */
+    const struct stream_config *config; /* validated; copied */
     int64_t created;
-    slice domain;          /* of JetStream; may be empty */
-    slice account;         /* its name */
-    slice account_hash;    /* as consumers want it */
-    bool ack_v2;           /* the same */
-    int64_t max_payload;   /* of the server: bounds what counters may make of a message */
-    int64_t max_pending;   /* the same: bounds what one direct get may send; 0: 64 MiB */
+    slice domain;          /* the JetStream domain; may be empty */
+    slice account;         /* the account's name */
+    slice account_hash;    /* for consumer_stream.account_hash */
+    bool ack_v2;           /* for consumer_stream.ack_v2 */
+    int64_t max_payload;   /* the server's; bounds the size of a rewritten counter message */
+    int64_t max_pending;   /* the server's; bounds the bytes that one direct get sends; 0: 64 MiB */
     uint8_t hash_seed[16]; /* random */
     struct stream_sink sink;
     struct stream_quota quota;
     struct stream_batch_limits batches;
-    struct ledger *atomic_batches; /* open ones of the whole server; they outlive the stream */
+    /* Server-wide counters of open batches, which must outlive the stream. Each is required if the
+     * configuration allows that kind of batch. */
+    struct ledger *atomic_batches;
     struct ledger *fast_batches;
-    struct stream_log log; /* propose NULL: one replica */
-    /* Finds a time zone by its IANA name, for cron patterns; false: there is none. Required with schedules.
-     */
+    struct stream_log log; /* its `propose` is NULL if the stream is not replicated */
+    /* Finds a time zone by its IANA name, for cron patterns, or returns false. Required if the
+     * configuration allows schedules. */
     bool (*find_zone)(void *ctx, slice name, struct schedule_zone *);
     void *zone_ctx;
-    /* The positions of sources that the last stop has left (stream_sources_write): empty when there are none.
-     * Lent until the first stream_track_sources. */
+    /* The source positions that stream_sources_write saved, or empty. The stream borrows the bytes until
+     * the first stream_track_sources. */
     slice sources;
 };
 
-/* A stream without a store yet: NULL without memory. */
+/* Creates a stream that has no store yet. Returns NULL on allocation failure. */
 struct stream *stream_new(const struct stream_options *);
-/* With what its store is to be opened. The limits are not yet all: a crash may have left something at the end
- * that must go before anything is removed because of it. */
+/* Returns the hooks with which the stream's store must be opened. */
 struct store_hooks stream_store_hooks(struct stream *);
+/* Returns the limits with which the store must be opened. They omit the limits on counts and bytes: a
+ * crash may have left a partial batch at the end, which must be cut off before it evicts other messages. */
 struct store_limits stream_store_limits(const struct stream_config *);
-/* The same for a replica, whose store must not expire messages by this server's clock while it opens. */
+/* Returns those limits for a replica, whose store must not expire messages by this server's clock while it
+ * opens. */
 struct store_limits stream_replica_store_limits(const struct stream_config *);
-/* The store is open, and the stream's from now on. Its messages are looked through in the turns that follow;
- * until stream_ready nothing may be published. */
+/* Gives the opened store to the stream and starts recovery, which continues in the following turns. */
 void stream_open(struct stream *, struct store *, int64_t now);
+/* Returns true once recovery is complete. Nothing may be published before. */
 bool stream_ready(const struct stream *);
 /* Returns the subject of a stored schedule that the leader cannot read and therefore cannot fire, or an empty
  * slice. The slice is valid until the stream's next turn. */
 slice stream_unreadable_schedule(const struct stream *);
 
-/* The end of a turn, or a time that wake_at has named. */
+/* Commits the turn's writes, sends the replies that have become durable, wakes consumers, and continues
+ * long work. Call it at the end of a turn and at the time that sink.wake_at requested. */
 void stream_turn(struct stream *, int64_t now);
 
-/* Leads the log of several replicas, or no longer does. With one replica a stream always leads. */
+/* Sets whether this replica is the leader, and forgets the entries in flight and the open atomic batches.
+ * A stream that is not replicated always leads. */
 void stream_lead(struct stream *, bool leads, int64_t now);
-/* It gets other replicas, and follows a log from now on; or (propose NULL) has none any more, and leads.
- * false: not now, a purge is under way. */
+/* Attaches the stream to a log as a follower. If `propose` is NULL, detaches it and makes it lead. Returns
+ * false if a purge is running or the store fails; the caller tries again later. */
 bool stream_follow_log(struct stream *, struct stream_log, int64_t now);
-/* Only this server is in the log: it may end while the server is down, and then the store is all there is. So
- * that is written with each turn, as without a log. */
+/* Sets whether this server is the group's only member. Such a group may be dissolved while the server is
+ * down, which leaves the store as the only copy. The stream therefore commits the store in every turn, as
+ * it does without a log. */
 void stream_log_may_end(struct stream *, bool may);
 
-/* How far the sources were read, for the next start; empty: there is to be no file. The caller frees it. */
+/* Initializes the buffer with the source positions, for stream_options.sources at the next start. If it is
+ * empty, no file is needed. The caller frees the buffer. */
 void stream_sources_write(const struct stream *, struct byte_buf *);
-/* The same for its schedules. stream_schedules_read takes it, between stream_new and stream_open. false:
- * there is nothing to be written now. */
+/* Initializes the buffer with the schedule table, for the next start. The caller frees the buffer. Returns
+ * false if there is no table, or if it may not be saved now. */
 bool stream_schedules_write(const struct stream *, struct byte_buf *);
+/* Loads what stream_schedules_write saved. Call it between stream_new and stream_open. */
 void stream_schedules_read(struct stream *, slice bytes);
-/* The message ids of the duplicate window, also of messages that are gone; nothing when there are none, or
- * more than STREAM_IDS_MOST. stream_ids_read takes what was written, between stream_new and stream_open;
- * bytes that are damaged are passed over. */
 #define STREAM_IDS_MOST 2000000
+/* Appends the ids of the duplicate window, including those of removed messages. Appends nothing if there
+ * are none, or more than STREAM_IDS_MOST. */
 void stream_ids_write(const struct stream *, struct byte_buf *);
+/* Loads what stream_ids_write saved, and ignores damaged bytes. Call it between stream_new and
+ * stream_open. */
 void stream_ids_read(struct stream *, slice bytes);
-size_t stream_ids_count(const struct stream *, uint64_t *newest); /* the sequence of the last one; 0: none */
-/* What was left there of the sources, for the first stream_track_sources: lent until then. */
+/* Returns the number of ids in the window. Sets *newest to the sequence of the last one, or to 0. */
+size_t stream_ids_count(const struct stream *, uint64_t *newest);
+/* Replaces stream_options.sources. The stream borrows the bytes until the next stream_track_sources. */
 void stream_lend_sources(struct stream *, slice sources);
 
-/* No more calls but stream_free. Consumers have left. Whoever still waits gets no answer; open batches are
- * forgotten. The store is the caller's again, who closes or destroys it before stream_free, since until then
- * its hooks are the stream's; NULL when there was none. */
+/* Stops the stream after all consumers have left. Waiting requests get no reply, and open batches are
+ * discarded. Returns the store, or NULL if there was none. The caller must close or destroy the store
+ * before stream_free, because its hooks point to the stream. No other call may follow. */
 struct store *stream_end(struct stream *);
+/* Frees the stream, but not its store. */
 void stream_free(struct stream *);
 
-/* ---- what enters ------------------------------------------------------------------------------------------
- */
+/* ---- writes ---- */
 
-/* A message for one of its subjects. */
+/* A client's message on one of the stream's subjects. */
 struct stream_publish {
-    struct stream_message message; /* `subject` as published, before the stream's own transform */
-    void *trace;                   /* NULL: it is not traced */
-    bool trace_only;               /* checked, not stored */
+    struct stream_message message; /* `subject` is as published, before the stream's transform */
+    void *trace;                   /* passed to sink.trace; NULL: the message is not traced */
+    bool trace_only;               /* validate the message without storing it */
 };
-/* false: the store has to fetch something first. Nothing has happened: offer the same message again, before
- * others, after the next turn that the stream asks for. */
+/* Validates a message and then stores it, proposes it or adds it to its batch. Replies go to the sink.
+ * Returns false, with no effect, if the store must first read from disk or enforce new limits. The caller
+ * then offers the same message again, before any other, after the next turn that the stream requests. */
 bool stream_publish(struct stream *, const struct stream_publish *, int64_t now);
-/* [any thread] What a publisher is told for whose message there was no room to wait (10167); its data lies in
- * `text`. */
-#define STREAM_FAILURE_MAX (6 * (JS_FAILURE_TEXT + JS_NAME_MAX) + 100) /* every byte an escape */
+#define STREAM_FAILURE_MAX (6 * (JS_FAILURE_TEXT + JS_NAME_MAX) + 100) /* every byte may be escaped */
+/* [any thread] Builds the 429 reply (error 10167) for a publish that was dropped because the stream's
+ * queue was full. The reply's data points into `text`, and the caller sets its subject. */
 struct stream_message stream_dropped(slice stream, uint8_t text[STREAM_FAILURE_MAX]);
 
-/* One change of a stream, as it stands in the log. */
+/* The kinds of change that a stream applies, and that its log carries. */
 enum stream_entry_kind {
-    STREAM_STORE,  /* a message */
-    STREAM_SKIP,   /* `count` sequences are used up without one */
-    STREAM_REMOVE, /* the message `seq` */
-    STREAM_PURGE,  /* by `subject` (a filter, may be empty), `seq` (below it) and `count` (kept) */
+    STREAM_STORE,  /* stores a message */
+    STREAM_SKIP,   /* skips `count` sequences from `seq` on */
+    STREAM_REMOVE, /* removes the message `seq` */
+    STREAM_PURGE,  /* purges by filter (`subject`, may be empty), below `seq`, keeping `count` */
 };
 /* What the leader decided about a message when it proposed it, so that no replica decides it again from its
  * own configuration, consumers or last message id. Entries of Go leaders carry no decision. */
@@ -287,44 +312,47 @@ struct stream_decision {
     bool no_interest; /* the message only uses up a sequence */
     slice subject;    /* after the stream's transform */
 };
+/* One change of a stream. */
 struct stream_entry {
     enum stream_entry_kind kind;
     struct stream_decision decision;
-    bool sourced; /* by a source or mirror, a schedule, or an expiry: what only clients may not do is allowed
-                   */
-    bool as_stored; /* the subject is one of the stream's messages: it is not transformed (again) */
-    bool mirrored;  /* `seq` is the origin's, and so is `ts` */
-    bool copied;    /* from a replica that has it: stored as it is there, and nothing is asked */
-    bool admitted;  /* by stream_admit */
-    bool more;      /* others of its batch follow */
-    bool erase;     /* REMOVE: overwrite its bytes */
+    /* The message comes from a mirror, source, schedule or expiry, so the rules for clients do not apply. */
+    bool sourced;
+    bool as_stored; /* the subject is final: the stream's transform does not apply */
+    bool mirrored;  /* `seq` and `ts` are those of the mirror's origin */
+    bool copied;    /* copied from another replica: stored unchanged and without validation */
+    bool admitted;  /* has passed stream_admit */
+    bool more;      /* more entries of its atomic batch follow */
+    bool erase;     /* for STREAM_REMOVE: overwrite the message's bytes */
     uint64_t seq;
     uint64_t count;
-    int64_t ts; /* when the leader took it; STORE_TIME_NONE: now */
+    int64_t ts; /* when the leader accepted the message; STORE_TIME_NONE: now */
     struct stream_message message;
-    struct js_failure *why; /* gets the reason of a refusal; may be NULL */
-    slice batch;            /* the id of its batch, which has `count` messages; empty: none */
+    struct js_failure *why; /* receives the reason of a refusal; may be NULL */
+    slice batch;            /* the id of its atomic batch of `count` messages, or empty */
     void *trace;
     bool trace_only;
 };
 
 enum stream_applied {
-    STREAM_APPLIED,   /* it has changed the stream */
+    STREAM_APPLIED,   /* the stream has changed */
     STREAM_DUPLICATE, /* the message id is known; nothing has changed */
-    STREAM_REFUSED,   /* nothing has changed; several replicas agree on that and count it */
-    STREAM_BROKEN,    /* the store has failed: here it is missing */
-    STREAM_LATER, /* the store has to fetch something first: nothing has changed, and nobody was answered */
+    STREAM_REFUSED,   /* nothing has changed; every replica refuses the entry alike */
+    STREAM_BROKEN,    /* the store has failed, so this replica lacks the change */
+    STREAM_LATER,     /* the store must read from disk first; nothing was changed or replied */
 };
-/* A change that is no client's: of a mirror, a source, the stream itself. It is applied, or proposed where
- * there is a log; then false: it can not be now. */
+/* Applies a change that the server itself makes, or proposes it without admission if the stream is
+ * replicated. Returns false only if it cannot be proposed now. */
 bool stream_submit(struct stream *, const struct stream_entry *, int64_t now);
-/* The same for what comes from a mirror's or source's origin, which is asked again for what is refused. Where
- * there is a log, STREAM_APPLIED is: it was proposed. */
+/* Validates and applies a message from a mirror, source, schedule or expiry, and returns the outcome so
+ * that the caller can retry. On a replicated stream, STREAM_APPLIED means that the entry was proposed.
+ * Returns STREAM_LATER also on a follower, and if the entry cannot be proposed now. */
 enum stream_applied stream_take(struct stream *, const struct stream_entry *, int64_t now);
-/* The last sequence, when all that is on its way has come. */
+/* Returns the last sequence that the stream will have once all entries in flight are applied. */
 uint64_t stream_coming(const struct stream *);
-/* From the log, on each replica; or at once where there is none. Answers the sender, when this replica leads.
- * *seq (may be NULL) gets the sequence; of REMOVE and PURGE: how many messages are gone. */
+/* Applies an entry: a committed one on each replica, or any entry if the stream is not replicated. The
+ * leader replies to the publisher. `seq` may be NULL. It receives the message's sequence or, for
+ * STREAM_REMOVE and STREAM_PURGE, the number of removed messages. */
 enum stream_applied stream_apply(struct stream *, const struct stream_entry *, int64_t now, uint64_t *seq);
 /* Passes over a message of the log that the store has already, or had, as `seq`. Restores what the store does
  * not record: the message id and the source's position. With `finish` it also repeats the removals that the
@@ -332,65 +360,70 @@ enum stream_applied stream_apply(struct stream *, const struct stream_entry *, i
  * was refused the first time, STREAM_DUPLICATE if the store has a different message at `seq`, or
  * STREAM_BROKEN. */
 enum stream_applied stream_replay(struct stream *, const struct stream_entry *, uint64_t seq, bool finish);
-/* An entry that was proposed will never come back from the log. */
+/* Forgets a proposed entry that will never be committed. */
 void stream_refused(struct stream *, const struct stream_entry *);
 
 /* Truncates a store that contradicts the log after `last`. Consumers are rewound. The stream must be ready.
  */
 enum store_rc stream_cut(struct stream *, uint64_t last, int64_t now);
-/* So does what another replica no longer has: all below `first`, and what `blocks` list
- * (store_sync_deletes). */
+/* Removes what another replica no longer has: all messages below `first`, and those that `blocks` lists
+ * (store_sync_deletes). Returns the store's result. */
 enum store_rc stream_trim(struct stream *, uint64_t first, slice blocks);
 
-/* ---- what is asked ----------------------------------------------------------------------------------------
- */
+/* ---- requests ---- */
 
-/* Called exactly once for each request that takes one, from within the request or later. `failure` is NULL on
- * success; `count` is what the request counts. May call the stream. */
+/* Completes a request. It is called once, during the request or later, unless the stream ends first.
+ * `failure` is NULL on success, and the request defines `count`. The function may call the stream. */
 typedef void (*stream_done_fn)(void *ctx, const struct js_failure *failure, uint64_t count);
 
-/* Everything that has happened to the stream so far is safe (or, as failure tells, undone): who answers from
- * its state, or acknowledges to another server, does so from here. `count` is handed on. */
+/* Calls the function, with `count`, once every change so far is durable, or with a failure if they were
+ * rolled back. Use it to reply from the stream's state or to acknowledge to another server. */
 void stream_after(struct stream *, stream_done_fn, void *ctx, uint64_t count);
 
 struct stream_purge_request {
     slice filter; /* empty: all */
-    uint64_t seq; /* below this one; 0: no bound */
+    uint64_t seq; /* purge below this sequence; 0: no bound */
     uint64_t keep;
-    bool decided; /* it comes from the log: the configuration is not asked, which may differ there */
+    bool decided; /* the request comes from the log, so `sealed` and `deny_purge` are not checked */
 };
-/* count: how many are gone. */
+/* Purges messages, in steps if there are many. Completes with their number when that is durable. */
 void stream_purge(struct stream *, const struct stream_purge_request *, stream_done_fn, void *ctx,
                   int64_t now);
+/* Deletes one message, and with `erase` overwrites its bytes. Completes when that is durable. */
 void stream_remove(struct stream *, uint64_t seq, bool erase, stream_done_fn, void *ctx, int64_t now);
-/* A new configuration, checked (stream_config_check_update); copied. `meta` is the document for the store. */
+/* Replaces the configuration with a copy of one that has passed stream_config_check_update. `meta` is the
+ * document that the store saves. Completes when the new limits are enforced and that is durable. */
 void stream_update(struct stream *, const struct stream_config *, slice meta, stream_done_fn, void *ctx,
                    int64_t now);
 
-/* One message: by sequence, or the first at or behind `seq` (or `start_time`) that matches next_by_subj, or
- * the last that matches last_by_subj. The request has been validated. */
+/* A validated request for one message. It selects the last message that matches `last_by_subj`, or the
+ * first at or after `seq` (or `start_time`) that matches `next_by_subj`, or the first at or after
+ * `start_time`, or the message `seq`. */
 struct stream_get_request {
     uint64_t seq;
     slice last_by_subj;
     slice next_by_subj;
     int64_t start_time; /* STORE_TIME_NONE: not given */
 };
-/* STORE_OK, STORE_NOT_FOUND or STORE_EOF (there is none), STORE_AGAIN (see stream_when_ready), or the store's
- * trouble. *m is valid until the next call. `safe`: the answer, also that there is none, may go at once;
- * otherwise it tells of something that a power cut can undo, and waits in stream_after. */
+/* Loads one message into *m, which is valid until the next call into the stream or its store. Returns
+ * STORE_OK, STORE_NOT_FOUND or STORE_EOF if there is none, STORE_AGAIN (see stream_when_ready), or the
+ * store's error. If *safe is false, the result depends on writes that are not durable, and the caller must
+ * delay its reply with stream_after. */
 enum store_rc stream_get(struct stream *, const struct stream_get_request *, struct store_msg *m, bool *safe);
-/* What the store was asked for has been fetched: ask again from within fn. */
+/* Calls `fn` after the store's next completed read from disk, so that it can repeat a call that returned
+ * STORE_AGAIN. On allocation failure it calls `fn` at once with the error. */
 void stream_when_ready(struct stream *, stream_done_fn fn, void *ctx);
 
-/* A request to $JS.API.DIRECT.GET.<stream>, or, with `subject`, to that and .<subject>. Answered through the
- * sink (semantics 15). */
+/* Serves a request on $JS.API.DIRECT.GET.<stream> (semantics 15). `subject` is the part of the request's
+ * subject after the stream's name, or NULL. Replies go to the sink, possibly over several turns. */
 void stream_direct_get(struct stream *, const struct stream_message *request, const slice *subject,
                        int64_t now);
 
+/* Returns the current configuration, whose contents stream_update replaces. */
 const struct stream_config *stream_config(const struct stream *);
 int64_t stream_created(const struct stream *);
 
-/* The lists of a stream's info, which can be long: false and empty for none. */
+/* Selects the optional lists of a stream's info, which can be long. A zeroed struct selects none. */
 struct stream_list_options {
     bool deleted;   /* list deleted sequences */
     slice subjects; /* list subjects that match, from `offset` on, at most `limit` */
@@ -412,25 +445,26 @@ void stream_list(struct stream *, const struct stream_list_options *, stream_lis
 
 struct stream_info_options {
     const struct stream_lists *lists; /* NULL: none */
-    uint64_t consumers;               /* it has so many, though perhaps not here; 0: those here */
+    uint64_t consumers;               /* the cluster-wide consumer count; 0: use stream_consumer_count */
 };
 /* Writes the `state` of an info document. */
 void stream_state_write(struct stream *, struct codec_json_writer *, const struct stream_info_options *);
 
-/* Remember how far these sources were read, by their names in the sense of store/source_table.h; from now on
- * instead of those before. Their positions are known when stream_track_more says STORE_OK: it reads the
- * stream from its end, as far back as it needs, and wants to be called again after STORE_MORE, and in a later
- * turn after STORE_AGAIN. */
+/* Starts tracking how far these sources have been read, in place of the previous set. The names are those
+ * of store/source_table.h. Returns STORE_OK, STORE_NO_MEMORY, or STORE_TOO_MANY for more than 65536 names. */
 enum store_rc stream_track_sources(struct stream *, const slice *names, size_t count);
+/* Takes a step in finding those positions, by reading the stream backward. Returns STORE_OK when all are
+ * known. Call it again after STORE_MORE, and in a later turn after STORE_AGAIN. */
 enum store_rc stream_track_more(struct stream *);
-/* How often a failed write has taken the stream's last messages. Then the positions are to be found anew. */
+/* Returns how often the stream has lost its last messages to a failed write or a truncation. After each
+ * loss the source positions must be found again. */
 uint64_t stream_losses(const struct stream *);
-/* The store is durable up to that mark of its own, and no loss waits to be counted. */
+/* Returns true if the store's durable watermark has reached `mark` and no rollback is pending. */
 bool stream_is_durable(const struct stream *, uint64_t mark);
-/* How far a source was read, by its name in the sense of store/source_table.h: false when it is none of this
- * stream's. `identity` is valid until the next change. */
+/* Gets the last sequence that was stored from a source, and the identity of its origin. `identity` is
+ * valid until the stream changes. Returns false if the name is not tracked. */
 bool stream_source_position(const struct stream *, slice name, uint64_t *seq, slice *identity);
-/* The same of each source. */
+/* Calls `fn` with the position of each tracked source. */
 void stream_each_source(const struct stream *, void *ctx,
                         void (*fn)(void *ctx, slice name, uint64_t seq, slice identity));
 

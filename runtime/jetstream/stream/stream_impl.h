@@ -1,11 +1,8 @@
-/* stream_impl.h: the inside of a stream, shared by its files and by nobody else.
+/* stream_impl.h: the state of a stream and the functions that its source files share. Private to this
+ * directory. Everything runs on the stream's thread, and stream.h defines the terms.
  *
- *   stream.c      life, turns, time               publish.c     which way a message goes
- *   recover.c     what the messages say           rules.c       each check of a message, once
- *   members.c     consumers: who wants what       apply.c       their order, the store, what follows from it
- *   retention.c   what consumers are done with    draft.c       a message that is rewritten
- *   requests.c    purge, delete, get, update      tell.c        the mark, and who waits for it
- */
+ * The sections below name the file that implements them. docs/internals/jetstream.md lists where each rule
+ * lives. */
 #ifndef JETSTREAM_STREAM_IMPL_H
 #define JETSTREAM_STREAM_IMPL_H
 
@@ -23,13 +20,13 @@
 #include "store/source_table.h"
 #include "jetstream/stream/mark_queue.h"
 
-/* Of subjects; NULL: none. */
+/* The stream's subject transforms. Each is NULL if it is not configured. */
 struct mappings {
     struct transform *input;
     struct transform *republish;
 };
 
-/* Somebody who waits for the store to have fetched something. */
+/* A callback of stream_when_ready. */
 struct fetcher {
     stream_done_fn fn;
     void *ctx;
@@ -55,7 +52,7 @@ struct policy_state {
     bool sweep_owed; /* policy_may_release has refused a removal */
 };
 
-/* Long work of which a stream has at most one of a kind. Its cursor is part of the stream. */
+/* A kind of long work of which a stream has one instance. Its cursor is part of the stream. */
 struct chore {
     struct long_task task;
     struct stream *stream;
@@ -65,7 +62,7 @@ enum { CHORES = 4 };
 
 struct stream {
     struct stream_config config;
-    struct stream_options options; /* `config` and slices in it are not ours to use */
+    struct stream_options options; /* its `config` and slices are stale, except `sources` */
     struct codec_out domain;
     struct codec_out account;
     struct codec_out account_hash;
@@ -75,22 +72,22 @@ struct stream {
     struct store *store;
     struct policy_state policy;
     bool leads;
-    bool ended; /* what the store tells is of no interest any more */
+    bool ended; /* stream_end was called: the store's hooks are ignored */
     bool ready;
-    bool log_may_end; /* while this server is down */
+    bool log_may_end; /* see stream_log_may_end */
 
-    /* What follows from the messages; each is undone with them. */
+    /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;
-    uint64_t ids_through;             /* until ready: a file has told those of all messages up to here */
+    uint64_t ids_through;             /* during recovery: ids.db covered the messages up to here */
     struct codec_out last_id;         /* of the last message that was accepted */
     bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
     struct codec_out proposed_id;     /* of the last message in `inflight` */
-    uint64_t losses;                  /* how often its end was lost */
-    bool rewound;                     /* a write has failed: the store is to be asked anew */
+    uint64_t losses;                  /* see stream_losses */
+    bool rewound;                     /* a write has failed, and stream_mend has yet to succeed */
     struct schedule_table *schedules; /* NULL: the stream has none */
-    bool schedules_stale;             /* many messages are gone */
-    bool schedules_void;              /* what they say was lost: all messages are to be read again */
-    bool schedules_scan;              /* messages are being read for them */
+    bool schedules_stale;             /* a bulk removal may have removed schedules */
+    bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
+    bool schedules_scan;              /* the table is being rebuilt */
     int64_t schedule_at;
     struct source_table *sources;
     struct byte_buf source_names; /* a u32 length before each */
@@ -98,42 +95,42 @@ struct stream {
     struct members members;
     struct mark_queue waiting;
     struct inflight inflight;    /* proposed and not yet applied */
-    struct atomic_batch *atomic; /* open ones */
+    struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
     size_t staged_bytes;
     struct fast_batch *fast;
     size_t fast_open;
     int64_t fast_at;
-    int64_t atomic_at;      /* when the first one may time out */
-    struct byte_buf hidden; /* first and last sequence of each batch that is not safe yet */
-    struct byte_buf after;  /* what is to go when the batch that is being stored is complete */
+    int64_t atomic_at;      /* the earliest timeout of an atomic batch */
+    struct byte_buf hidden; /* first and last sequence of each batch that is not durable yet */
+    struct byte_buf after;  /* removals deferred until the current batch is stored */
     struct long_work work;  /* the chores, direct gets and listings that are under way */
     struct chore chores[CHORES];
-    struct purge *purges; /* under way, oldest first */
-    bool purging;         /* the store reports what a purge removes: consumers hear of that as a whole */
+    struct purge *purges; /* running and queued purges, oldest first */
+    bool purging;         /* a purge step is running: its removals are reported together */
     struct fetcher *fetchers;
     size_t fetcher_count;
     bool fetched;
     bool in_turn;
     int64_t reserved; /* bytes taken from the quota for the message that is being stored */
     int64_t expire_at;
-    struct byte_buf expired; /* what the store has named and markers may be needed for */
-    int64_t forget_at;       /* message ids */
+    struct byte_buf expired; /* expired messages that may need delete markers */
+    int64_t forget_at;       /* when message ids expire next */
     int64_t maintain_at;
     int64_t maintain_every;
-    uint64_t maintained; /* mark of the store's writes when that was last looked at */
+    uint64_t maintained; /* the store's write position at the last check */
     int64_t told_wake;
-    bool tail_checked;     /* of the steps until ready the first */
-    uint64_t recover_from; /* until ready: the next message to look at */
+    bool tail_checked;     /* recovery has cut off any partial batch */
+    uint64_t recover_from; /* during recovery: the next message to read */
 
     struct mappings mappings;
-    uint64_t mapped;    /* subjects so far */
+    uint64_t mapped;    /* subjects transformed so far */
     int64_t warn_again; /* no warning about republishing or schedules before this time */
 
-    /* For messages that are rewritten on their way, and their copies. */
+    /* Scratch buffers for rewritten and republished messages. */
     struct codec_out copy_subject;
     struct codec_out copy_hdr;
-    struct codec_out firing; /* a schedule, and the data of what it makes */
+    struct codec_out firing; /* the schedule that is firing; `fired` holds its message's data */
     struct codec_out fired;
     /* The schedule that was last found unreadable. The sequence is 0 if there is none. */
     struct byte_buf unreadable_subject;
@@ -143,82 +140,87 @@ struct stream {
     struct codec_out data;
 };
 
-/* ---- tell.c ---- */
+/* ---- tell.c: replies, which wait in a mark_queue for durability ---- */
 
-/* The mark behind everything that has changed so far; 0 when nobody need wait. */
+/* Returns the mark that covers all changes so far, or 0 if they are durable already. */
 uint64_t tell_mark(const struct stream *);
-/* All three copy what has to wait. Nothing is sent to an empty subject. */
+/* Sends a reply to a publisher once `mark` is durable and all earlier replies are sent. Does nothing on a
+ * follower, with no_ack, or for an empty subject. Like the functions below, it copies what has to wait. */
 void tell_answer(struct stream *, slice reply, slice payload, uint64_t mark);
+/* Sends a republished message once `mark` is durable. */
 void tell_republish(struct stream *, const struct stream_message *, uint64_t mark);
+/* Sends a PubAck with an error, like tell_answer. */
 void tell_failure(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
-/* To the publisher of a fast batch, whatever the configuration says of answers. */
+/* Sends a control message of a fast batch, like tell_answer but even with no_ack. */
 void tell_flow(struct stream *, slice reply, slice payload, uint64_t mark);
-/* To a get: what it tells is not safe yet. */
+/* Sends the reply to a direct get once all changes so far are durable. */
 void tell_get(struct stream *, const struct stream_message *);
-/* Whatever the configuration says of answers. */
-/* Those whose mark has come. */
+/* Sends the queued replies whose mark is durable, and errors for those that were rolled back. */
 void tell_due(struct stream *);
 
-/* ---- a message on its way in ---- */
+/* ---- draft.c: an incoming message while it is validated and rewritten ---- */
 
 enum rollup { ROLLUP_NONE, ROLLUP_SUBJECT, ROLLUP_ALL };
 
+/* An incoming message. Its slices point into the entry or into the stream's scratch buffers, so only one
+ * message can be rewritten at a time. */
 struct draft {
     struct stream *s;
     const struct stream_entry *entry;
     int64_t now;
-    slice subject; /* behind the stream's transform */
+    slice subject; /* after the stream's transform */
     slice hdr;     /* as it will be stored */
     slice data;
-    struct headers headers; /* of hdr */
-    bool admitted; /* already checked by a leader or for a batch: only what must hold then is asked */
-    const struct inflight *batch; /* while it is admitted: what comes before it in its batch */
+    struct headers headers;       /* of hdr */
+    bool admitted;                /* a leader or a batch commit has validated it: RULE_ONCE is skipped */
+    const struct inflight *batch; /* during admission: the earlier messages of its batch */
     enum rollup rollup;
     int64_t ttl;           /* seconds, as the store takes it */
-    slice total;           /* of a counter */
-    uint64_t duplicate_of; /* VERDICT_DUPLICATE */
+    slice total;           /* a counter's new value */
+    uint64_t duplicate_of; /* with VERDICT_DUPLICATE: the sequence of the original */
     struct js_failure *why;
-    bool checked; /* nothing but the store can refuse it now */
+    bool checked; /* validation has passed */
     bool no_interest;
-    enum header unmet; /* 10071: what it had expected */
-    bool tells_state;  /* the failure tells of the stream's state: it waits for the mark */
+    enum header unmet; /* with error 10071: the header whose expectation failed */
+    bool tells_state;  /* the error reveals the stream's state, so it waits for durability */
 };
 
 enum verdict {
     VERDICT_PASS,
     VERDICT_REFUSED,
     VERDICT_DUPLICATE,
-    VERDICT_LATER, /* the store has to fetch something first; nothing has changed */
+    VERDICT_LATER, /* the store must read from disk first; nothing has changed */
 };
 
-/* From its entry: the transformed subject, and headers without what an import has added. false without
- * memory. */
+/* Fills in the subject, headers and data from the entry. Applies the subject transform, and drops a status
+ * line and the header that an import adds. Returns false on allocation failure. */
 bool draft_begin(struct draft *);
-/* Set or remove a header: false without memory (VERDICT_REFUSED is to be told). */
+/* Set or remove a header. Both return false on allocation failure, and the caller then refuses the
+ * message. */
 bool draft_set_header(struct draft *, enum header, slice value);
 bool draft_remove_header(struct draft *, enum header);
 
 /* ---- rules.c ---- */
 
 enum {
-    RULE_ONCE = 1,    /* by the one who takes the message in: with several replicas and in batches that was
-                         stream_admit */
-    RULE_HEADERS = 2, /* only when it has any */
-    RULE_CLIENTS = 4, /* not when it comes from a source, a schedule or the stream itself */
+    RULE_ONCE = 1,    /* skipped for an admitted message */
+    RULE_HEADERS = 2, /* skipped for a message without headers */
+    RULE_CLIENTS = 4, /* skipped for a message from a source, a schedule or the stream itself */
 };
 struct rule {
     enum verdict (*check)(struct draft *);
     int when;
 };
-/* The first verdict that is not VERDICT_PASS. */
+/* Runs the rules that apply, in order. Returns the first verdict other than VERDICT_PASS, if there is one. */
 enum verdict rules_ask(struct draft *, const struct rule *, size_t count);
 
-/* Say why, and VERDICT_REFUSED. */
+/* These record the error in the message's `why` and return VERDICT_REFUSED. */
 enum verdict refuse(struct draft *, enum js_error);
 enum verdict refuse_text(struct draft *, enum js_error, const char *text);
 enum verdict refuse_sequence(struct draft *, enum header said, uint64_t actual); /* 10071 */
 enum verdict refuse_no_memory(struct draft *);
 
+/* Each rule checks one condition of semantics 1.4. Some also fill in or rewrite the message. */
 enum verdict rule_record_size(struct draft *);
 enum verdict rule_sealed(struct draft *);
 enum verdict rule_size(struct draft *);
@@ -235,59 +237,65 @@ enum verdict rule_server_room(struct draft *);
 enum verdict rule_ttl(struct draft *);
 enum verdict rule_increment(struct draft *); /* counter.c */
 enum verdict rule_counter(struct draft *);
-slice counter_total(const struct draft *);  /* of a message that counts already; empty: it does not */
+/* Returns the value in a counter message that was already summed, or an empty slice. */
+slice counter_total(const struct draft *);
 enum verdict rule_schedule(struct draft *); /* scheduler.c */
 enum verdict rule_scheduler(struct draft *);
 
 /* ---- admit.c ---- */
 
-/* May it be proposed? */
+/* Validates a message against the stream and the entries in flight, before the leader proposes it. */
 enum verdict stream_admit(struct draft *);
-/* ... or stored with its batch, behind what that has so far? Then it counts as part of that. */
+/* Validates a message like stream_admit, also against the earlier messages of its batch. Adds it to
+ * `batch` if it passes. */
 enum verdict stream_admit_with(struct draft *, struct inflight *batch);
 /* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct draft *, uint64_t bytes);
-/* What is asked of each message of a batch when it comes. */
+/* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct draft *);
 
 /* ---- atomic_batch.c ---- */
 
-/* false: VERDICT_LATER. */
+/* Adds a message to its atomic batch, and stores or proposes the batch at its commit. Returns false if the
+ * message must be offered again (VERDICT_LATER). */
 bool atomic_publish(struct draft *);
+/* Abandons the batches that have timed out, each with an advisory. */
 void atomic_batches_expire(struct stream *, int64_t now);
+/* Discards all open batches without a reply or an advisory. */
 void atomic_batches_drop(struct stream *);
 void atomic_batches_clock_stepped(struct stream *, int64_t step);
+/* Returns the inactivity timeout of both kinds of batch, in nanoseconds. */
 int64_t batch_timeout(const struct stream *);
 
 /* ---- fast_place.c ---- */
 
 enum fast_operation { FAST_START, FAST_APPEND, FAST_COMMIT, FAST_END, FAST_PING };
-/* Of a message in its fast batch. */
+/* The position of a message in its fast batch, as its reply subject encodes it. */
 struct fast_place {
-    bool good; /* false: its reply subject breaks a rule, and nothing else here counts */
+    bool good; /* false: the reply subject is malformed, and the other fields are invalid */
     bool gap_ok;
     enum fast_operation op;
-    uint16_t flow; /* the most messages between two acks that its publisher wants */
+    uint16_t flow; /* the publisher's maximum number of messages between two acks */
     uint64_t seq;
     slice id;
 };
 #define FAST_REPLY_MAX 4096
-/* Does its reply subject make it part of a fast batch? An import may have hidden it in a header; then it is
- * decoded to `text`. */
+/* Returns true and fills in the position if the reply subject makes the message part of a fast batch. If
+ * an import has moved that subject into a header, it is decoded into `text`. */
 bool fast_place_read(const struct stream_message *, char text[FAST_REPLY_MAX], struct fast_place *);
 
 /* ---- fast_batch.c ---- */
 
-/* false: VERDICT_LATER. */
+/* Handles a message of a fast batch. Returns false if it must be offered again (VERDICT_LATER). */
 bool fast_publish(struct draft *, const struct fast_place *);
-/* With several replicas, a message came back from the log: stored as `seq`, or (0) refused. true: it was part
- * of a fast batch, and its publisher is told all that he is to know. */
+/* Updates the fast batch of a committed message that was stored as `seq`, or refused if that is 0. Returns
+ * true if the batch has dealt with the reply, so that the caller sends no PubAck. */
 bool fast_applied(const struct draft *, uint64_t seq);
-/* It never comes back from there: its batch is given up, of which its publisher hears with the next message.
- */
+/* Abandons the batch of a proposal that will never be committed. Its publisher gets an error for its next
+ * message. */
 void fast_lost(const struct draft *);
-/* Whether this replica leads has changed. A leader tells every publisher how far he has come. */
+/* Resets the open batches after a change of leader. A new leader sends each publisher its position. */
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
@@ -295,41 +303,42 @@ void fast_batches_clock_stepped(struct stream *, int64_t step);
 
 /* ---- publish.c ---- */
 
-/* The message goes to the log, and counts as on its way until that gives it back. false: not now. */
+/* Proposes a message and counts it as in flight. Returns false if it cannot be proposed now. */
 bool propose_message(const struct draft *, const struct stream_entry *);
-/* What a leader has proposed came back from the log. */
+/* Stops counting a message as in flight, because it was committed or dropped. */
 void inflight_landed(struct draft *);
 
 /* ---- apply.c ---- */
 
-/* Does an interest stream have no use for the message, by the consumers that this server knows? */
+/* Returns true if the stream has interest retention and no consumer on this server wants the message. */
 bool draft_is_unwanted(const struct draft *);
 
-/* The PubAck. */
+/* Sends the PubAck once the message is durable. */
 void answer_stored(const struct draft *, uint64_t seq, bool duplicate);
-/* Tell whoever traces the message what it has met. */
+/* Reports the outcome to sink.trace if the message is traced. */
 void trace_met(const struct draft *);
 
-/* Is it one of several replicas? */
+/* Returns true if the stream has a Raft log. */
 static inline bool is_replicated(const struct stream *s)
 {
     return s->options.log.propose != NULL;
 }
 
-/* These messages are shown when the last of them is safe, and no part of them before. */
+/* Keeps the messages of an atomic batch invisible until the last of them is durable. */
 void hide_until_safe(struct stream *, uint64_t first, uint64_t last);
 
 /* The bytes that a message takes in a store (semantics 3.1). */
 uint64_t message_size(enum store_kind, slice subject, slice hdr, slice data);
-/* The last sequence on a subject, or on any that matches a pattern; 0: none. */
+/* Sets *last to the last sequence that matches a subject or wildcard pattern, or to 0. */
 enum store_rc stream_last_of(struct stream *, slice subject, uint64_t *last);
 
 /* ---- stream.c ---- */
 
 void stream_log(struct stream *, int level, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-/* Make up for a failed write before anything else is done. false: the disk does not let us; then nothing may
- * be stored. */
+/* Rolls back the derived state after a failed write, and does nothing otherwise. Call it before any
+ * change. Returns false if the rollback is incomplete; nothing may be stored then. */
 bool stream_mend(struct stream *, int64_t now);
+/* Returns the earlier of two times, ignoring STORE_TIME_NONE. */
 static inline int64_t sooner(int64_t a, int64_t b)
 {
     return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
@@ -337,9 +346,11 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* ---- expiry.c ---- */
 
+/* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
+/* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
-/* A message was stored: when may it expire? */
+/* Advances `expire_at` for a message that was just stored. */
 void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
 
 /* ---- policy.c ---- */
@@ -355,28 +366,30 @@ bool policy_change_piece(struct stream *, size_t budget, int64_t now);
 bool policy_expires_by_clock(struct stream *);
 /* In local mode, removes what had expired when the leader took a message at `ts`. */
 void policy_expire_before(struct stream *, int64_t ts);
-/* The leader's decision: is the message unwanted, and does this server know all consumers? */
+/* Returns true if the leader may skip the message: no consumer wants it, and this server knows them all. */
 bool policy_passes_over(const struct draft *);
-/* May this replica remove, or propose to remove, a message that none of its consumers needs? */
+/* Returns true if this replica may remove, or propose to remove, a message that no consumer needs. */
 bool policy_may_release(struct stream *);
 
 /* ---- republish.c ---- */
 
-/* false without memory, or when the configuration was not checked. */
+/* Compiles the transforms. Returns false on allocation failure or if the configuration is invalid. */
 bool mappings_make(struct mappings *, const struct stream_config *);
 void mappings_free(struct mappings *);
-/* Valid until the next call. */
+/* Applies the input transform. The result is valid until the next call. */
 slice map_input(struct stream *, slice subject);
-/* Is a message on this subject copied, and where to? */
+/* Returns true and sets *to if this replica republishes messages on the subject. */
 bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
-/* `last`: the message before it on the same subject; 0: none. */
+/* Sends the copy to `to` once it is durable. `last` is the previous sequence on the subject, or 0. */
 void republish(struct stream *, slice to, const struct store_msg *, uint64_t last);
-/* The headers of a message and what every copy of it says; no empty line yet. */
+/* Appends the message's headers and those that every copy gets (Nats-Stream, Nats-Subject, Nats-Sequence,
+ * Nats-Time-Stamp), without the final empty line. */
 void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
 void header_put_number(struct codec_out *, const char *name, uint64_t value);
 
-/* ---- life and time ---- */
+/* ---- stream.c: timers and helpers ---- */
 
+/* Requests a turn through sink.wake_at, unless that time is already requested. */
 void stream_wake(struct stream *, int64_t at);
 /* Takes the task's first step, and the others in the next turns. The stream's end cancels it. */
 void stream_start_task(struct stream *, struct long_task *, int64_t now);
@@ -385,40 +398,47 @@ static inline enum long_step step_result(enum store_rc rc)
 {
     return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
 }
-/* Replace the content. false without memory. */
+/* Replaces the buffer's content. On allocation failure it empties the buffer and returns false. */
 bool out_set(struct codec_out *, slice bytes);
 
 /* ---- requests.c ---- */
 
-/* `why` (may be NULL) gets what the client is told when nothing was there. */
+/* Removes a message and sets *removed. If nothing was removed, `why` receives the client's error. `why`
+ * may be NULL. */
 enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
-/* The next piece of the purges under way. true: there is more to do now. */
+/* Takes one step of the oldest purge. Returns true if more work is ready. */
 bool purge_piece(struct stream *, size_t budget, int64_t now);
 void purges_free(struct stream *);
 
 /* ---- scheduler.c ---- */
 
-/* Is the message a schedule? Then the stream itself needs it until it has fired, whatever consumers do. */
+/* Returns true if these headers make a message a schedule, which retention must keep for the stream. */
 bool schedule_is_needed(const struct stream *, slice hdr);
-/* The same by subject and sequence; true while that is not known yet. */
+/* Returns true if the message is a schedule, or if the schedule table is not complete yet. */
 bool schedule_may_be_needed(const struct stream *, slice subject, uint64_t seq);
+/* Updates the schedule table for a message that was just stored. */
 void schedules_stored(struct stream *, const struct store_msg *, int64_t now);
-/* Begin anew, from a picture of the table (may be empty) and the messages behind it. */
-/* Find them in the messages, a piece with each call: STORE_MORE or STORE_AGAIN until all are known. */
+/* Takes one step of rebuilding the table from the messages. Returns STORE_MORE or STORE_AGAIN until it is
+ * complete. */
 enum store_rc schedules_recover(struct stream *, int64_t now);
-bool schedules_fire(struct stream *, size_t budget, int64_t now); /* true: there is more to do at once */
-void schedules_plan(struct stream *, int64_t now);                /* when to look next */
+/* Fires due schedules within the budget. Returns true if more work is ready. */
+bool schedules_fire(struct stream *, size_t budget, int64_t now);
+/* Sets `schedule_at` from the table. */
+void schedules_plan(struct stream *, int64_t now);
 
 /* ---- positions.c ---- */
 
+/* Discards the source positions and starts finding them in the messages again. */
 enum store_rc positions_begin(struct stream *);
 
 /* ---- recover.c ---- */
 
+/* Takes one step of recovery after stream_open, and sets `ready` after the last. */
 void recover_piece(struct stream *, int64_t now);
-/* Drop what is at the end of a batch that has none. */
+/* Truncates an atomic batch that lacks its commit at the end of the store. Does nothing on a replicated
+ * stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);
-/* `last` is the store's last sequence. */
+/* Reads the last message id from the store, whose last sequence is `last`. */
 void recover_last_id(struct stream *, uint64_t last);
 
 #endif

@@ -10,18 +10,18 @@
 struct js_group_load;
 struct storage;
 
-/* Copies the configuration, of which `account`, `upper` and `ctx` are not used. Returns NULL without memory,
- * and while a group of the loop is being closed, because that may have the same directory. */
+/* Prepares a load and copies the configuration, of which `account`, `upper` and `ctx` are not used.
+ * Returns NULL on failure, and while a group of the loop is being closed, because that may have the same
+ * directory. */
 struct js_group_load *js_group_load_new(struct js_cluster *, unsigned loop, const struct js_group_config *,
                                         struct storage *);
 /* [any one thread] Creates or recovers the files. Blocks. */
 void js_group_load_run(struct js_group_load *);
-/* The next js_group_open of this group, with the same configuration, gets the files or the error. Does
- * nothing if the load has not run. */
+/* Offers the result: the next js_group_open of this group, which must have the same configuration, gets
+ * the files or the error. Does nothing if the load has not run. */
 void js_group_load_offer(struct js_group_load *);
-/* Withdraws the offer. Closes the files if nobody took them, and removes them if they are new. NULL is
- * allowed.
- */
+/* Withdraws the offer and frees the load, which may be NULL. If js_group_open did not take the files, it
+ * closes them, and removes them if they are new. */
 void js_group_load_free(struct js_group_load *);
 
 #endif

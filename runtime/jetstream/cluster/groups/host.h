@@ -1,24 +1,20 @@
-/* host.h: the raft groups of this server: where streams, consumers and the meta layer get them.
+/* host.h: the Raft group manager of a clustered server. It opens the groups of streams and consumers, runs
+ * the meta group, and carries their traffic on $NRG.* subjects.
  *
- *     a stream, a consumer, meta --propose--> struct raft_group --committed--> struct raft_upper
- *                                                |        |
- *        $NRG.* in the system account <----------'        '---> journal of the storage
+ * A group is a struct raft_group (raft/shard.h; see also raft/node.h and raft/raft.h). It stays on one
+ * loop, that of its stream, where its callbacks (struct raft_upper) run. Its user proposes with
+ * raft_group_propose and ends it with raft_group_close.
  *
- * A group lives on one loop for good, the one of its stream; callbacks come there. It is a struct raft_group:
+ * The callbacks run inside calls to the group. They may call only js_group_applied, and must defer other
+ * work to a later turn (net_post). Every index of the log is applied once and in order, possibly with no
+ * entries, and the user must report each with js_group_applied.
  *
- *     raft_group_propose(g, data)              [any]   false without memory; else applied, or `refused`
- *     raft_group_close(g, remove, closed, ctx) [shard] with `remove` its files go, too
+ * A group's files are in <store>/jetstream/<system account>/_js_/<group>/. A memory group has such a
+ * directory too, but no log in it.
  *
- * and what is below. raft/shard.h, raft/node.h and raft/raft.h have the whole of it. Callbacks of raft_upper
- * are made from inside of calls to the group: from there only js_group_applied may be called, whatever else
- * follows is done in a later turn (net_post). Nothing is skipped: each index of the log is applied once and
- * in order (index, 0 entries: nothing for the upper layer), and must be reported by js_group_applied.
- *
- * Files lie in <store>/jetstream/<system account>/_js_/<group>/, also of groups in memory, whose log does
- * not.
- *
- * Threads: [any]: any loop of the server, [shard]: the group's, [home]: the one on which JetStream's meta
- * layer lives (the last one). */
+ * Each function names its thread: [any] is any loop of the server, [shard] is the group's loop, and [API
+ * loop] is the last loop, which runs the JetStream API and the meta group. A `loop` argument is the index
+ * of a loop. */
 #ifndef JETSTREAM_CLUSTER_HOST_H
 #define JETSTREAM_CLUSTER_HOST_H
 
@@ -32,32 +28,32 @@ struct js_cluster;
 /* ---- groups ---- */
 
 struct js_group_config {
-    slice name;           /* as the assignment says: "S-R3F-iVyzGNSn" */
-    slice account;        /* of the stream: it may carry what the members say */
+    slice name;           /* from the assignment, such as "S-R3F-iVyzGNSn" */
+    slice account;        /* the stream's account, which may carry the group's traffic */
     bool memory;          /* the log is kept in memory */
-    const raft_id *peers; /* of the assignment; with ourselves */
+    const raft_id *peers; /* from the assignment, including this server */
     size_t peer_count;
-    bool fresh;     /* assigned just now, not found at the start: an empty log is no loss */
-    bool preferred; /* chosen to lead first: campaigns at once */
-    bool learner;   /* joins a group that has data: stores, and does not vote until it is a member */
+    bool fresh;                     /* newly assigned, not recovered at startup: an empty log is no loss */
+    bool preferred;                 /* chosen as the first leader, so it campaigns at once */
+    bool learner;                   /* joins a group that has data, and does not vote until it is a member */
     const struct raft_upper *upper; /* copied */
     void *ctx;
 };
 
-/* [shard] Open a group on the loop with that index and start it. What is committed comes from inside of this
- * call, when *out is set already. 0 or -errno. Blocks on the disk. */
+/* [shard] Opens and starts a group on that loop, and blocks on the disk. It sets *out before it applies
+ * the entries that are already committed, inside this call. Returns 0 or -errno. */
 int js_group_open(struct js_cluster *, unsigned loop, const struct js_group_config *,
                   struct raft_group **out);
 
 /* [shard] Returns whether a group of that loop was closed and still has its files open. */
 bool js_cluster_is_closing_groups(const struct js_cluster *, unsigned loop);
 
-/* [shard] */
+/* [shard] Gets the group's Raft status. */
 static inline void js_group_status(const struct raft_group *g, struct raft_status *out)
 {
     raft_get_status(raft_node_raft(raft_group_node(g)), out);
 }
-/* [shard] NULL is none. */
+/* [shard] Returns true if another server is known to lead the group. Returns false for NULL. */
 static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
 {
     struct raft_status s;
@@ -66,44 +62,45 @@ static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
     js_group_status(g, &s);
     return s.leader != 0 && s.role != RAFT_LEADER;
 }
-/* [shard] Another server leads it, and was heard lately: what it is to answer will be answered. */
+/* [shard] Returns true if another server leads the group and has sent something recently, so that it can
+ * be expected to reply to requests. */
 bool js_group_hears_leader(const struct raft_group *);
-/* [shard] Why it is behind the others, as health checks have it; NULL: it is not. */
+/* [shard] Returns NULL if the replica is healthy, or a static error text for health checks. */
 const char *js_group_trouble(const struct raft_group *);
-/* [shard] Entries up to `processed` were looked at, up to `applied` are in the state that a snapshot has. */
+/* [shard] Reports that entries up to `processed` were handled, and that a snapshot would include those up
+ * to `applied`. */
 static inline void js_group_applied(struct raft_group *g, uint64_t processed, uint64_t applied)
 {
     raft_node_applied(raft_group_node(g), raft_group_now(g), processed, applied);
 }
-/* [shard] The state at the applied index, in place of the log up to there. `force`: also while others catch
- * up. */
+/* [shard] Saves `state` as the snapshot at the applied index and compacts the log. With `force` it does so
+ * even while other members are catching up. */
 static inline enum raft_rc js_group_snapshot(struct raft_group *g, slice state, bool force)
 {
     return raft_node_snapshot(raft_group_node(g), raft_group_now(g), state, force);
 }
-/* [shard] Whatever else a member can be told: RAFT_EV_ADD_PEER, _REMOVE_PEER, _PAUSE, _RESUME, _OBSERVER ...
- */
+/* [shard] Passes an event to the group, such as RAFT_EV_ADD_PEER or RAFT_EV_PAUSE, and fills in its time. */
 static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_event e)
 {
     e.now = raft_group_now(g);
     return raft_node_event(raft_group_node(g), &e, NULL);
 }
-/* [shard] In which its members talk; lent until the accounts change. */
+/* [shard] Returns the account that carries the group's traffic. It is valid until the accounts change. */
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
-/* [shard] Give the lead to that peer, or (0) to the best one that is online. */
+/* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best one that is online. */
 enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
 
-/* [shard] Its members as clients are shown them, an array of objects sorted by name: how many. Without
- * ourselves, unless `all` or while nobody leads. */
+/* [shard] Writes the `replicas` array of an info reply, sorted by name, and returns its length. It omits
+ * this server unless `all` is set or the group has no leader. */
 size_t js_group_put_replicas(const struct js_cluster *, const struct raft_group *, bool all,
                              struct codec_json_writer *);
 
-/* [shard] The members that say in which account its members talk, of an open object. */
+/* [shard] Writes the fields `system_account` and `traffic_account` into an open JSON object. */
 void js_group_put_traffic(const struct js_cluster *, const struct raft_group *, struct codec_json_writer *);
 
-/* [shard] All of it as /raftz has it: an object. */
+/* [shard] Writes the group's JSON object for /raftz. */
 void js_group_put(const struct js_cluster *, const struct raft_group *, struct codec_json_writer *);
-/* [any] Groups that this server is a member of, with the meta group. */
+/* [any] Returns the number of Raft groups on this server, including the meta group. */
 unsigned js_cluster_groups(const struct js_cluster *);
 
 /* [shard] Reserves a share of the loop's budget for checking message files in the background. Returns the
@@ -112,34 +109,35 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t by
 
 /* ---- servers ---- */
 
-/* [any] What is known now, good until the end of the turn. */
+/* [any] Returns the current table of servers. It is valid until the end of the loop's turn. */
 const struct js_peers *js_cluster_peers(const struct js_cluster *);
-/* [any] Our own id. */
+/* [any] Returns this server's id. */
 raft_id js_cluster_self(const struct js_cluster *);
 
 /* ---- the meta group ---- */
 
-/* What the meta layer is to this server. [home] */
+/* The callbacks of the meta group's user. They run on the API loop. */
 struct js_meta_upper {
     struct raft_upper raft;
-    /* A server has come, gone, or told its limits for the first time; may be NULL. */
+    /* Reports that a server has come online, gone offline, or become eligible for placement. May be NULL. */
     void (*peers_changed)(void *ctx);
 };
 
-/* [home] The meta group, or NULL: it is not open yet, or this server is not in a cluster. */
+/* [API loop] Returns the meta group, or NULL if it is not open. */
 struct raft_group *js_cluster_meta(const struct js_cluster *);
-/* [home] Lead the meta group when elected, or give the lead to a server that has room for streams, if one is
- * there. */
+/* [API loop] Sets whether this server keeps the meta group's leadership when elected. If not, it transfers
+ * leadership to an online server that is eligible for placement, if there is one. */
 void js_cluster_may_lead(struct js_cluster *, bool on);
-/* [home] Why this server can not know what the others have decided, in the Go server's words; NULL: it does.
- */
+/* [API loop] Returns NULL if this server is current with the meta leader, or else the Go server's error
+ * text. */
 const char *js_cluster_trouble(const struct js_cluster *);
-/* [home] Does this server lead the meta group? */
+/* [API loop] Returns true if this server leads the meta group. */
 bool js_cluster_leads(const struct js_cluster *);
-/* [home] The members of `meta_cluster` in jsz, and of `meta` in statsz, whose object is open. */
+/* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.
+ * The meta group must be open. */
 void js_cluster_put_meta(const struct js_cluster *, struct codec_json_writer *);
 
-/* ---- life: for node/ ---- */
+/* ---- lifecycle, for node/ ---- */
 
 struct js_cluster_options {
     struct env *env;
@@ -148,38 +146,42 @@ struct js_cluster_options {
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
     const char *dir;                   /* <store>/jetstream */
-    struct storage_port *const *ports; /* by index of the loop */
-    const struct raft_log_keys *keys;  /* NULL: logs are not encrypted; lives on */
+    struct storage_port *const *ports; /* indexed by loop */
+    const struct raft_log_keys *keys;  /* NULL: logs are not encrypted; must outlive the manager */
     slice server, cluster, domain;     /* names */
-    /* [home] Is there a way to another server? */
+    /* [API loop] Returns true if a connection to another server exists. Groups neither vote nor campaign
+     * before that. */
     bool (*connected)(void *ctx);
     void *connected_ctx;
-    /* This server dials a hub whose JetStream it may belong to: it leads nobody until js_cluster_joins has
-     * said whether it does. */
+    /* This server is a leaf node whose hub may share its JetStream domain. It does not campaign for the
+     * meta group until js_cluster_joins has found that the hub is separate. */
     bool has_hub;
-    const struct js_meta_upper *meta; /* NULL: entries of the meta group are stored and mean nothing here */
+    const struct js_meta_upper *meta; /* NULL: the meta group's entries are stored but ignored */
     void *meta_ctx;
 };
 
-/* NULL without memory. Texts are copied. */
+/* Creates the manager and copies the strings of the options. Returns NULL on allocation failure. */
 struct js_cluster *js_cluster_new(const struct js_cluster_options *);
-/* [each loop, first of all] Groups may be opened there. false: there is no system account. */
+/* [each loop] Prepares the loop for groups. Call it there before any other function. Returns false if
+ * there is no system account. */
 bool js_cluster_begin(struct js_cluster *, unsigned loop);
-/* [home] When what the disk holds was taken up: listen to the others, join the meta group. `expected`: how
- * many servers a new one is to have. 0 or -errno. */
+/* [API loop] Subscribes to the other servers' events and opens the meta group. Call it after the store
+ * directory has been recovered. `expected` is the initial size of a new meta group. Returns 0 or -errno. */
 int js_cluster_start(struct js_cluster *, unsigned expected);
-/* [each loop] Accounts have changed. */
+/* [each loop] Chooses the traffic account of the loop's groups again, after the accounts have changed. */
 void js_cluster_reloaded(struct js_cluster *, unsigned loop);
-/* [any] The first connection to that server of the cluster is there, or its last one has ended. */
+/* [any] Reports that the first connection to that server was established (`there`), or that the last one
+ * has closed. */
 void js_cluster_linked(struct js_cluster *, slice server_name, bool there);
-/* [any] A hub is there; with our domain, or another one. true: its servers and ours are one cluster. That is
- * settled by the first answer: who has a table of streams of his own does not give it up for another one. */
+/* [any] Reports a connection to a hub. Returns true if this server joins the hub's meta group. A server
+ * that has once been independent stays so, because it has assignments of its own. */
 bool js_cluster_joins(struct js_cluster *, bool same_domain);
-/* [each loop] Before a stop, while connections work: hand over what is led here. */
+/* [each loop] Transfers the leadership of the loop's groups. Call it before a shutdown, while connections
+ * still work. */
 void js_cluster_leave(struct js_cluster *, unsigned loop);
-/* [each loop, at its end] Close its groups; waits for the disk. */
+/* [each loop] Closes the loop's groups when the loop ends, and waits for the disk. */
 void js_cluster_stop(struct js_cluster *, unsigned loop);
-/* When the loops are gone. */
+/* Frees the manager after all loops have ended. */
 void js_cluster_free(struct js_cluster *);
 
 #endif

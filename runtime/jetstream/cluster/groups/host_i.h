@@ -1,12 +1,6 @@
-/* host_i.h: what the files behind host.h and peers.h share. Private to them.
- *
- *     host.c         life; groups are opened here
- *     host_wire.c    $NRG subjects: from a group to delivery, and from a mailbox to the group
- *     host_traffic.c the accounts in which that is said
- *     host_meta.c    the meta group: its start, its log lines and its size
- *     host_hub.c     whether a leaf node belongs to its hub
- *     host_info.c    groups as people are shown them
- *     peers.c        the table of servers; peers_told.c: what they say of themselves */
+/* host_i.h: the state of the Raft group manager and the functions that its source files share. Private to
+ * this directory. host.h defines the thread marks; [its loop] is the loop of the transport or group that
+ * is passed. */
 #ifndef JETSTREAM_CLUSTER_HOST_I_H
 #define JETSTREAM_CLUSTER_HOST_I_H
 
@@ -17,12 +11,12 @@
 #include "raft/log.h"
 #include <midge/json.h>
 
-/* ---- host_wire.c: the groups of one loop as publishers and subscribers ---- */
+/* ---- host_wire.c: the transport of one loop's groups, over $NRG subjects ---- */
 
 enum { WIRE_BUCKETS = 1024 };
 
 struct ear;  /* a subscription of a group */
-struct seat; /* host_traffic.c: a group and the account that carries it */
+struct seat; /* a group and the account that carries its traffic (host_traffic.c) */
 
 struct js_group_load;
 
@@ -30,60 +24,65 @@ struct js_wire {
     struct letterbox box; /* first */
     struct js_cluster *cluster;
     struct delivery *delivery;
-    struct account *account;       /* the system account: a reference */
-    struct ear *ears;              /* by the tag of their letters */
-    uint32_t count, free;          /* of ears; the first unused one */
-    uint32_t groups[WIRE_BUCKETS]; /* the first ear of the groups with that hash */
-    struct table seats;            /* of all but the meta group, by the group's address */
-    struct raft_group **deaf;      /* opened before there was a way to the others */
+    struct account *account;       /* a reference to the system account */
+    struct ear *ears;              /* indexed by the tag of their messages */
+    uint32_t count, free;          /* the size of that array, and its first unused slot */
+    uint32_t groups[WIRE_BUCKETS]; /* by hash of the group: its first subscription */
+    struct table seats;            /* keyed by the group's address; the meta group has none */
+    struct raft_group **deaf;      /* groups that were opened before the server was online */
     size_t deaf_count, deaf_cap;
     bool open;
-    int64_t read_through;          /* when the letter that was read last had arrived */
-    struct js_group_load *offered; /* group_load.h; or NULL */
-    int64_t scrub_free_at;         /* js_cluster_reserve_scrub */
+    int64_t read_through;          /* the arrival time of the last message that was read */
+    struct js_group_load *offered; /* see js_group_load_offer; may be NULL */
+    int64_t scrub_free_at;         /* see js_cluster_reserve_scrub */
 };
 
 extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */
 
-/* [its loop] false: there is no system account. */
+/* [its loop] Opens the transport. Returns false if there is no system account. */
 bool js_wire_open(struct js_wire *, struct js_cluster *, unsigned loop);
+/* Call the first on the transport's loop when it ends, and the second after all loops have ended. */
 void js_wire_close(struct js_wire *);
 void js_wire_free(struct js_wire *);
-/* [its loop] The group takes part as soon as there is a way to the others. */
+/* [its loop] Lets the group vote and campaign, at once or when the server comes online. */
 void js_wire_join(struct js_wire *, struct raft_group *);
-/* [its loop] There is one now. */
+/* [its loop] Releases the groups that waited for the server to come online. */
 void js_wire_online(struct js_wire *);
 
-/* ---- host_traffic.c ---- */
+/* ---- host_traffic.c: which account carries a group's traffic ---- */
 
-/* For a group of a stream of that account; NULL without memory. */
+/* Allocates the record for a group whose stream belongs to the account `owner`. Returns NULL on allocation
+ * failure. */
 struct seat *js_seat_new(slice owner);
-/* [its loop] The group has it from now on, until it ends. */
+/* [its loop] Attaches the record to the group, takes ownership of it, and chooses the account. */
 void js_wire_sit(struct js_wire *, struct seat *, struct raft_group *);
+/* [its loop] Frees the group's record, if it has one. */
 void js_wire_rise(struct js_wire *, const struct raft_group *);
-/* [its loop] Where it talks and hears. */
+/* [its loop] Returns the account that carries the group's traffic. */
 struct account *js_wire_account(const struct js_wire *, const struct raft_group *);
-/* [any] What servers can do has changed: is it still the right account? */
+/* [any] Makes all loops choose their groups' accounts again, after a server's capabilities have changed. */
 void js_traffic_look(struct js_cluster *);
 
-/* ---- peers.c ---- */
+/* ---- peers.c: the table of servers ---- */
 
 struct peer_book;
 
-/* It knows this server alone. NULL without memory. */
+/* Creates a table that contains only this server. Returns NULL on allocation failure. */
 struct peer_book *js_peers_new(struct js_cluster *);
-/* [home] Listen to the others. false without memory: to some of what they say. */
+/* [API loop] Subscribes to the servers' events. Returns false on allocation failure; some subscriptions
+ * may exist then. */
 bool js_peers_listen(struct peer_book *, struct account *system);
-void js_peers_close(struct peer_book *); /* [home] */
-/* When the loops are gone. */
+void js_peers_close(struct peer_book *); /* [API loop] Unsubscribes. */
+/* Frees the table after all loops have ended. */
 void js_peers_free(struct peer_book *);
+/* [any] Returns the current version of the table, which is valid until the end of the turn. */
 const struct js_peers *js_peers_now(const struct peer_book *);
-/* [home] Its connection is there, or has ended. */
+/* [API loop] Marks a known server as online or offline, because its connection was established or closed. */
 void js_peers_linked(struct peer_book *, raft_id, bool there);
 
-/* What a server says of itself in its STATSZ, SHUTDOWN and LAMEDUCK. */
+/* A server's parsed STATSZ, SHUTDOWN or LAMEDUCK event (peers_told.c). */
 struct told_peer {
-    struct epoch_node dead; /* readers may look at its texts */
+    struct epoch_node dead; /* retired through the epoch, because other loops read its strings */
     struct told_document {
         void *memory;
         struct told_server {
@@ -112,85 +111,90 @@ struct told_peer {
         } stats;
     } doc;
 };
-/* NULL: it is none, or there is no memory. `bare`: the document is that of the server alone. */
+/* Parses an event. `bare` means that the JSON is only the server object, as in SHUTDOWN and LAMEDUCK.
+ * Returns NULL if it is invalid or an allocation fails. */
 struct told_peer *told_peer_read(slice json, bool bare);
 void told_peer_free(struct told_peer *);
+/* Fills in a struct js_peer whose strings point into the event. */
 void told_peer_show(const struct told_peer *, struct js_peer *out);
 
-/* ---- host_meta.c ---- */
+/* ---- host_meta.c: the meta group; all on the API loop ---- */
 
 struct js_meta_group {
     struct raft_group *group;
-    struct net_timer watch; /* once a second */
-    struct net_task news;   /* who leads has changed: told in a turn of its own */
+    struct net_timer watch; /* fires once a second */
+    struct net_task news;   /* handles a change of leader outside the Raft callback */
     bool news_posted;
-    raft_id leader;            /* whom the log has named last */
-    bool led;                  /* it has named somebody, or nobody */
-    bool leads;                /* we do */
-    struct net_timer campaign; /* for the first leader */
+    raft_id leader;            /* the leader that was last logged */
+    bool led;                  /* `leader` and `leads` are valid */
+    bool leads;                /* this server leads */
+    struct net_timer campaign; /* for the first election */
     unsigned campaigns;
-    bool boots;  /* its first start */
-    bool yields; /* js_cluster_may_lead */
+    bool boots;  /* the group had no files at startup */
+    bool yields; /* see js_cluster_may_lead */
     int64_t size_checked;
     uint64_t saved;   /* index of the last snapshot */
-    int64_t saved_at; /* ns of the Unix epoch; of this life */
+    int64_t saved_at; /* its Unix time in ns, if it was saved since startup */
 };
+/* Opens or bootstraps the meta group. Returns 0 or -errno. */
 int js_meta_open(struct js_cluster *, unsigned expected);
-/* [home] There is a way to the others. */
+/* Requests the other servers' statistics, and starts the first election of a new group. Call it when the
+ * server comes online. */
 void js_meta_online(struct js_cluster *);
-void js_meta_greet(struct js_cluster *); /* a server came: as leader, make it a member at once */
+/* Sends a heartbeat, so that a leader adds a new server to the group at once. */
+void js_meta_greet(struct js_cluster *);
 void js_meta_close(struct js_cluster *);
-/* [home] Soon, be a candidate for the first leader. */
+/* Schedules a few quick campaigns, which stop once the group has had a leader. */
 void js_meta_campaign(struct js_cluster *);
 
-/* ---- host_hub.c ---- */
+/* ---- host_hub.c: whether a leaf node belongs to its hub's meta group ---- */
 
 struct js_hub {
-    atomic_int known;     /* of host_hub.c */
-    atomic_bool unsaved;  /* `known` is not on the disk yet */
-    struct net_task free; /* its servers do not lead */
+    atomic_int known;     /* an enum hub of host_hub.c */
+    atomic_bool unsaved;  /* `known` is not on disk yet */
+    struct net_task free; /* lets this server campaign, once the hub is known to be separate */
     struct net_task joined;
 };
-/* What is known of the hub from earlier lives. */
+/* Loads what earlier runs have learned about the hub. */
 void js_hub_open(struct js_cluster *);
-/* [home] Writes what is known of the hub, if that has changed. It precedes every message of the meta group.
- */
+/* [API loop] Saves what is known of the hub, if that has changed. It is called before each message of the
+ * meta group is handled. */
 void js_hub_save(struct js_cluster *);
-/* [any] Its servers lead the meta group, or have not been heard yet. */
+/* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
 bool js_hub_leads(const struct js_cluster *);
 
 /* ---- host.c ---- */
 
 struct js_cluster {
-    struct js_cluster_options options; /* whose texts are the arena's */
+    struct js_cluster_options options; /* its strings are in `arena` */
     struct arena *arena;
     raft_id self;
     struct net_loop *home;
-    struct js_wire *wires; /* by loop */
+    struct js_wire *wires; /* indexed by loop */
     struct raft_shard **shards;
     unsigned count;
     struct peer_book *peers;
     struct js_meta_group meta;
     struct js_hub hub;
-    atomic_bool online;        /* there is a way to the others */
-    atomic_bool parent_synced; /* the directory that holds all groups */
+    atomic_bool online;        /* another server has been connected, so groups may vote */
+    atomic_bool parent_synced; /* the parent directory of the groups has been fsynced */
     struct net_timer look;
 };
 
-/* Returns what an assignment says about a member. It points into the argument. */
+/* Converts a group's configuration to that of its Raft node. The result points into the argument. */
 struct raft_node_config js_group_node_config(const struct js_group_config *);
-/* [that loop] Adds what the server says, with the Go server's name for the directory in `dir`. 0 or -errno.
- */
+/* [that loop] Completes the configuration with the server's settings, and writes the group's directory
+ * into `dir`. Returns 0 or -errno. */
 int js_cluster_configure_group(const struct js_cluster *, unsigned loop, struct raft_node_config *,
                                char dir[DISK_PATH_MAX]);
-/* [any] Creates the parent of a group's directory. Blocks. 0 or -errno. */
+/* [any] Creates the parent of a group's directory, and blocks on the disk. Returns 0 or -errno. */
 int js_cluster_make_group_parent(struct js_cluster *, const char *dir);
-/* [its loop] group_load.c: takes the node that is offered for the group, or NULL. Returns the load's error.
- */
+/* [its loop] Takes the node that group_load.c offers for the group, or sets *node to NULL. Returns the
+ * load's error, or 0. */
 int js_group_load_take(struct js_wire *, slice group, struct raft_node **node);
 
-/* What js_group_open opens, and the meta group, which has no seat. The seat stays the caller's when it fails.
- */
+/* Opens a group for js_group_open, or the meta group, whose traffic record is NULL. The caller keeps the
+ * record on failure. Returns 0 or -errno. */
 int js_cluster_open_group(struct js_cluster *, unsigned loop, struct raft_node_config *,
                           const struct raft_upper *, void *ctx, struct seat *, struct raft_group **out);
 

@@ -1,15 +1,18 @@
-/* peers.h: what this server knows of the other servers of its JetStream domain.
+/* peers.h: the table of the servers in this server's JetStream domain.
  *
- * They tell it themselves: $SYS.SERVER.<id>.STATSZ every ten seconds, .SHUTDOWN and .LAMEDUCK when they go
- * (docs/spec/raft.md 1.1; jetstream-cluster 1.2). Whose last connection has ended is offline at once, and
- * whoever was silent for 150 seconds. Servers of another domain are left out, those without JetStream are in.
- */
+ * The table is built from the servers' events $SYS.SERVER.<id>.STATSZ, SHUTDOWN and LAMEDUCK
+ * (docs/spec/raft.md 1.1, docs/spec/jetstream-cluster.md 1.2). A server is offline once it announces its
+ * shutdown, its last connection closes, or it has been silent for 150 seconds. The table includes servers
+ * without JetStream, omits those of other domains, and holds at most 4096.
+ *
+ * js_cluster_peers (host.h) returns the current table. It is immutable, so any loop may read it until the
+ * end of its turn. */
 #ifndef JETSTREAM_CLUSTER_PEERS_H
 #define JETSTREAM_CLUSTER_PEERS_H
 
 #include "raft/raft.h"
 
-/* The id of the server with this name: eight characters of its hash. */
+/* Returns the id of the server with this name: eight characters of the name's hash. */
 raft_id js_peer_id(slice server_name);
 
 /* A bit of the `flags` that a clustered server announces, far above the Go server's. */
@@ -18,32 +21,32 @@ raft_id js_peer_id(slice server_name);
 struct js_peer {
     raft_id id;
     slice name, cluster, domain, version;
-    slice server_id; /* the long one, of its $SYS subjects */
+    slice server_id; /* the long id in its $SYS subjects */
     const slice *tags;
     size_t tag_count;
     bool online;
     bool jetstream;  /* it runs JetStream */
-    bool selectable; /* ... and has told its limits: streams may be placed on it */
+    bool selectable; /* it has reported its JetStream limits, so streams may be placed on it */
     bool binary_snapshots, account_nrg;
-    bool consumer_settings; /* it knows ordering by key and dead letters */
-    /* Bytes. Of its configuration: */
+    bool consumer_settings; /* it supports ordering by key and dead letters */
+    /* Its configured limits, in bytes. */
     int64_t max_memory, max_storage;
-    /* In use, and promised to streams with max_bytes: */
+    /* The bytes in use, and those reserved for streams with max_bytes. */
     uint64_t memory, storage, reserved_memory, reserved_storage;
     uint64_t ha_assets; /* streams and consumers with more than one replica */
     int64_t max_ha_assets;
     unsigned api_level;
 };
 
-/* Never changed: another one takes its place. This server itself stands first. */
+/* One version of the table. This server is the first entry. */
 struct js_peers {
     size_t count;
     const struct js_peer *list;
 };
 
-/* NULL: never heard of. */
+/* Returns the server with this id, or NULL. */
 const struct js_peer *js_peers_find(const struct js_peers *, raft_id);
-/* By its name, or by the eight characters of its id. */
+/* Returns the server with this name or eight-character id, or NULL. */
 const struct js_peer *js_peers_named(const struct js_peers *, slice name_or_id);
 
 #endif

@@ -1,38 +1,39 @@
-/* api_who.h: which server of a cluster answers a request to the JetStream API.
+/* api_who.h: decides which server of a cluster replies to a JetStream API request.
  *
- * Each server hears each request, and decides for itself whether it has to answer
- * (docs/spec/jetstream-cluster.md 7.2): the leader of the cluster what is about all, the leader of a stream
- * what is about that. Where nobody leads those answer that should know better, so that clients do not wait
- * for nothing.
+ * Every server receives every request and decides for itself (docs/spec/jetstream-cluster.md 7.2). The
+ * meta leader handles requests about the cluster, and the leader of a stream or consumer handles requests
+ * about that. If a group has no leader, the other servers reply with an error, so that the client does not
+ * wait for its timeout.
  *
- * A pure function, any thread. */
+ * The function is pure. It runs on the thread that owns the assignment table. */
 #ifndef JETSTREAM_CLUSTER_API_WHO_H
 #define JETSTREAM_CLUSTER_API_WHO_H
 
 #include "jetstream/api/api.h"
 #include "jetstream/cluster/metagroup/meta_engine.h"
 
-/* What this server is in the group of a stream or consumer. */
+/* This server's role in the group of a stream or consumer. */
 enum api_part {
     API_ABSENT,
     API_FOLLOWS,
-    API_LEADS,      /* also: it alone has it */
-    API_LEADERLESS, /* it is one of them, and nobody leads for some time */
+    API_LEADS,      /* also if it has the only replica */
+    API_LEADERLESS, /* it is a member, and the group has had no leader for some time */
 };
 
-/* What this server sees. */
+/* This server's view of the cluster. */
 struct api_scene {
-    const struct meta_engine *table; /* of the leader: as it will be */
-    bool leader;                     /* of the cluster: this server */
-    bool leaderless;                 /* the cluster, for some time */
+    const struct meta_engine *table; /* on the meta leader, including its proposals */
+    bool leader;                     /* this server is the meta leader */
+    bool leaderless;                 /* the meta group has had no leader for some time */
     void *ctx;
-    enum api_part (*part)(void *ctx, const struct asset_stream *,
-                          const struct asset_consumer *); /* NULL: of the
-                                                             stream */
+    /* Returns this server's role in the consumer's group, or in the stream's if the consumer is NULL. */
+    enum api_part (*part)(void *ctx, const struct asset_stream *, const struct asset_consumer *);
+    /* Returns true if the server with this id is online. */
     bool (*online)(void *ctx, slice peer);
 };
 
-/* Empty names: there are none. The failure says what is told in the end. */
+/* Returns what this server does with a request. `stream` and `consumer` are empty if the request names
+ * none. For JS_SHARE_ERROR and JS_SHARE_LATE_ERROR it fills in the failure. */
 enum js_share api_whose(const struct api_scene *, enum js_asked, slice account, slice stream, slice consumer,
                         struct js_failure *);
 

@@ -1,14 +1,15 @@
-/* assignment.h: which servers run a stream or a consumer, as the entries of the meta group say it.
+/* assignment.h: the entries and snapshots of the meta group, which assign streams and consumers to
+ * servers.
  *
- * An entry is one byte, what it is (enum meta_op), and a JSON document that ends in a line feed; the bytes
- * are those of the Go server (docs/spec/jetstream-cluster.md 2, 3). An assignment is read from such an entry,
- * and from nothing else: a leader reads what it has written, so that all servers have the same.
+ * An entry is an operation byte (enum meta_op) and a JSON document that ends in a line feed, in the Go
+ * server's format (docs/spec/jetstream-cluster.md 2 and 3). Assignments in a table are always parsed from
+ * entries, also on the leader, so that all servers hold the same.
  *
- * A configuration that this server can not honour (it has members that nobody here knows, or asks for a
- * higher API level) is no error: the assignment is kept, says why in `unsupported`, and is written on as it
- * came.
+ * A configuration with unknown fields or a higher API level is not an error. The assignment keeps the
+ * original JSON, and `unsupported` says why this server cannot run it.
  *
- * An assignment owns what it points to, and does not change once it is in a table. Pure functions, any
+ * A parsed assignment owns its memory, is reference counted, and does not change once it is in a table.
+ * The count is not atomic, so one thread must own all references. The other functions may be called on any
  * thread. */
 #ifndef JETSTREAM_CLUSTER_ASSIGNMENT_H
 #define JETSTREAM_CLUSTER_ASSIGNMENT_H
@@ -21,14 +22,14 @@ enum meta_op {
     META_ASSIGN_CONSUMER = 1,
     META_REMOVE_STREAM = 2,
     META_REMOVE_CONSUMER = 3,
-    META_ASSIGN_CONSUMER_PACKED = 9, /* the document as an S2 stream: of consumers that bring their state */
+    META_ASSIGN_CONSUMER_PACKED = 9, /* compressed as an S2 stream, for a consumer with its state */
     META_UPDATE_STREAM = 11,
 };
 
-/* Of a packed entry, unpacked. */
+/* The limit of a decompressed entry, in bytes. */
 #define META_ENTRY_MAX ((size_t)64 << 20)
 
-/* What a group can go back to while it is on its way. */
+/* The state of a group before its reconfiguration, to which a cancellation returns. */
 struct group_origin {
     struct codec_json_strings peers;
     slice cluster;
@@ -36,60 +37,61 @@ struct group_origin {
     struct stream_placement placement;
     enum stream_retention retention;
     bool has_placement;
-    bool has_retention; /* it changes; until the end the stream acts as with `limits` */
+    bool has_retention; /* the retention is changing; until the end the stream acts as with `limits` */
 };
 
-/* Where a group is going. */
+/* The target of a group that is being reconfigured: scaled, moved or repaired. */
 struct group_desired {
     struct js_time created;
-    slice id;                        /* another one at each step */
-    uint64_t term;                   /* of the group's leader who drives it */
-    struct codec_json_strings peers; /* with scale_down: to choose from */
+    slice id;                        /* changes with each step */
+    uint64_t term;                   /* the term of the group's leader that drives the change */
+    struct codec_json_strings peers; /* with `scale_down`, the candidates to keep */
     slice cluster;
     slice preferred;
     bool scale_down;
     bool move;
     bool cancel_move;
     bool has_origin;
-    struct codec_json_strings removed; /* by an operator */
-    struct codec_json_strings members; /* that have the data */
+    struct codec_json_strings removed; /* servers that an operator has removed */
+    struct codec_json_strings members; /* servers that have the data */
     struct group_origin origin;
 };
 
-/* The servers of a stream or a consumer, by the eight characters of their ids. */
+/* The servers of a stream or consumer, each named by its eight-character id. */
 struct asset_group {
-    slice name; /* of its raft group */
+    slice name; /* the name of its Raft group */
     struct codec_json_strings peers;
     enum store_kind store;
     slice cluster;
-    slice preferred;                    /* leads first */
-    bool scale_up;                      /* a mark of older servers */
-    bool has_desired;                   /* else it is where it should be */
-    struct codec_json_strings excluded; /* an operator wants nothing there */
+    slice preferred;                    /* the first leader */
+    bool scale_up;                      /* how older servers mark a group that is growing */
+    bool has_desired;                   /* a reconfiguration is running, and `desired` is valid */
+    struct codec_json_strings excluded; /* servers that an operator has excluded */
     struct group_desired desired;
 };
 
 struct stream_assignment {
     void *memory;
-    unsigned sharers;          /* beside the first who has it */
-    struct client_info client; /* who asked; never with jwt and issuer_key */
+    unsigned sharers;          /* the number of references, minus one */
+    struct client_info client; /* the requester, without `jwt` and `issuer_key` */
     struct js_time created;
-    slice stream; /* the configuration as it came */
+    slice stream; /* the configuration's original JSON */
     struct asset_group group;
-    slice sync;          /* subject for catch ups */
-    slice subject;       /* of the request */
-    slice reply;         /* where its answer goes */
-    slice restore_state; /* JSON; empty: no restore */
-    slice consumers;     /* of a snapshot: JSON */
+    slice sync;          /* the subject for catch-up requests */
+    slice subject;       /* the subject of the API request */
+    slice reply;         /* its reply subject */
+    slice restore_state; /* JSON; empty unless a backup is being restored */
+    slice consumers;     /* in a snapshot, the JSON array of its consumers */
     bool has_client;
     bool has_group;
-    bool recovered; /* the engine's: known before the server was started, or from a snapshot: nobody waits for
-                       an answer, and nobody is preferred any more */
-    /* The engine's: this server may have been in the group before it started, with a disk that it has lost.
-     */
+    /* Set by the meta engine if the assignment was replayed at startup or came from a snapshot. No client
+     * waits for a reply then, and `preferred` no longer applies. */
+    bool recovered;
+    /* Set by the meta engine if this server may have been in the group before it started, with a disk that
+     * it has lost. */
     bool predates_start;
     struct stream_config config;
-    char *unsupported; /* NULL: it can run here */
+    char *unsupported; /* why it cannot run on this server, or NULL */
 };
 
 struct consumer_assignment {
@@ -99,49 +101,53 @@ struct consumer_assignment {
     struct js_time created;
     slice name;
     slice stream_name;
-    slice consumer; /* the configuration as it came */
+    slice consumer; /* the configuration's original JSON */
     struct asset_group group;
     slice subject;
     slice reply;
-    slice state; /* JSON: what a restored consumer begins with */
+    slice state; /* the initial state of a restored consumer, as JSON */
     bool has_client;
     bool has_group;
-    bool recovered, predates_start; /* as a stream's */
+    bool recovered, predates_start; /* as in struct stream_assignment */
     struct consumer_config config;
     char *unsupported;
 };
 
-/* The account that it belongs to. */
+/* Returns the name of the account that owns what this client creates. */
 static inline slice client_info_owner(const struct client_info *c)
 {
     return c->service.len > 0 ? c->service : c->account;
 }
 
-/* Is that server one of them? */
+/* Returns true if the server is one of the group's current `peers`. */
 bool asset_group_has(const struct asset_group *, slice peer);
+/* Returns true if both groups have the same JSON. Returns false on allocation failure. */
 bool asset_group_equal(const struct asset_group *, const struct asset_group *);
 
-/* From the document of an entry. NULL: it is not one, or there is no memory; `why` says it. */
+/* Parse the body of an entry. Both return an assignment with one reference, or NULL with `why` set if the
+ * body is invalid or an allocation fails. */
 struct stream_assignment *stream_assignment_read(slice json, struct js_failure *why);
 struct consumer_assignment *consumer_assignment_read(enum meta_op, slice body, struct js_failure *why);
-/* It goes when all who have it have freed it; NULL is fine. */
+/* Drop a reference, and free the assignment with the last one. Both accept NULL. */
 void stream_assignment_free(struct stream_assignment *);
 void consumer_assignment_free(struct consumer_assignment *);
-/* The configuration to run it with: until a stream has arrived somewhere it keeps messages as with `limits`,
- * when its retention changes. A copy; false without memory. */
+/* Copies the configuration with which the stream is to run; the caller frees it. While a reconfiguration
+ * changes the retention, the copy has limits retention. Returns false on allocation failure. */
 bool stream_assignment_config(const struct stream_assignment *, struct stream_config *to);
-/* One more has it, on the same thread. NULL stays NULL. */
+/* Add a reference and return the argument, which may be NULL. */
 struct stream_assignment *stream_assignment_share(struct stream_assignment *);
 struct consumer_assignment *consumer_assignment_share(struct consumer_assignment *);
 
-/* A whole entry. Of the assignment only what has a place in the document counts; without `stream` or
- * `consumer` that is written from the `config`. `out` full (codec_out_ok): no memory. */
+/* Append a whole entry. If `stream` or `consumer` is empty, they write the JSON from `config`. The caller
+ * checks codec_out_ok for allocation failure. */
 void stream_assignment_write(struct codec_out *, enum meta_op, const struct stream_assignment *);
 void consumer_assignment_write(struct codec_out *, enum meta_op, const struct consumer_assignment *);
 
-/* ---- the snapshot of the meta group: one S2 block of a JSON array; of no streams nothing at all ---- */
+/* ---- snapshots: one S2 block of a JSON array, or no bytes if there is no stream ---- */
 
-/* Elements of the array; a stream is followed by its consumers. */
+/* A snapshot being written. Call meta_snapshot_begin. For each stream call meta_snapshot_stream, then
+ * meta_snapshot_consumer for each of its consumers, then meta_snapshot_stream_end. Finish with
+ * meta_snapshot_end. */
 struct meta_snapshot {
     struct codec_out json;
     struct codec_json_writer w;
@@ -150,16 +156,18 @@ void meta_snapshot_begin(struct meta_snapshot *);
 void meta_snapshot_stream(struct meta_snapshot *, const struct stream_assignment *);
 void meta_snapshot_consumer(struct meta_snapshot *, const struct consumer_assignment *);
 void meta_snapshot_stream_end(struct meta_snapshot *);
-/* *block is malloc'ed, NULL when it is empty. false without memory. Frees what `s` has. */
+/* Compresses the snapshot into *block and frees the writer's memory. The caller frees *block, which is
+ * NULL for an empty snapshot. Returns false on allocation failure. */
 bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len);
 
-/* What reads one: it owns the assignments from then on. false: stop. */
+/* The callbacks of meta_snapshot_read. Each takes ownership of the assignment, and returns false to stop. */
 struct meta_snapshot_reader {
     void *ctx;
     bool (*stream)(void *ctx, struct stream_assignment *);
-    bool (*consumer)(void *ctx, struct consumer_assignment *); /* of the last stream */
+    bool (*consumer)(void *ctx, struct consumer_assignment *); /* belongs to the last stream */
 };
-/* false: it is damaged, or something said stop; what was read until then stays read. */
+/* Parses a snapshot. Returns false if it is damaged, with `why` set, or if a callback stopped it. The
+ * callbacks keep what they have received. */
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *, struct js_failure *why);
 
 #endif

@@ -1,9 +1,11 @@
-/* assignment_draft.h: the group of an assignment while the leader of the meta group changes it.
+/* assignment_draft.h: a builder with which the meta leader edits the group of an assignment, and queries
+ * about groups.
  *
- * A group's servers are never swapped at once: they are told where to go (`desired`), and get there step by
- * step (docs/spec/jetstream-cluster.md 10.2). So most changes end in regroup_aim.
+ * The meta leader never swaps a group's servers at once. It sets a target (`desired`), which the group
+ * approaches step by step (docs/spec/jetstream-cluster.md 10.2), so most changes end in regroup_aim.
  *
- * A draft has its lists in itself, and points to the texts of what it was made from. One thread. */
+ * A builder contains its lists and needs no freeing, but it borrows the strings of the group that it was
+ * made from. One thread uses it. An argument named `chance` supplies the random numbers. */
 #ifndef JETSTREAM_CLUSTER_ASSIGNMENT_DRAFT_H
 #define JETSTREAM_CLUSTER_ASSIGNMENT_DRAFT_H
 
@@ -13,55 +15,58 @@
 enum { DRAFT_NAME_MAX = 32, DRAFT_ID_LEN = 22 };
 
 struct group_draft {
-    struct asset_group group; /* its lists are those below: regroup_done */
+    struct asset_group group; /* its lists are valid only after regroup_done */
     struct peer_set peers, excluded;
-    struct peer_set desired, removed, members, origin; /* of group.desired */
+    struct peer_set desired, removed, members, origin; /* the lists of group.desired */
     char name[DRAFT_NAME_MAX], id[DRAFT_ID_LEN];
 };
 
-/* A copy. false: it has more servers than a draft has room for. */
+/* Initializes the builder from a group. Returns false if a list has more than PEER_SET_MAX servers. */
 bool regroup_begin(struct group_draft *, const struct asset_group *);
-/* The group as it is now; good until the draft changes. */
+/* Returns the edited group. It points into the builder, and is valid until that changes. */
 const struct asset_group *regroup_done(struct group_draft *);
 
-/* Random letters and digits. */
+/* Fills `to` with `len` random letters and digits, and returns them. */
 slice regroup_text(struct placement_scene *chance, char *to, size_t len);
-/* A new name: "S-R3F-iVyzGNSn", of a stream ('S') or consumer ('C') with so many replicas. */
+/* Gives the group a new name, such as "S-R3F-iVyzGNSn". `kind` is 'S' for a stream and 'C' for a consumer. */
 void regroup_name(struct group_draft *, char kind, size_t replicas, struct placement_scene *chance);
-/* Another step of the way: whoever speaks of the one before is late. */
+/* Gives the target a new step id, which makes reports about the previous step obsolete. */
 void regroup_step(struct group_draft *, struct placement_scene *chance);
 
-/* Where a group is to go. */
+/* The new target of a group. */
 struct regroup_aim {
     const struct peer_set *peers;
     slice cluster;
     slice preferred; /* may be empty */
     int64_t now;
 };
-/* Be on the way there; what is known of a way that has begun already (since when, from where, who leads)
- * stays known. */
+/* Sets the target and starts a new step. If a reconfiguration is already running, it keeps its start time,
+ * origin and leader's term. */
 void regroup_aim(struct group_draft *, const struct regroup_aim *, struct placement_scene *chance);
-/* These servers are not of the group any more: nobody waits for them, and it may go on without. */
+/* Removes these servers from the group at once, so that it may continue without them. */
 void regroup_drop(struct group_draft *, const struct peer_set *);
-/* A preferred leader that is in neither set is none. If nobody is left the group begins where it was going.
- */
+/* Clears a preferred leader that is neither a peer nor a target. If no peer is left, the target servers
+ * become the group. */
 void regroup_tidy(struct group_draft *);
-bool peer_set_equal(const struct peer_set *, const struct peer_set *); /* in the same order */
+/* Returns true if both sets have the same servers in the same order. */
+bool peer_set_equal(const struct peer_set *, const struct peer_set *);
 
-/* ---- questions about groups ---- */
+/* ---- queries about groups ---- */
 
-/* Where it ends up; while it scales down its leader has yet to choose. */
+/* Returns the group's target servers. It returns the current ones if there is no target, or if the group's
+ * leader has yet to choose which to keep. */
 const struct codec_json_strings *group_target(const struct asset_group *);
-/* Do its servers agree by a log? One alone needs none, unless it is on its way somewhere. */
+/* Returns true if the group needs a Raft log: it has several servers, or is being reconfigured. */
 bool group_has_log(const struct asset_group *);
-/* It alone has the data yet: the log of the others begins with it. */
+/* Returns true if the group has a log and this server alone has the data, so that the log begins with it. */
 bool group_founder(const struct asset_group *, slice id);
-/* An operator has taken it out, and the others are still on their way to one more server: until they have
- * arrived they may need what it has. */
+/* Returns true if an operator has removed this server, but the running reconfiguration may still need its
+ * copy. */
 bool group_lingers(const struct asset_group *, slice id);
-/* It runs there, and is to get the data before it counts. `recovered`: so it was before a start. */
+/* Returns true if this server must receive the data before it may vote. `recovered` is that of the
+ * assignment. */
 bool group_learner(const struct asset_group *, slice id, bool recovered);
-/* Is it there, or on its way there? */
+/* Returns true if this server is a current or a target server of the group. */
 bool group_touches(const struct asset_group *, slice id);
 
 #endif

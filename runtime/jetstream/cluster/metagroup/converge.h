@@ -1,76 +1,77 @@
-/* converge.h: how the leader of a group brings it to where its assignment says
- * (docs/spec/jetstream-cluster.md 10.2), one step at a time.
+/* converge.h: chooses the next step by which the leader of a stream's or consumer's group moves it toward
+ * the target of its assignment (docs/spec/jetstream-cluster.md 10.2).
  *
- *     assignment: where it is, where it goes --.
- *     raft group: who is in it, who has its log -+--> converge_next --> add or remove a member, give the lead
- *     who has the stream's messages ------------'                       away, or tell the cluster's leader
+ * converge_next looks at the assignment, the Raft group and which servers have the stream's messages. It
+ * returns one step: add or remove a member, transfer leadership, wait, or report to the meta leader. The
+ * meta leader advances the assignment on each report (meta_lead_reconcile). Either of the two leaders may
+ * be a Go server.
  *
- * The leader of the cluster moves the assignment on when he is told that a step is done. So two servers that
- * know of each other only by these steps, one of them a Go server, bring a group home together.
- *
- * Pure functions, any thread. Slices point into what the scene has. */
+ * The functions are pure and may be called on any thread. The slices of a step point into the input. */
 #ifndef JETSTREAM_CLUSTER_CONVERGE_H
 #define JETSTREAM_CLUSTER_CONVERGE_H
 
 #include "jetstream/cluster/metagroup/assignment_draft.h"
 
-/* The raft group as its leader sees it. */
+/* One server of the Raft group, as the leader sees it. */
 struct converge_peer {
     char id[9];
-    bool member;    /* the log says so; else it only listens */
-    bool current;   /* it has what is committed */
-    bool caught_up; /* the same, and since we lead */
-    bool live;      /* heard within seconds; ourselves */
-    int64_t silent; /* ns */
-    bool fetching;  /* it gets messages from us */
+    bool member;    /* it is a voting member; otherwise it only receives the log */
+    bool current;   /* it has all committed entries */
+    bool caught_up; /* it has them, and has confirmed that to this leader */
+    bool live;      /* it has replied in the last seconds, or is this server */
+    int64_t silent; /* ns since its last reply */
+    bool fetching;  /* it is receiving a catch-up from this server */
     uint64_t lag;
 };
+/* The Raft group as its leader sees it. */
 struct converge_view {
-    uint64_t term; /* 0: we do not lead it */
+    uint64_t term; /* 0: this server does not lead it */
     bool leaderless;
-    bool changing; /* a member is on its way in or out */
-    uint64_t last; /* sequence of the stream */
+    bool changing; /* a membership change is not committed yet */
+    uint64_t last; /* the stream's last sequence */
     size_t count;
-    struct converge_peer peers[PEER_SET_MAX]; /* with ourselves */
+    struct converge_peer peers[PEER_SET_MAX]; /* including this server */
 };
 
+/* The input of converge_next. */
 struct converge_scene {
     slice self;
     const struct converge_view *view;
     const struct asset_group *group;
-    size_t replicas;             /* that it is to have */
+    size_t replicas;             /* the configured number */
     const struct peer_set *meta; /* the members of the meta group */
     const struct peer_set *online;
-    bool waited;                      /* for several seconds, at the same step */
-    const struct asset_group *stream; /* of a consumer: its stream's; NULL: it is a stream */
-    /* Of a stream: */
+    bool waited;                      /* the step has not changed for several seconds */
+    const struct asset_group *stream; /* for a consumer, its stream's group; NULL for a stream */
+    /* The remaining fields apply only to a stream. */
     const struct peer_set *hosts;   /* the servers of its consumers */
-    slice straggler;                /* a consumer that lives where the stream is not to stay; or empty */
-    const struct peer_set *holders; /* who has said that he has all messages */
-    bool patient;                   /* wait for each of the new servers, not for most */
+    slice straggler;                /* a consumer on a server that the stream is leaving, or empty */
+    const struct peer_set *holders; /* the servers that have confirmed having all messages */
+    bool patient;                   /* wait for every live target server, not only for a quorum */
 };
 
 enum converge_act {
-    CONVERGE_WAIT,    /* look again after a while */
-    CONVERGE_REPORT,  /* to the cluster's leader, and wait for his word */
-    CONVERGE_BLOCKED, /* the same; somebody else has to move first */
+    CONVERGE_WAIT,    /* check again later */
+    CONVERGE_REPORT,  /* report to the meta leader and wait for a new assignment */
+    CONVERGE_BLOCKED, /* report too, although a consumer must move first */
     CONVERGE_ADD,
     CONVERGE_REMOVE,
-    CONVERGE_STEP_DOWN, /* for `peer`, or (empty) anybody */
+    CONVERGE_STEP_DOWN, /* transfer leadership to `peer` */
 };
 struct converge_step {
     enum converge_act act;
     slice peer;
-    struct peer_set scale_down, peers, members; /* of the report */
+    struct peer_set scale_down, peers, members; /* the contents of a report */
     bool match;
-    const char *type; /* for people: what it waits for, and its kind */
+    const char *type; /* for the status that users see: the kind of step; `text` describes it */
     char text[160];
 };
 
-/* Is there a way to go at all? */
+/* Returns true if the group has a target, or more servers than replicas. */
 bool converge_needed(const struct asset_group *, size_t replicas);
+/* Fills in the next step. */
 void converge_next(const struct converge_scene *, struct converge_step *);
-/* The report as JSON. `consumer` may be empty. */
+/* Writes the step's report to the meta leader as a JSON object. `consumer` is empty for a stream. */
 void converge_write(struct codec_json_writer *, slice account, slice stream, slice consumer,
                     const struct converge_scene *, const struct converge_step *);
 

@@ -1,20 +1,20 @@
-/* meta_engine.h: the state of the meta group: which servers run which streams and consumers.
+/* meta_engine.h: the state machine of the meta group: the table that assigns streams and consumers to
+ * servers.
  *
- *     committed entry, snapshot --> table of assignments --> struct meta_sink: what this server has to do
+ *     committed entry or snapshot --> assignment table --> struct meta_sink: what this server must do
  *
- * An engine without I/O and clock. Servers that apply the same log have the same table, whatever they have
- * been told in between (docs/spec/jetstream-cluster.md 3.5).
+ * Servers that apply the same log have the same table (docs/spec/jetstream-cluster.md 3.5). The engine
+ * reports to its sink the difference between the current table and the one that it last reported.
  *
- * What is told is always the difference between the table as it is and as it was told last. So a server that
- * reads its log at the start, or catches up, *stages*: the table changes with each entry, nothing is told,
- * and at the end comes what is left of it, in an order that works: consumers that go, streams that go,
- * streams that come, streams that change, consumers that come or change.
+ * Staging. While a server replays its log at startup or catches up, it *stages* the changes: the table
+ * follows each entry, but nothing is reported. At the end the engine reports the net result in this order:
+ * removed consumers, removed streams, new streams, changed streams, and new or changed consumers.
  *
- * When an entry makes no sense, or there is no memory for it, the engine has *failed*: this server would have
- * another table than the others from then on. It changes and tells nothing any more.
+ * Failure. After an invalid entry or an allocation failure, this server's table would differ from the
+ * others. The engine has then *failed*, and changes and reports nothing more.
  *
- * Owner thread: one, that of the meta group. Assignments are good until the next call that changes the table.
- */
+ * The engine has no I/O or clock, and belongs to the meta group's thread. Pointers into the table are
+ * valid until the next call that changes it. */
 #ifndef JETSTREAM_CLUSTER_META_ENGINE_H
 #define JETSTREAM_CLUSTER_META_ENGINE_H
 
@@ -24,81 +24,91 @@
 struct meta_engine;
 
 enum meta_effect {
-    META_RUN,       /* it is ours: make it, take it up from the disk, or make what runs here be like that */
-    META_ELSEWHERE, /* other servers run it: what is here of it goes, with its data */
-    META_STOP,      /* it can not run here (`stopped` says why), and nothing of it may; its data stays */
-    META_REMOVED,   /* it is no more; what is here of it goes with its data, unless it was made later than
-                       that (after a start the disk may have a younger one) */
+    META_RUN,       /* assigned to this server: create it, recover it from disk, or update it */
+    META_ELSEWHERE, /* assigned only to other servers: delete any local copy with its data */
+    META_STOP,      /* this server cannot run it (see `stopped`): stop it, but keep its data */
+    /* It was deleted: delete the local copy with its data, unless that was created later, as it may have
+     * been before a restart. */
+    META_REMOVED,
 };
 
+/* One change of a stream or consumer. The pointers are valid during the callback. */
 struct meta_change {
     enum meta_effect effect;
     slice account;
-    /* As it is, or (removed) as it was when it went. Of a consumer's change: its stream. */
+    /* The current assignment, or for META_REMOVED the last one. If a consumer changes, this is its stream. */
     const struct stream_assignment *stream;
-    const struct consumer_assignment *consumer; /* NULL: this is about the stream */
-    /* What was told before; NULL: nothing. */
+    const struct consumer_assignment *consumer; /* NULL: the change is about the stream */
+    /* The assignments that were last reported, or NULL. */
     const struct stream_assignment *old_stream;
     const struct consumer_assignment *old_consumer;
     const char *stopped;
-    bool member; /* this server is one of the group, or (removed) was */
+    bool member; /* this server is in the group, or was when it was removed */
 };
 
+/* The callbacks of the engine. Each may be NULL. */
 struct meta_sink {
     void *ctx;
-    void (*change)(void *ctx, const struct meta_change *); /* may not change the table */
-    /* A snapshot took the place of the table while nothing was staged: whatever runs here without an
-     * assignment goes, and nobody is told. */
+    void (*change)(void *ctx, const struct meta_change *); /* must not change the table */
+    /* Reports that a snapshot has replaced the table outside staging. The owner silently deletes whatever
+     * runs here without an assignment. */
     void (*sweep)(void *ctx);
 };
 
-/* `self`: the eight characters of this server's id; copied. NULL without memory. */
+/* Creates an engine with an empty table. `self` is this server's eight-character id, and is copied.
+ * Returns NULL on allocation failure. */
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *);
-/* One with the same table, which tells whom it wants: a leader lays on it what it has proposed, and so sees
- * what the table is going to be. Assignments are shared. NULL without memory. */
+/* Creates an engine with a copy of the table and its own sink. The meta leader applies its proposals to
+ * such a copy. Both engines share the assignments, so they must use the same thread. Returns NULL on
+ * allocation failure. */
 struct meta_engine *meta_engine_fork(const struct meta_engine *, const struct meta_sink *);
-void meta_engine_free(struct meta_engine *); /* tells nothing */
+/* Frees the engine, which may be NULL, without reporting anything. */
+void meta_engine_free(struct meta_engine *);
 
-/* From now on nothing is told, until meta_engine_settle tells what has come of it. `start`: this is what the
- * server knew before it was started; nobody waits for an answer any more (`recovered`). */
+/* Starts staging. With `start`, the entries are a replay at startup, and their assignments are marked
+ * `recovered`. */
 void meta_engine_stage(struct meta_engine *, bool start);
+/* Ends staging and reports the net changes. */
 void meta_engine_settle(struct meta_engine *);
 /* Says whether the entries that follow may have been made before this server started (`predates_start`). */
 void meta_engine_old_entries(struct meta_engine *, bool old);
 
-/* The data of a Normal entry. false: the engine has failed, and `why`, which is empty before, says how it
- * came to that. */
+/* Applies the data of a normal Raft entry. `why` must be zeroed. Returns false, with the original cause in
+ * `why`, if the engine has failed. */
 bool meta_engine_apply(struct meta_engine *, slice entry, struct js_failure *why);
-/* The table is that of this snapshot now. false: it is damaged, the engine has failed, and
- * nothing is told: of a damaged snapshot nobody's data is removed. */
+/* Replaces the table with a snapshot. Returns false if the engine has failed, as it does on a damaged
+ * snapshot. Nothing is reported then, so no data is deleted. */
 bool meta_engine_restore(struct meta_engine *, slice block, struct js_failure *why);
-/* The table as a snapshot: *block is malloc'ed, NULL when there is no stream. false without memory. */
+/* Encodes the table as a snapshot. The caller frees *block, which is NULL if there is no stream. Returns
+ * false on allocation failure. */
 bool meta_engine_save(const struct meta_engine *, uint8_t **block, size_t *len);
 
 /* ---- the table ---- */
 
-/* One stream, and one consumer, of it. What could not run here once does not until the server is started
- * again, and neither does a stream with such a consumer: it would lose what that one needs. */
+/* A stream and a consumer in the table. Once one is unsupported, it stays stopped until it is deleted or
+ * the server restarts. An unsupported consumer also stops its stream, which could otherwise remove
+ * messages that the consumer needs. */
 struct asset_stream {
     slice account;
     slice name;
-    const struct stream_assignment *now; /* NULL: it has gone, while changes are staged */
-    char *stopped;                       /* why it can not run here, or NULL */
-    struct names consumers;              /* of struct asset_consumer */
+    const struct stream_assignment *now; /* NULL: removed during staging */
+    char *stopped;                       /* why it cannot run on this server, or NULL */
+    struct names consumers;              /* name -> struct asset_consumer */
 };
 struct asset_consumer {
     slice name;
-    const struct consumer_assignment *now; /* the same */
+    const struct consumer_assignment *now; /* NULL: removed during staging */
     char *stopped;
 };
 
-/* NULL: there is none. */
+/* Look up a stream, or the assignment of one of its consumers. Both return NULL if there is none. */
 const struct asset_stream *meta_engine_stream(const struct meta_engine *, slice account, slice stream);
 const struct consumer_assignment *meta_engine_consumer(const struct asset_stream *, slice consumer);
 
-/* All streams of an account, by name; NULL: it has none. Values are struct asset_stream. */
+/* Returns an account's streams as a map from name to struct asset_stream, or NULL if it has none. */
 const struct names *meta_engine_streams(const struct meta_engine *, slice account);
-/* All accounts: their names, whose values are of no use but to be handed to meta_engine_streams_of. */
+/* Returns the accounts as a map from name to an opaque value. meta_engine_streams_of returns the streams
+ * of such a value. */
 const struct names *meta_engine_accounts(const struct meta_engine *);
 const struct names *meta_engine_streams_of(const void *account);
 

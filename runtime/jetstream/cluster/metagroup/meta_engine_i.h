@@ -1,7 +1,9 @@
-/* meta_engine_i.h: the inside of the meta engine, for meta_engine.c, meta_tell.c and meta_restore.c.
+/* meta_engine_i.h: the state of the meta engine, shared by meta_engine.c, meta_tell.c and meta_restore.c.
+ * Private to them. Everything runs on the meta group's thread.
  *
- * A node is behind each stream and consumer that the table has, or had when it was told of last. Assignments
- * belong to nodes; `now` and `told` may be the same one. */
+ * Each stream and consumer has a *node* while it is in the table, or was when changes were last reported.
+ * A node owns its current assignment (`now`) and the one that was last reported, which may be the same
+ * object. */
 #ifndef JETSTREAM_CLUSTER_META_ENGINE_I_H
 #define JETSTREAM_CLUSTER_META_ENGINE_I_H
 
@@ -10,12 +12,12 @@
 struct consumer_node {
     struct asset_consumer shown; /* first */
     struct consumer_assignment *told;
-    struct consumer_assignment *removed; /* while staged: the first that was taken away */
+    struct consumer_assignment *removed; /* during staging: the first assignment that was removed */
 };
 struct stream_node {
     struct asset_stream shown; /* first */
     struct stream_assignment *told;
-    struct stream_assignment *removed; /* the same */
+    struct stream_assignment *removed; /* during staging: the first assignment that was removed */
 };
 struct account_node {
     struct names streams; /* first; of struct stream_node */
@@ -28,7 +30,7 @@ struct meta_engine {
     uint8_t id[16];
     slice self;
     bool staged, start, failed;
-    bool old_entries; /* meta_engine_old_entries */
+    bool old_entries; /* see meta_engine_old_entries */
     struct js_failure why;
 };
 
@@ -49,7 +51,8 @@ static inline struct consumer_node *consumer_node_at(const struct stream_node *s
     return s->shown.consumers.items[i].value;
 }
 
-/* The one that has this name now is not the one that had it. */
+/* Returns true if two assignments of the same name are different streams or consumers, because one was
+ * deleted and created again. */
 static inline bool is_another(struct js_time made_a, const struct asset_group *a, struct js_time made_b,
                               const struct asset_group *b)
 {
@@ -65,25 +68,27 @@ static inline bool consumer_is_another(const struct consumer_assignment *a,
     return is_another(a->created, &a->group, b->created, &b->group);
 }
 
-/* Find, or make. NULL without memory. */
+/* Find or create a node. All return NULL on allocation failure. */
 struct account_node *meta_node_account(struct names *accounts, slice name);
 struct stream_node *meta_node_stream(struct account_node *, slice name);
 struct consumer_node *meta_node_consumer(struct stream_node *, slice name);
 void meta_nodes_free(struct names *accounts);
+/* Remove a node from the table and free it. */
 void meta_node_drop_consumer(struct stream_node *, struct consumer_node *);
 void meta_node_drop_stream(struct names *accounts, struct stream_node *);
 
-/* This one (NULL: none) takes the place of `now`, and belongs to the node. false without memory for why it
- * can not run. */
+/* Replace the node's current assignment, and take ownership of the new one, which may be NULL. Both return
+ * false if they cannot allocate `stopped`. */
 bool meta_node_put_stream(struct stream_node *, struct stream_assignment *);
 bool meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
 
-/* false, always: the engine has failed, with *why or for want of memory. */
+/* Mark the engine as failed, with *why or with an allocation failure, and return false. If it had failed
+ * before, *why receives the first cause. */
 bool meta_engine_fail(struct meta_engine *, struct js_failure *why);
 bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 
-/* meta_tell.c: tell what has changed of one stream, or of one consumer; the node may be gone afterwards.
- * false without memory. */
+/* Report the changes of one stream or consumer to the sink. The node may be freed. Both return false on
+ * allocation failure. */
 bool meta_tell_stream(struct meta_engine *, struct stream_node *);
 bool meta_tell_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
 

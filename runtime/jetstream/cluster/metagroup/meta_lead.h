@@ -1,15 +1,18 @@
-/* meta_lead.h: what the leader of the meta group decides: which servers get a new stream or consumer, and how
- * those that are there change.
+/* meta_lead.h: the decisions of the meta leader: where new streams and consumers run, and how existing
+ * ones are scaled, moved and repaired.
  *
- *     request --> decision --> entry, proposed --committed--> table of every server (meta_engine.h)
+ *     request --> decision --> proposed entry --committed--> table of every server (meta_engine.h)
  *
- * A leader decides on the table as it will be when all that he has proposed is committed, so that requests
- * need not wait for each other. It is his own: made when he is elected, gone when he is not leader any more.
+ * The leader decides on a private copy of the table that already includes its proposals, so that requests
+ * need not wait for each other. The owner creates the engine when this server is elected, and frees it
+ * when the server loses leadership. Callers validate the configuration and the account's limits first
+ * (jetstream/meta).
  *
- * Whether a configuration makes sense, and whether its account may have it, was decided before
- * (jetstream/meta). Each decision is proposed, or refused with a failure and nothing has changed.
+ * Each decision returns true after proposing its entries, or false with the failure filled in. A refused
+ * request proposes nothing, but a decision that needs several entries may fail after the first. The server
+ * that carries out an assignment replies to the client.
  *
- * An engine without I/O. Owner thread: that of the meta group. */
+ * The engine has no I/O, and belongs to the meta group's thread. */
 #ifndef JETSTREAM_CLUSTER_META_LEAD_H
 #define JETSTREAM_CLUSTER_META_LEAD_H
 
@@ -19,81 +22,89 @@
 struct meta_lead;
 
 struct meta_lead_options {
-    const struct meta_engine *table; /* in which all is that was committed before the election */
+    const struct meta_engine *table; /* must include all entries committed before the election */
     void *ctx;
-    /* The members of the meta group as they are now; what each runs is filled in here. Good until it is
-     * called again. */
+    /* Fills in the meta group's current members and the placement settings. The engine then computes each
+     * member's load in place. The members must stay valid until the next call. */
     void (*look)(void *ctx, struct placement_scene *);
-    /* false without memory. An entry that is not taken in the end, is the end of this leader's view: free it.
-     */
+    /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
+     * private table is wrong, and the owner must free the engine. */
     bool (*propose)(void *ctx, slice entry);
-    struct meta_sink follow; /* hears what is going to be; may be empty */
+    struct meta_sink follow; /* receives the changes of the private table; may be zeroed */
 };
 
-/* NULL without memory. */
+/* Creates the engine with a copy of the table. Returns NULL on allocation failure. */
 struct meta_lead *meta_lead_new(const struct meta_lead_options *);
+/* Frees the engine, which may be NULL. */
 void meta_lead_free(struct meta_lead *);
 
-/* The table as it will be. */
+/* Returns the private table, which includes the proposals. */
 const struct meta_engine *meta_lead_table(const struct meta_lead *);
 
-/* Who asks; the assignment remembers it, and whoever carries it out answers him. */
+/* The API request behind a decision. The assignment records it for the reply. */
 struct meta_ask {
-    const struct client_info *client; /* of the account that it is about */
+    const struct client_info *client; /* its account owns the stream */
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
 };
 
 /* ---- streams ---- */
 
-/* A new one, or the same once more. `restore`: the state (JSON) that a backup is going to bring; else empty.
- */
+/* Places and assigns a new stream. If the stream exists, it repeats the assignment so that this request
+ * also gets a reply. `restore` is the JSON state of a backup that will be restored, or empty. */
 bool meta_lead_create_stream(struct meta_lead *, const struct meta_ask *, const struct stream_config *,
                              slice restore, struct js_failure *);
+/* Assigns a new configuration. A change of the replicas, placement or retention may start a
+ * reconfiguration. */
 bool meta_lead_update_stream(struct meta_lead *, const struct meta_ask *, const struct stream_config *,
                              struct js_failure *);
+/* Removes the stream's assignment, or fails with JS_ERR_STREAM_NOT_FOUND. */
 bool meta_lead_delete_stream(struct meta_lead *, const struct meta_ask *, slice stream, struct js_failure *);
 
 /* ---- consumers ---- */
 
-/* A new one, or another configuration for one that is there. */
+/* Places and assigns a new consumer, or assigns a new configuration to an existing one. */
 bool meta_lead_put_consumer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
                             const struct consumer_config *, struct js_failure *);
+/* Removes the consumer's assignment, or fails if it or its stream does not exist. */
 bool meta_lead_delete_consumer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
                                struct js_failure *);
 
-/* ---- operators, and servers that come and go ---- */
+/* ---- operator requests and membership changes ---- */
 
-/* Go back to where the present reconfiguration began; the stream answers. */
+/* Cancels the running reconfiguration by making its origin the target. The stream replies to the request. */
 bool meta_lead_cancel_move(struct meta_lead *, const struct meta_ask *, slice stream, struct js_failure *);
-/* The stream leaves that server (empty: the first one it has) when another one has its data; that has these
- * tags, too, and may be in another cluster. The stream answers as to an update. */
+/* A request to move a stream off a server, or off its first one if `server` is empty. The replacement must
+ * also have `tags`, and may be in another cluster. */
 struct meta_move {
-    slice server, cluster, domain; /* by name; the last two may be empty */
+    slice server, cluster, domain; /* names that identify the server; the last two may be empty */
     struct codec_json_strings tags;
 };
+/* Starts the move. The stream leaves the server once others have its data, and replies as to an update. */
 bool meta_lead_move_stream(struct meta_lead *, const struct meta_ask *, slice stream,
                            const struct meta_move *, struct js_failure *);
-/* One server of a stream (or of a consumer, when there is one) is replaced: at once, or (`wait`) when the
- * others have the data. It is the server's name or id. */
+/* Replaces one server of a stream, or of a consumer if one is named. `peer` is the server's name or id.
+ * With `wait`, the server stays until the others have the data. */
 bool meta_lead_replace_peer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *);
-/* A server has left the meta group (or is to be emptied: `wait`): all that it runs goes elsewhere, as far as
- * there are places. */
+/* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
+ * the meta group; with `wait` it is being drained. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
-/* Streams that lack servers get some, and lose those that the meta group does not have. `joined`: only these
- * may be added; NULL: any. Also each new leader's first duty. */
+/* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
+ * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */
 bool meta_lead_repair(struct meta_lead *, const struct peer_set *joined, int64_t now, struct js_failure *);
 
-/* ---- what leaders of groups and members ask for (sections 7.3 and 10.3): bodies of $SYS.JSC.* ---- */
+/* ---- requests of other servers on $SYS.JSC.* (docs/spec/jetstream-cluster.md 7.3 and 10.3) ---- */
 
-/* Whatever makes no sense, or is late, changes nothing. false: a proposal has failed. */
+/* Advances a reconfiguration on a report from the group's leader (converge.h). It ignores invalid and
+ * obsolete reports. Returns false if a proposal has failed. */
 bool meta_lead_reconcile(struct meta_lead *, bool consumer, slice body, int64_t now, struct js_failure *);
-/* A stream that a server had before it came into a cluster: it stays there, with one replica. That its name
- * and its subjects are free was looked at. */
+/* Assigns a stream that a server had before it joined the cluster to that server, with one replica. The
+ * caller has checked that its name and subjects are free. */
 bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stream_config *, int64_t created,
                             slice peer, struct js_failure *);
-/* ...CONSUMER.ASSIGNMENT.CREATE and DELETE. */
+/* Handle CONSUMER.ASSIGNMENT.CREATE, for a consumer from a backup, and CONSUMER.ASSIGNMENT.DELETE, for an
+ * inactive one. Both ignore invalid and obsolete requests. */
 bool meta_lead_adopt_consumer(struct meta_lead *, slice body, struct js_failure *);
 bool meta_lead_expire_consumer(struct meta_lead *, slice body, struct js_failure *);
 

@@ -1,18 +1,19 @@
-/* placement.h: which servers are to run a stream (docs/spec/jetstream-cluster.md 10.1).
+/* placement.h: chooses the servers for a stream (docs/spec/jetstream-cluster.md 10.1).
  *
- * The leader of the meta group chooses among its members: those of the wished cluster that have the wished
- * tags and room enough; of these first who is up and at hand, then who has least to do. Chance decides among
- * equals.
+ * The candidates are the meta group's members in the requested cluster that have the requested tags and
+ * enough free space. Those that are online and current come first. Then fewer HA assets (for a replicated
+ * stream), more free space and fewer streams decide, and finally chance.
  *
- * Pure functions, any thread. Servers are told apart by the eight characters of their ids; sets point to them
- * and do not own them. */
+ * The functions may be called on any thread. Servers are named by their eight-character ids, and sets
+ * borrow those strings. */
 #ifndef JETSTREAM_CLUSTER_PLACEMENT_H
 #define JETSTREAM_CLUSTER_PLACEMENT_H
 
 #include "jetstream/cluster/groups/peers.h"
 #include "jetstream/config/stream_config.h"
 
-/* Servers in an order that matters, each once. What does not fit is left out, which `cut` remembers. */
+/* An ordered set of server ids. Zeroed memory is empty. An id that does not fit is dropped, which sets
+ * `cut`. */
 enum { PEER_SET_MAX = 64 };
 struct peer_set {
     size_t count;
@@ -24,39 +25,42 @@ bool peer_set_has(const struct peer_set *, slice id);
 void peer_set_add(struct peer_set *, slice id);
 void peer_set_add_all(struct peer_set *, const struct codec_json_strings *);
 void peer_set_remove(struct peer_set *, slice id);
+/* Returns a list that points into the set. */
 struct codec_json_strings peer_set_list(const struct peer_set *);
 
 /* A member of the meta group, as its leader sees it. */
 struct placement_member {
     char text[9];               /* the id */
-    const struct js_peer *peer; /* NULL: never heard of */
-    bool caught_up;             /* with the log of the meta group */
-    uint64_t streams;           /* that it has, or is to have */
-    uint64_t ha_assets;         /* of streams and consumers with more than one replica */
-    /* Bytes, to all streams with max_bytes that it is to have; what the server tells may be older. */
+    const struct js_peer *peer; /* NULL: the server is unknown */
+    bool caught_up;             /* it is current with the meta group's log */
+    uint64_t streams;           /* streams that it has or is assigned */
+    uint64_t ha_assets;         /* its streams and consumers with more than one replica */
+    /* The sum of max_bytes of its assigned streams. The server's own report may be older. */
     uint64_t promised_memory, promised_storage;
 };
 
+/* The state of the cluster on which placement decides. */
 struct placement_scene {
     struct placement_member *members;
     size_t count;
-    slice unique_tag;      /* streams do not put two replicas on one tag that begins so; empty: they may */
-    int64_t max_ha_assets; /* of one server; 0: no limit */
-    uint64_t seed;         /* of chance; changes */
+    slice unique_tag;      /* replicas need distinct tags with this prefix; empty: no such rule */
+    int64_t max_ha_assets; /* per server; 0: no limit */
+    uint64_t seed;         /* the state of the random generator */
 };
 
 static inline slice placement_id(const struct placement_member *m)
 {
     return slice_make(m->text, 8);
 }
-const struct placement_member *placement_member(const struct placement_scene *, slice id); /* NULL: none */
-/* Is it up, as far as we know? */
+/* Returns the member with this id, or NULL. */
+const struct placement_member *placement_member(const struct placement_scene *, slice id);
+/* Returns true if the server is a member and is online. */
 bool placement_online(const struct placement_scene *, slice id);
-/* Is it known to run consumers with midge.* settings? */
+/* Returns true if the server is known to support consumers with midge.* settings. */
 bool placement_knows_settings(const struct placement_scene *, slice id);
-/* Removes the servers that are not. */
+/* Removes the servers that are not known to support them. */
 void placement_keep_midge(const struct placement_scene *, struct peer_set *);
-/* A number below n. */
+/* Returns a pseudo-random number below `n`, or 0 if `n` is 0. */
 size_t placement_chance(struct placement_scene *, size_t n);
 
 struct asset_count {
@@ -64,31 +68,33 @@ struct asset_count {
     uint64_t count;
 };
 
+/* What to place. */
 struct placement_wish {
     size_t replicas;
     slice cluster;
     const struct stream_config *config;
-    const struct peer_set *keep;   /* who runs it already: they stay, and stand first; or NULL */
-    const struct peer_set *avoid;  /* or NULL */
-    const struct peer_set *only;   /* others may not be added; or NULL */
-    uint64_t ha_cost;              /* HA assets that each new server gets; 0: their limit does not matter */
-    const struct asset_count *has; /* ... of which it has some already */
+    const struct peer_set *keep;   /* current servers, which stay and come first; may be NULL */
+    const struct peer_set *avoid;  /* servers that must not be added; may be NULL */
+    const struct peer_set *only;   /* the only servers that may be added; NULL: any */
+    uint64_t ha_cost;              /* HA assets that each added server gets; 0: ignore their limit */
+    const struct asset_count *has; /* how many of those each server has already */
     size_t has_count;
     bool needs_midge; /* the stream has a consumer with midge.* settings, which follows it */
 };
 
-/* Why there was no place: of all servers and clusters that were asked. */
+/* The reasons for which servers were rejected, collected over all attempts. Zero it first. */
 struct placement_refusal {
     bool offline, exclude_tag, storage, unique_tag, other, no_cluster, not_midge;
-    uint64_t missing, excluded; /* tags of the configuration, by their places; the first 64 */
+    uint64_t missing, excluded; /* bit sets over the first 64 placement tags */
 };
 
-/* false: see the refusal, to which the reasons are added. */
+/* Chooses `replicas` servers. Returns false, and adds to the refusal, if too few are eligible or no quorum
+ * of them is online. */
 bool placement_choose(struct placement_scene *, const struct placement_wish *, struct peer_set *out,
                       struct placement_refusal *);
-/* JS_ERR_CLUSTER_NO_PEERS in the Go server's words. Always false. */
+/* Sets the failure to JS_ERR_CLUSTER_NO_PEERS with the Go server's text for the reasons. Returns false. */
 bool placement_refuse(const struct placement_refusal *, const struct stream_config *, struct js_failure *);
-/* The same for a consumer with midge.* settings. */
+/* Does the same for a consumer whose midge.* settings a server would ignore. */
 bool placement_refuse_settings(struct js_failure *);
 
 #endif

@@ -1,14 +1,15 @@
-/* catchup.h: a replica gets from its leader what its log no longer has.
+/* catchup.h: transfers the messages that a replica lacks when the Raft log no longer has them.
  *
- * A snapshot names the last sequence of the stream; the messages themselves go beside the log, as they are
- * stored (docs/spec/jetstream-cluster.md 9). Two engines without I/O, one for each side:
+ * A snapshot names only the last sequence of the stream. The messages themselves travel outside the log
+ * (docs/spec/jetstream-cluster.md 9). Each side has an engine without I/O: the *fetch* runs on the replica
+ * that is behind, and the *feed* on the leader.
  *
- *     fetch  --{"peer":..,"first_seq":..}--> $JSC.SYNC.<8>        feed
- *            <--messages, gaps, an empty end-- $JSC.R.<8>
- *            --empty, or why not--> $JSC.ACK.<8>.<bytes>
+ *     fetch --{"peer":..,"first_seq":..}-->   $JSC.SYNC.<8>          feed
+ *           <--messages, gaps, an empty end-- $JSC.R.<8>
+ *           --an empty ack, or an error-->    $JSC.ACK.<8>.<bytes>
  *
- * Owner thread: that of the stream. Times: nanoseconds of the Unix epoch. Slices that go in are copied when
- * they are needed longer. */
+ * Both engines run on the stream's thread. Times are nanoseconds of the Unix epoch. The engines copy the
+ * slices that they keep. */
 #ifndef JETSTREAM_CLUSTER_CATCHUP_H
 #define JETSTREAM_CLUSTER_CATCHUP_H
 
@@ -17,8 +18,8 @@
 #include "jetstream/stream/stream.h"
 
 #define CATCHUP_SUBJECT_MAX 64
-#define CATCHUP_NAME        8                   /* characters that tell one from the others */
-#define CATCHUP_WINDOW      (INT64_C(64) << 20) /* bytes on their way to one replica */
+#define CATCHUP_NAME        8                   /* length of a peer id, and of the random part of a subject */
+#define CATCHUP_WINDOW      (INT64_C(64) << 20) /* unacknowledged bytes for one replica */
 #define CATCHUP_WINDOW_MSGS 262144u
 
 /* The first byte of a message that carries the feeder's state (store_encode_state). The feeder is ahead of
@@ -27,7 +28,7 @@
  * In place of the count of failed entries, the state has the last log index that has changed the feeder. */
 #define CATCHUP_DELETES 0xd1
 
-/* How messages go to the other servers, in the system account. */
+/* The transport to the other servers, in the system account. All functions are required. */
 struct catchup_link {
     void *ctx;
     void (*subscribe)(void *ctx, slice subject, bool on);
@@ -37,17 +38,19 @@ struct catchup_link {
 };
 
 struct catchup_request {
-    slice peer; /* who asks: its id */
+    slice peer; /* the requester's id */
     uint64_t first;
     uint64_t last;
-    bool ranges;          /* it understands ENTRY_REMOVE_RANGE */
-    bool deletes;         /* it understands CATCHUP_DELETES; other servers ignore this member */
-    uint64_t min_applied; /* only who has applied this index of the log has all that is asked for */
+    bool ranges;          /* the requester understands ENTRY_REMOVE_RANGE */
+    bool deletes;         /* the requester understands CATCHUP_DELETES; Go servers ignore this field */
+    uint64_t min_applied; /* the feeder must have applied the log up to this index */
 };
+/* Appends the request as JSON. */
 void catchup_put_request(struct byte_buf *, const struct catchup_request *);
+/* Parses and validates a request. Its `peer` points into the scratch memory. */
 enum entry_rc catchup_read_request(slice body, struct entry_room *, struct catchup_request *);
 
-/* ---- the replica that misses something ---- */
+/* ---- the fetch ---- */
 
 struct catchup_fetch {
     const struct catchup_link *link;
@@ -55,47 +58,57 @@ struct catchup_fetch {
     struct entry_room room;
     uint64_t last;
     uint64_t min_applied;
-    uint64_t
-        feeder_index; /* the store has removals of the log up to this index; 0 if no feeder has said so */
-    int64_t at;       /* when catchup_fetch_turn is to be called; STORE_TIME_NONE: nothing is missing */
+    /* The store has the removals of the log up to this index; 0 if no feeder has said so. */
+    uint64_t feeder_index;
+    int64_t at; /* when catchup_fetch_turn is due; STORE_TIME_NONE after catchup_fetch_end */
     unsigned tries;
-    bool asked; /* and the inbox is open */
+    bool asked; /* a request is outstanding, and `inbox` is subscribed */
     char inbox[CATCHUP_SUBJECT_MAX];
     char peer[CATCHUP_NAME];
 };
 
-/* Get all through `last`. The engine is zeroed, or was ended. `link` and `stream` are lent until then. */
+/* Starts fetching all messages up to `last`. The struct must be zeroed or ended. It borrows the link and
+ * the stream until catchup_fetch_end. `peer` is this server's id. */
 void catchup_fetch_begin(struct catchup_fetch *, const struct catchup_link *, struct stream *,
                          const char peer[CATCHUP_NAME], uint64_t last, uint64_t min_applied, int64_t now);
 static inline bool catchup_fetch_runs(const struct catchup_fetch *f)
 {
     return f->stream != NULL;
 }
-/* At f->at: ask, or ask again. `sync`: the subject that the others listen to. */
+/* Sends the request to the stream's `sync` subject, or times it out and schedules a retry. Call it at the
+ * time in `at`. The fetch retries until it is ended. */
 void catchup_fetch_turn(struct catchup_fetch *, slice sync, int64_t now);
-/* What came to its inbox. true: all is there. */
+/* Stores and acknowledges a message from the inbox, and ignores other subjects. Returns true once the
+ * stream has reached `last`. */
 bool catchup_fetch_message(struct catchup_fetch *, slice subject, slice reply, slice body, int64_t now);
+/* Unsubscribes and resets the struct. Does nothing if no fetch is running. */
 void catchup_fetch_end(struct catchup_fetch *);
 
-/* ---- the leader ---- */
+/* ---- the feed ---- */
 
 struct catchup_feed;
 
-/* Begin to send. `outstanding`: bytes on their way from this server to all replicas. NULL without memory. */
+/* Creates a feed that sends the requested range to `inbox`. `outstanding` limits the unacknowledged bytes
+ * of all feeds of the server. The feed borrows it, the link and the stream. Returns NULL on allocation
+ * failure. */
 struct catchup_feed *catchup_feed_new(const struct catchup_link *, struct stream *,
                                       const struct catchup_request *, slice inbox, struct ledger *outstanding,
                                       int64_t now);
+/* Unsubscribes, releases the feed's share of `outstanding`, and frees it. */
 void catchup_feed_free(struct catchup_feed *);
-/* Sends the next messages. `index` is the last log index that may have changed the store. Returns false when
- * the feed has ended or failed, and sets *more if there is more to send in this turn. */
+/* Sends a bounded number of messages, and sets *more if it could send more at once. `index` is the last log
+ * index that may have changed the store. Returns false when the feed has finished, failed or timed out; the
+ * caller then frees it. */
 bool catchup_feed_turn(struct catchup_feed *, uint64_t index, int64_t now, bool *more);
-/* When to call catchup_feed_turn at the latest. */
+/* Returns the latest time for the next catchup_feed_turn. */
 int64_t catchup_feed_at(const struct catchup_feed *);
+/* Moves the feed's deadlines after a step of the wall clock. */
 void catchup_feed_clock_stepped(struct catchup_feed *, int64_t step);
-/* An answer; false: it was not for this one. */
+/* Handles an ack or an error from the replica. Returns false if the subject is not this feed's. */
 bool catchup_feed_answer(struct catchup_feed *, slice subject, slice body, int64_t now);
+/* Returns the id of the replica that is being fed. */
 slice catchup_feed_peer(const struct catchup_feed *);
-/* How many messages are still to be sent. */
+/* Returns the number of sequences that are not sent yet or not acknowledged. */
 uint64_t catchup_feed_lag(const struct catchup_feed *);
 
 #endif

@@ -1,10 +1,10 @@
-/* catchup_i.h: what the two sides share. */
+/* catchup_i.h: a helper that both sides of a catch-up use. Private to this directory. */
 #ifndef JETSTREAM_CLUSTER_CATCHUP_I_H
 #define JETSTREAM_CLUSTER_CATCHUP_I_H
 
 #include "jetstream/cluster/replication/catchup.h"
 
-/* A subject with a name that nobody else has. */
+/* Writes a unique subject: the prefix, 8 random characters and the suffix. */
 void catchup_subject(const struct catchup_link *, const char *prefix, const char *suffix,
                      char out[CATCHUP_SUBJECT_MAX]);
 

@@ -1,33 +1,40 @@
-/* committed.h: what the log of a stream or consumer has given back and is not applied yet, in its order.
+/* committed.h: a FIFO queue of the Raft entries and snapshots that are committed but not yet applied.
  *
- * Callbacks of a raft group fill it, turns empty it. Owner: the group's thread. */
+ * The callbacks of a stream's or consumer's Raft group fill the queue, and its turns empty it. The group's
+ * thread owns the queue. Zeroed memory is an empty queue. */
 #ifndef JETSTREAM_CLUSTER_COMMITTED_H
 #define JETSTREAM_CLUSTER_COMMITTED_H
 
 #include "raft/raft.h"
 
+/* One index of the log: its entries or, with `is_state`, a snapshot. */
 struct committed {
     struct committed *next;
     uint64_t index;
     bool is_state;
     size_t len;
-    size_t at;       /* so much of it is done */
-    uint8_t bytes[]; /* a state; or entries: type, u32 length, data */
+    size_t at;       /* offset of the first entry that is not applied yet */
+    uint8_t bytes[]; /* the snapshot, or for each entry its type, u32 length and data */
 };
 
 struct committed_queue {
     struct committed *first, *last;
 };
 
-/* The entries of one index, which may be none; or the state of a snapshot. Copied; false without memory. */
+/* Append a copy of the entries of one index, which may be none, or of a snapshot. Both return false on
+ * allocation failure. */
 bool committed_add(struct committed_queue *, uint64_t index, const struct raft_entry *, size_t count);
 bool committed_add_state(struct committed_queue *, uint64_t index, slice state);
-/* The next entry of what is the first; false: it has no more. It counts as done with committed_pass. */
+/* Reads the first entry that is not applied yet, or returns false if none is left. The entry's data points
+ * into the item. */
 bool committed_entry(const struct committed *, struct raft_entry *);
-/* Reads the entry at offset *at and moves *at past it, without marking it as done. */
+/* Reads the entry at offset *at and moves *at past it, without marking it as applied. */
 bool committed_entry_at(const struct committed *, size_t *at, struct raft_entry *);
+/* Marks the entry that committed_entry returned as applied. */
 void committed_pass(struct committed *, const struct raft_entry *);
-void committed_drop(struct committed_queue *); /* the first */
+/* Removes and frees the first item, which must exist. */
+void committed_drop(struct committed_queue *);
+/* Frees all items and leaves an empty queue. */
 void committed_free(struct committed_queue *);
 
 #endif

@@ -1,26 +1,25 @@
-/* consumer_group.h: a consumer with several replicas: what stands between a raft group and a struct consumer.
+/* consumer_group.h: connects a replicated consumer to its Raft group.
  *
- *     consumer (the leader's) --decides--> [entries of a turn] --> raft group
- *        |                                                            |
- *        '--effects--> [held until that is committed]     state <-----'  (on each replica)
+ *     leader's consumer --decisions--> [entries of a turn] --> Raft group --> state on each replica
+ *                       --effects----> [held until those entries are committed] --> clients
  *
- * An engine without I/O. Each replica keeps the state that the log gives, in the consumer's own store. The
- * leader has a struct consumer beside it, which works on a copy that is ahead of the log; what it wants to
- * tell the world (messages, answers to acks) goes when all that it had decided by then is committed. Without
- * acks, and with flow control, messages go at once (docs/spec/jetstream-cluster.md 6).
+ * Every replica applies the log to its consumer_store. Only the leader runs a struct consumer, on an
+ * in-memory copy of the state that is ahead of the log. The group holds that consumer's deliveries and
+ * replies until all earlier decisions are committed, so a change of leader loses only what no client has
+ * seen. With ack policy none or with flow control, deliveries are not held (docs/spec/jetstream-cluster.md
+ * 6).
  *
- * So a leader that is gone leaves nothing undone but what nobody was told of: the next one delivers from
- * there, and again what was delivered and not acknowledged in time.
+ * The owner uses a group as follows:
+ *   - It calls consumer_group_new, and opens the Raft group (js_group_open) with callbacks that call
+ *     consumer_group_committed, consumer_group_state and consumer_group_led.
+ *   - On every replica it calls stream_consumer_join with consumer_group_member and the group.
+ *   - In sink.lead with a state, it calls consumer_new with that state, with the sink from
+ *     consumer_group_effects and with the group as `ctx`. It then calls consumer_group_join.
+ *   - In sink.lead with NULL, it ends and frees the consumer. Effects are no longer held then.
  *
- *     consumer_group_new(options)          then js_group_open with its callbacks: _committed, _state, _led
- *     sink.lead(state)                     make a consumer on `state`: consumer_new with .sink =
- *                                          consumer_group_effects(real sink, ctx), .ctx = the group, .state =
- *                                          `state`; then consumer_group_join
- *     sink.lead(NULL)                      end it, consumer_free; what it still says goes at once
- *     stream_consumer_join(..., &consumer_group_member, group)      on each replica, whoever leads
- *
- * Owner thread: that of the stream. The raft group's callbacks only remember; all else happens in
- * consumer_group_turn. Times: nanoseconds of the Unix epoch. Slices that go in are copied. */
+ * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue, and
+ * consumer_group_turn does the work. Times are nanoseconds of the Unix epoch. The group copies the slices
+ * that it keeps. */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 
@@ -28,74 +27,86 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/stream/stream.h"
 
-#define CONSUMER_GROUP_HELD (8u << 20) /* bytes that wait for the log; then the consumer waits, too */
+#define CONSUMER_GROUP_HELD (8u << 20) /* bytes of held effects above which deliveries pause */
 
 struct consumer_group;
 
-/* All must be there but the last. None may call the group. */
+/* The callbacks of a group. Only `notes_requests` may be NULL. A callback must not call the group, except
+ * as described above and in struct stream_group_sink. */
 struct consumer_group_sink {
     void *ctx;
-    /* As those of struct stream_group_sink: */
+    /* These four work like those of struct stream_group_sink. */
     enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
-    enum raft_rc (*snapshot)(void *ctx, slice state, bool force); /* on disk at once only with `force` */
+    enum raft_rc (*snapshot)(void *ctx, slice state, bool force); /* synchronous only with `force` */
     void (*step_down)(void *ctx);
-    /* Nothing more is applied: let another one lead, show it, close and open again after a while. */
+    /* Reports a failure after which nothing more is applied. The owner steps down, reports the error, and
+     * closes and reopens the group after a delay. */
     void (*trouble)(void *ctx, const char *why);
-    void (*wake)(void *ctx); /* call consumer_group_turn in this turn */
-    /* This replica leads from now on, or (NULL) no longer; see above. The state is the group's. false: it can
-     * not, and the lead is given away. */
+    void (*wake)(void *ctx); /* requests consumer_group_turn in this turn */
+    /* Starts the consumer on `state`, which the group owns, or stops it if `state` is NULL. If it returns
+     * false for a start, the group steps down. */
     bool (*lead)(void *ctx, struct consumer_store *state);
-    /* The consumer is done with a message, or (0) may be with any: for stream_settled. On each replica. */
+    /* Reports on every replica that the consumer is done with a message, for stream_settled. Sequence 0
+     * stands for any number of messages. */
     void (*settled)(void *ctx, uint64_t seq);
-    /* Do all replicas know of pull requests that wait? Servers before 2.7.1 take such an entry for damage.
-     * NULL: they do. */
+    /* Returns true if waiting pull requests may be written to the log. Servers before 2.7.1 treat such
+     * entries as corrupt. NULL means true. */
     bool (*notes_requests)(void *ctx);
 };
 
 struct consumer_group_options {
     struct consumer_group_sink sink;
-    struct consumer_store *state; /* the consumer's own; lent until consumer_group_free */
+    struct consumer_store *state; /* the consumer's durable state; borrowed until consumer_group_free */
     struct consumer_policy policy;
-    bool keeps_interest; /* the stream's retention is not by limits */
-    bool at_once;        /* ack policy none, or flow control */
+    bool keeps_interest; /* the stream has interest or work queue retention */
+    bool at_once;        /* deliveries are not held: ack policy none, or flow control */
 };
 
-/* NULL without memory. */
+/* Creates a group as a follower. Returns NULL on allocation failure. */
 struct consumer_group *consumer_group_new(const struct consumer_group_options *);
+/* Calls consumer_group_leave and frees the group. */
 void consumer_group_free(struct consumer_group *);
-/* The consumer has another configuration. */
+/* Replaces these options after an update of the consumer or its stream. */
 void consumer_group_update(struct consumer_group *, const struct consumer_policy *, bool keeps_interest,
                            bool at_once);
 
-/* ---- from the raft group: struct raft_upper ---- */
+/* ---- inputs from the Raft group (struct raft_upper) ---- */
 
+/* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
 void consumer_group_committed(struct consumer_group *, uint64_t index, const struct raft_entry *,
                               size_t count);
 void consumer_group_state(struct consumer_group *, uint64_t index, slice snapshot);
+/* Records that this replica has become the leader in `term` (`we`), or is not the leader. */
 void consumer_group_led(struct consumer_group *, bool we, uint64_t term);
 
 /* ---- turns ---- */
 
+/* Applies committed entries, acts on a change of leader, proposes the turn's decisions, releases held
+ * effects, and saves a snapshot when one is due. */
 void consumer_group_turn(struct consumer_group *, int64_t now);
-/* When to call it at the latest; STORE_TIME_NONE: not before something happens. */
+/* Returns the latest time for the next turn, or STORE_TIME_NONE if there is no deadline. */
 int64_t consumer_group_at(const struct consumer_group *);
-/* Lead no longer: before a stop or a removal. */
+/* Drops the held effects and, on the leader, stops the consumer. Call it before a shutdown or a removal. */
 void consumer_group_leave(struct consumer_group *);
-/* Before a stop: the state takes the place of the log. */
+/* Saves a snapshot before a shutdown, if all committed entries are applied and some are newer than the
+ * last snapshot. */
 void consumer_group_rest(struct consumer_group *, int64_t now);
 
 /* ---- the leader's consumer ---- */
 
-/* What it is to tell, `real` is told when it is committed; lent for the consumer's life. */
+/* Returns the sink for the leader's consumer, which passes the effects on to `real` with `ctx`. The group
+ * borrows `real` for the consumer's lifetime. */
 const struct consumer_sink *consumer_group_effects(struct consumer_group *, const struct consumer_sink *real,
                                                    void *ctx);
+/* Registers the leader's consumer. The owner keeps ownership of it. */
 void consumer_group_join(struct consumer_group *, struct consumer *);
-/* fn(ctx) when all that the consumer has decided so far is committed, as the answer to a reset; never, when
- * the lead is lost before: then `lost` is true. */
+/* Calls `fn` when all decisions so far are committed, which may be at once. If leadership is lost first,
+ * it calls `fn` with `lost` set. Returns false, without a call, on allocation failure. */
 bool consumer_group_after(struct consumer_group *, void (*fn)(void *ctx, bool lost), void *ctx);
 
-/* What the stream asks and tells each replica. */
+/* The operations for stream_consumer_join, with the group as `consumer`. They decide retention from the
+ * committed state, and pass notifications to the leader's consumer. */
 extern const struct stream_consumer_ops consumer_group_member;
 
 struct consumer_group_status {

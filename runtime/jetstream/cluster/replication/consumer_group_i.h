@@ -1,9 +1,5 @@
-/* consumer_group_i.h: the inside of a consumer group.
- *
- *     consumer_group.c        life, turns, who leads, snapshots
- *     consumer_group_member.c what its stream sees of it
- *     consumer_group_apply.c  what is committed, into the state
- *     consumer_group_hold.c   the leader's decisions, and effects that wait for them */
+/* consumer_group_i.h: the state of a consumer group and the functions that its source files share. Private
+ * to them. Everything runs on the stream's thread, and consumer_group.h defines the terms. */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_GROUP_I_H
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_I_H
 
@@ -12,14 +8,15 @@
 
 enum held_kind { HELD_MESSAGE, HELD_ANSWER, HELD_CALL, HELD_DEAD_LETTER };
 
+/* An effect of the leader's consumer that waits for a commit. */
 struct held {
     struct held *next;
-    uint64_t mark; /* goes when so many of the leader's entries are committed */
+    uint64_t mark; /* released when `committed` reaches this count */
     enum held_kind kind;
     void (*fn)(void *ctx, bool lost); /* HELD_CALL */
     void *ctx;
     uint64_t seq;
-    size_t to, subject, reply, hdr, data; /* lengths, in this order in bytes */
+    size_t to, subject, reply, hdr, data; /* the lengths of these parts of `bytes`, in order */
     uint8_t bytes[];
 };
 
@@ -27,7 +24,7 @@ struct consumer_group {
     struct consumer_group_sink sink;
     struct consumer_group_options options;
 
-    /* the log */
+    /* The log. */
     struct committed_queue log;
     uint64_t processed, reported;
     struct entry_room room;
@@ -35,38 +32,43 @@ struct consumer_group {
     bool has_state;
     uint64_t since_entries, since_bytes;
     int64_t saved_at, save_at;
-    struct byte_buf requests; /* reply subjects of pulls that wait at the leader, a u32 length before each */
+    struct byte_buf requests; /* reply subjects of the leader's waiting pulls, each after a u32 length */
 
-    /* the lead */
+    /* Leadership. With `changed`, the next turn adopts `will_lead` and `will_term`. */
     bool changed, will_lead, leads;
     uint64_t will_term, term;
-    uint64_t led_to;              /* `changed`: what is committed behind this index is not ours */
-    struct consumer_store *ahead; /* what the consumer works on */
+    uint64_t led_to;              /* with `changed`: entries after this index are another leader's */
+    struct consumer_store *ahead; /* the leader's copy of the state */
     struct consumer *engine;
     const struct consumer_sink *real;
     void *real_ctx;
-    uint64_t decided, committed; /* entries since we lead */
-    struct byte_buf out;         /* those of this turn, a u32 length before each */
+    uint64_t decided, committed; /* counts of entries since this replica became the leader */
+    struct byte_buf out;         /* this turn's proposals, each after a u32 length */
     size_t out_count;
     struct held *held, *last_held;
     size_t held_bytes;
-    bool full;   /* the consumer was told "not now" because of that */
-    bool behind; /* a reader is: what is held waits, too */
+    bool full;   /* deliveries are paused because too many bytes are held */
+    bool behind; /* the first held delivery has met backpressure */
 };
 
-/* ---- consumer_group.c */
+/* ---- consumer_group.c ---- */
+/* Stops applying entries and calls sink.trouble, once. */
 void consumer_group_stop(struct consumer_group *, const char *why);
 
-/* ---- consumer_group_apply.c */
+/* ---- consumer_group_apply.c ---- */
+/* Applies all queued entries and snapshots to the consumer's state. */
 void consumer_group_apply(struct consumer_group *, int64_t now);
 
-/* ---- consumer_group_hold.c */
+/* ---- consumer_group_hold.c ---- */
+/* Proposes this turn's entries, and steps down if that fails. */
 void consumer_group_propose(struct consumer_group *);
-/* What is committed by now may be told. */
+/* Emits the held effects whose entries are committed, in order. */
 void consumer_group_release(struct consumer_group *, int64_t now);
-void consumer_group_forget(struct consumer_group *); /* all that is held; the lead is lost */
-/* Those who wait at a leader that is gone ask the new one. */
+/* Drops all held effects and unsent proposals, after leadership was lost. */
+void consumer_group_forget(struct consumer_group *);
+/* Sends "409 Leadership Change" to the pull requests that waited at the previous leader. */
 void consumer_group_tell_requests(struct consumer_group *);
+/* Queues an entry that makes the consumer start at `seq`. */
 void consumer_group_skip(struct consumer_group *, uint64_t seq);
 
 #endif

@@ -1,9 +1,9 @@
-/* consumer_state_json.h: how far a consumer is, as servers tell each other when a backup has brought one:
+/* consumer_state_json.h: a consumer's state as JSON, which servers exchange when they restore a backup.
  *
  *     {"delivered":{"consumer_seq":3,"stream_seq":9},"ack_floor":{...},
  *      "pending":{"7":{"Sequence":2,"Timestamp":1700000000000000000}},"redelivered":{"7":1}}
  *
- * Pure functions, any thread. */
+ * The functions are pure and may be called on any thread. */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_STATE_JSON_H
 #define JETSTREAM_CLUSTER_CONSUMER_STATE_JSON_H
 
@@ -11,13 +11,14 @@
 
 #include <midge/json.h>
 
-/* Of a struct consumer_position. */
+/* The JSON table of struct consumer_position. */
 extern const struct codec_json_table consumer_position_table;
 
-/* false without memory. */
+/* Writes the state as an object. Returns false on allocation failure. */
 bool consumer_state_put_json(struct codec_json_writer *, const struct consumer_state *);
-/* Into an empty state, which stays so when this is false: it is none, or there is no memory. Whether its
- * numbers agree is for consumer_state_check. */
+/* Parses into an empty state, which the caller frees with consumer_state_free. Returns false, with nothing
+ * to free, if the JSON is invalid or an allocation fails. It does not check that the numbers are
+ * consistent; consumer_state_check does. */
 bool consumer_state_read_json(struct consumer_state *, slice json);
 
 #endif

@@ -1,18 +1,18 @@
-/* entry.h: what the logs of streams and consumers hold, byte for byte as the Go server has it.
+/* entry.h: encodes and decodes the Raft entries of streams and consumers, in the Go server's format.
  *
- * An entry is one operation: its number, then its body (docs/spec/jetstream-cluster.md 2, 5 and 6). The bytes
- * come from other servers, so every length is checked, and what is unpacked has a bound.
+ * An entry is an operation byte and a body (docs/spec/jetstream-cluster.md 2, 5 and 6). Entries come from
+ * other servers, so the readers check every length and bound the decompressed size.
  *
- * Reading copies nothing that can be left where it is: slices of a struct entry point into the bytes given or
- * into the room, and are valid until either changes. Writers append to a byte_buf, whose `failed` tells of
- * memory. Pure functions; any thread, one room by one thread at a time. */
+ * The slices of a decoded entry point into the input or into the scratch memory (struct entry_room), and
+ * are valid until either changes. Writers append to a byte_buf and set its `failed` on allocation failure.
+ * The functions may be called on any thread, but only one at a time may use the same scratch memory. */
 #ifndef JETSTREAM_CLUSTER_ENTRY_H
 #define JETSTREAM_CLUSTER_ENTRY_H
 
 #include "store/format/stream_state.h"
 
 enum entry_op {
-    ENTRY_ASSIGN_STREAM, /* the first four, 9 and 11 are the meta group's: assignment.h */
+    ENTRY_ASSIGN_STREAM, /* operations 0 to 3, 9 and 11 belong to the meta group (assignment.h) */
     ENTRY_ASSIGN_CONSUMER,
     ENTRY_REMOVE_STREAM,
     ENTRY_REMOVE_CONSUMER,
@@ -25,22 +25,24 @@ enum entry_op {
     ENTRY_SKIP,
     ENTRY_UPDATE_STREAM,
     ENTRY_REQUEST,      /* a pull request waits at the consumer's leader */
-    ENTRY_REQUEST_DONE, /* it no longer does */
+    ENTRY_REQUEST_DONE, /* that request has ended */
     ENTRY_MESSAGE_PACKED,
     ENTRY_REMOVE_RANGE,
     ENTRY_BATCH,     /* a message of an atomic batch */
-    ENTRY_BATCH_END, /* the last one */
+    ENTRY_BATCH_END, /* the last message of an atomic batch */
     ENTRY_RESET,
     ENTRY_OPS
 };
 
-#define ENTRY_PACK_ABOVE    8192u       /* bytes of a message that are worth packing */
-#define ENTRY_UNPACKED_MAX  (40u << 20) /* bytes that a packed one may have: more than a store takes */
-#define ENTRY_DOCUMENT_MAX  (1u << 20)  /* bytes of a JSON body */
-#define ENTRY_MESSAGE_BYTES 26u         /* of a message without anything in it */
+#define ENTRY_PACK_ABOVE    8192u       /* larger messages are compressed */
+#define ENTRY_UNPACKED_MAX  (40u << 20) /* limit of a decompressed message; above a store's limit */
+#define ENTRY_DOCUMENT_MAX  (1u << 20)  /* limit of a JSON body */
+#define ENTRY_MESSAGE_BYTES 26u         /* encoded size of an empty message */
 
 struct entry_message {
-    uint64_t lseq; /* one less than its number among all that were proposed; in a catch up its sequence */
+    /* The number of messages that were proposed before this one, including refused ones. In a catch-up it
+     * is the message's sequence. */
+    uint64_t lseq;
     int64_t ts;
     slice subject; /* as published */
     slice reply;
@@ -55,10 +57,11 @@ struct entry_message {
 
 struct entry_batch {
     slice id;
-    uint64_t seq; /* from 1 */
+    uint64_t seq; /* position in the batch, from 1 */
 };
 
-/* Who asked, for the answer. `client` is JSON; empty: nobody. */
+/* The API request that caused an entry, for the reply. `client` is JSON, and empty if no client is
+ * waiting. */
 struct entry_asker {
     slice client;
     slice stream;
@@ -73,7 +76,7 @@ struct entry_purge_request {
 };
 struct entry_purge {
     struct entry_asker asker;
-    uint64_t last; /* the stream's last sequence when it was asked for */
+    uint64_t last; /* the stream's last sequence when the purge was proposed */
     bool has_request;
     struct entry_purge_request request;
 };
@@ -87,7 +90,7 @@ struct entry_remove {
     slice policy;
 };
 
-/* Both for DELIVERED and ACKED, which has the first two alone. */
+/* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields. */
 struct entry_delivery {
     uint64_t consumer;
     uint64_t stream;
@@ -96,7 +99,7 @@ struct entry_delivery {
 };
 
 struct entry {
-    enum entry_op op; /* as it came, but ENTRY_MESSAGE for a packed message */
+    enum entry_op op; /* a compressed message is reported as ENTRY_MESSAGE */
     union {
         struct {
             struct entry_batch batch; /* BATCH, BATCH_END */
@@ -116,7 +119,7 @@ struct entry {
     };
 };
 
-/* Memory for what has to be unpacked; starts zeroed. */
+/* Scratch memory for decompressed and unescaped data. Zeroed memory is ready for use. */
 struct entry_room {
     struct byte_buf bytes;
 };
@@ -125,35 +128,40 @@ void entry_room_free(struct entry_room *);
 enum entry_rc {
     ENTRY_OK,
     ENTRY_BAD,     /* malformed */
-    ENTRY_UNKNOWN, /* an operation that we do not know, or that is not one of these groups */
+    ENTRY_UNKNOWN, /* an unknown operation, or one of the meta group */
     ENTRY_NO_MEMORY,
 };
+/* Decodes one entry. The struct is valid only if the result is ENTRY_OK. */
 enum entry_rc entry_read(slice bytes, struct entry_room *, struct entry *);
-/* Only where an entry stands in its batch; false: it is no (well formed) part of one. */
+/* Decodes only the entry's position in its batch. Returns false if it is not a well-formed batch entry. */
 bool entry_read_batch(slice bytes, struct entry_batch *, bool *ends);
-/* The Go server's words for bytes that entry_read has refused. */
+/* Returns the Go server's error text, a static string, for bytes that entry_read has refused. */
 const char *entry_fault(slice bytes);
 
 /* ---- writing ---- */
 
-/* Packed where that makes it shorter. batch NULL: it is in none. */
+/* Appends a message, compressed if it is large and that makes it shorter. `batch` is NULL outside a batch,
+ * and `ends` marks the last message of one. */
 void entry_put_message(struct byte_buf *, const struct entry_message *, const struct entry_batch *batch,
                        bool ends);
-/* A sequence without a message. */
+/* Appends an entry that skips one sequence. */
 void entry_put_gap(struct byte_buf *, uint64_t lseq);
+/* Appends an entry that skips `count` sequences from `first` on. */
 void entry_put_range(struct byte_buf *, uint64_t first, uint64_t count);
+/* Append the other entries of a stream, and then those of a consumer. */
 void entry_put_purge(struct byte_buf *, const struct entry_purge *);
 void entry_put_remove(struct byte_buf *, const struct entry_remove *);
 void entry_put_delivered(struct byte_buf *, const struct entry_delivery *);
 void entry_put_acked(struct byte_buf *, uint64_t consumer, uint64_t stream);
 void entry_put_skip(struct byte_buf *, uint64_t seq);
 void entry_put_reset(struct byte_buf *, uint64_t seq, slice reply);
+/* Appends ENTRY_REQUEST if `waits` is set, and otherwise ENTRY_REQUEST_DONE. */
 void entry_put_request(struct byte_buf *, slice reply, bool waits);
 
 /* ---- the snapshot of a stream ---- */
 
-/* Its head, and the blocks of deleted messages as store_sync_deletes takes them; also of the older form in
- * JSON. (store_encode_state writes one. That of a consumer is consumer_state_encode's.) */
+/* Decodes a stream's snapshot, as store_encode_state writes it or in the older JSON form. *blocks receives
+ * the deleted sequences for store_sync_deletes. Consumer snapshots use consumer_state_decode instead. */
 enum entry_rc entry_read_state(slice snapshot, struct entry_room *, struct stream_state_head *,
                                slice *blocks);
 

@@ -1,110 +1,119 @@
-/* read_point.h: how far a replica has to be before it answers who wants a message.
+/* read_point.h: linearizable reads on any replica of a stream (Raft's ReadIndex).
  *
- * Publishers are answered when most replicas have their message: any one may be behind, and one who led until
- * a moment ago may not know yet that another one does. So a replica asks first, once for all who wait:
+ * A publish is acknowledged once a quorum has it, so any one replica, including a deposed leader, may be
+ * stale. Before a replica serves the reads that are waiting, it runs one *round* for all of them:
+ *    1. It requests the leader's term and read index. A Go leader returns a stream sequence instead.
+ *    2. It confirms with a quorum that no higher term exists. With three replicas, the leader and this
+ *       replica are that quorum.
+ *    3. It waits until it has applied the read index.
  *
- *     who leads:  how far are you?   he tells his term, and an index of the log (or, a Go server, a sequence)
- *     the others: which term is it?  as long as most know of no later one, nobody else has acknowledged a
- * thing
+ * Requests to the leader are numbered. Replies with a term are not, but each peer replies in order: the
+ * engine counts the replies that a peer owes, and uses only the last.
  *
- * With three replicas the leader's answer is enough: he and the one who asks are most of them. Questions are
- * numbered. Terms are told without a number, but a member answers in order: what it still owes us is counted,
- * and only its last answer is one to the last question.
- *
- * A question without a reply is repeated, and replies to the earlier one no longer count. The timeout
+ * A request that times out is repeated, and replies to the earlier one no longer count. The timeout
  * therefore starts at the last round-trip time and doubles, so that a slow link gets its replies through.
  *
- * Without a leader nobody can tell. Then a replica waits for READ_PATIENCE ticks, and from there on it
- * reports READ_STALE until somebody leads again.
+ * If no leader is known after READ_PATIENCE ticks, the engine reports READ_STALE until one is elected.
  *
- * An engine without I/O. Owner thread: that of the stream. Times: nanoseconds of the Unix epoch. */
+ * The engine has no I/O and runs on the stream's thread. Times are nanoseconds of the Unix epoch. */
 #ifndef JETSTREAM_CLUSTER_READ_POINT_H
 #define JETSTREAM_CLUSTER_READ_POINT_H
 
 #include "raft/raft.h"
 
-#define READ_AGAIN       (100 * RAFT_MS) /* one tick */
-#define READ_TIMEOUT_MAX 32u             /* ticks */
-#define READ_BEHIND      3u              /* times as long: who has not come there then lets others answer */
+#define READ_AGAIN       (100 * RAFT_MS) /* the length of a tick */
+#define READ_TIMEOUT_MAX 32u             /* the longest timeout of a request, in ticks */
+#define READ_BEHIND      3u              /* ticks in step 3 after which the verdict is READ_LATE */
 #define READ_PATIENCE    20u
-#define READ_VOICES \
-    16u /* members whose terms are counted: a stream has at most five, twice that on its way */
+/* The most peers whose terms are counted. A stream has at most five, or ten while it moves. */
+#define READ_VOICES 16u
 
-/* What this replica knows now. */
+/* The replica's current view of its Raft group. */
 struct read_scene {
-    raft_id leader; /* 0: nobody that we know of */
+    raft_id leader; /* 0: unknown */
     uint64_t term;
     uint32_t quorum;
     raft_id self;
     const raft_id *members;
     size_t member_count;
-    bool leads;         /* we do, and have applied all that was before us */
-    uint64_t processed; /* of the log */
-    uint64_t last;      /* sequence */
+    bool leads;         /* this replica leads, and has applied all entries of earlier terms */
+    uint64_t processed; /* the last log index that the stream reflects */
+    uint64_t last;      /* the stream's last sequence */
 };
 
+/* The callbacks that send a round's requests. All are required. */
 struct read_link {
     void *ctx;
+    /* Requests the term and read index from a midge leader. The reply goes to read_point_told. */
     void (*ask_leader)(void *ctx, uint32_t number);
-    /* The same in words that Go servers know, which all replicas answer. */
+    /* Requests the last sequence in the Go server's protocol, to which all replicas reply. The replies go
+     * to read_point_told_sequence. */
     void (*ask_all)(void *ctx, uint32_t number);
-    /* `anew`: answers to earlier questions must not be heard any more. */
+    /* Requests the term of every peer. The replies go to read_point_told_term. If the flag is set, the
+     * owner must discard replies to earlier requests from now on. */
     void (*ask_terms)(void *ctx, bool anew);
 };
 
+/* What one peer has replied. */
 struct read_voice {
     raft_id id;
-    uint32_t owed; /* answers */
-    uint64_t term; /* 0: it has not answered this question */
+    uint32_t owed; /* replies that are outstanding */
+    uint64_t term; /* 0: no reply to the current request yet */
 };
 
-/* Zeroed, it is at rest. */
+/* The state of the engine. Zeroed memory is idle, and nothing needs to be freed. */
 struct read_point {
-    uint32_t number; /* of the question: of nine digits at most */
-    bool open;       /* it is under way */
-    bool known;      /* the leader has answered it: */
+    uint32_t number; /* of the current request; at most nine digits */
+    bool open;       /* a round is running */
+    bool known;      /* the leader has replied with `term` and `place` */
     bool by_sequence;
     uint64_t term, place;
     int64_t again;         /* the next tick */
-    unsigned age, timeout; /* ticks since the question was sent, and until it is repeated */
-    raft_id asked_leader;  /* the scene in which it was sent */
+    unsigned age, timeout; /* ticks since the request was sent, and until it is repeated */
+    raft_id asked_leader;  /* with the next two fields, the view in which the request was sent */
     uint64_t asked_term;
     bool asked_leading;
-    unsigned tries, waits; /* of READ_AGAIN: for an answer; for what it says */
-    bool blind;            /* nobody leads, and we have waited long enough */
-    raft_id speaks;        /* a leader that knows our words */
+    unsigned tries, waits; /* ticks spent waiting for replies, and in step 3 */
+    bool blind;            /* no leader was found in time: reads are stale */
+    raft_id speaks;        /* the last leader that replied in midge's protocol */
     struct read_voice voices[READ_VOICES];
 };
 
 enum read_verdict {
     READ_WAIT,
-    READ_NOW,   /* all who waited when the question was asked get their answer, from what is here now */
-    READ_STALE, /* the same, but nobody leads, and what is here may be old */
-    READ_LATE,  /* the same as wait, but it will be long */
+    READ_NOW,   /* serve the reads that were waiting when the round began */
+    READ_STALE, /* serve them, but there is no leader and the data may be stale */
+    READ_LATE,  /* keep waiting, but this replica lags: let other replicas serve new reads */
 };
 
-/* Somebody waits. Asks when no question is under way. */
+/* Starts a round if none is running, handles timeouts, and returns the verdict. While reads are waiting,
+ * call it after each reply, after applying entries, and at read_point_at. READ_NOW and READ_STALE end the
+ * round. */
 enum read_verdict read_point_turn(struct read_point *, const struct read_link *, const struct read_scene *,
                                   int64_t now);
-/* Nobody waits any more. */
+/* Abandons the round, because no read is waiting any more. */
 static inline void read_point_forget(struct read_point *p)
 {
     p->open = false;
     p->tries = 0;
 }
-/* Are we where the last answer wanted us? */
+/* Returns true if the replica has applied the last read index that a leader reported. */
 bool read_point_reached(const struct read_point *, const struct read_scene *);
-/* When to call it at the latest, while somebody waits. */
+/* Returns the latest time for the next read_point_turn while reads are waiting. */
 static inline int64_t read_point_at(const struct read_point *p)
 {
     return p->again;
 }
 
-/* ---- what was answered ---- */
+/* ---- replies; outdated ones are ignored ---- */
 
+/* Records a midge leader's term and read index. */
 void read_point_told(struct read_point *, uint32_t number, raft_id leader, uint64_t term, uint64_t index);
+/* Records a replica's last sequence. It counts only if that replica is a leader that lacks midge's
+ * protocol. */
 void read_point_told_sequence(struct read_point *, uint32_t number, raft_id from, uint64_t last,
                               const struct read_scene *);
+/* Records a peer's term. */
 void read_point_told_term(struct read_point *, raft_id from, uint64_t term);
 
 #endif

@@ -35,20 +35,20 @@ struct repair_sink {
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
     void (*step_down)(void *ctx);                        /* if this replica leads the Raft group */
     void (*restored)(void *ctx);                         /* messages are back in the store */
-    /* The store cannot take the messages, and a verified peer has all of them: begin again with an empty one.
-     */
+    /* Requests a restart with an empty store, because this one cannot take the messages and a verified
+     * peer has them all. */
     void (*reset)(void *ctx);
 };
 
-/* What the replica knows at this moment. */
+/* The replica's current state, which the owner passes to each call. */
 struct repair_view {
     int64_t now, wall;
     raft_id leader; /* 0: unknown */
     const raft_id *members;
     size_t member_count;
     uint64_t processed; /* the store reflects all entries up to this index */
-    uint64_t begun;     /* and none above this one, if it is `current` */
-    bool complete;      /* no catch-up is under way, and the log is being applied */
+    uint64_t begun;     /* if `current` is set, it reflects no entry above this index */
+    bool complete;      /* no catch-up is running, and the log is being applied */
     bool current;
 };
 
@@ -58,30 +58,35 @@ struct repair_status {
     uint64_t repaired;                       /* messages restored here since the stream was opened */
     uint64_t lost;                           /* sequences that no replica had */
     uint64_t supplied;                       /* messages sent to peers that were damaged */
-    raft_id damaged_peers[REPAIR_PEERS_MAX]; /* those that have asked in the last seconds */
+    raft_id damaged_peers[REPAIR_PEERS_MAX]; /* peers that requested a repair in the last five seconds */
     size_t damaged_peer_count;
 };
 
 struct repair;
 
-/* `sync` is the assignment's catch-up subject, and `random` makes the inbox unique. The stream must have its
- * store and outlive the engine. NULL on allocation failure. */
+/* Creates the engine and subscribes to repair requests. `sync` is the assignment's catch-up subject, and
+ * `random` makes the inbox unique. The stream must have its store and outlive the engine. Returns NULL on
+ * allocation failure. */
 struct repair *repair_new(const struct repair_sink *, struct stream *, raft_id self, slice sync,
                           uint64_t random);
+/* Unsubscribes and frees the engine. */
 void repair_free(struct repair *);
 
-/* Makes progress. Returns when to call again at the latest, or REPAIR_NEVER. */
+/* Starts or continues a round. Returns the latest time for the next call, or REPAIR_NEVER. */
 int64_t repair_turn(struct repair *, const struct repair_view *);
 /* Takes a message that came on one of the engine's subscriptions. Call repair_turn afterwards. */
 void repair_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);
 /* Schedules a round that blocks nothing, as after a catch-up from a peer that may have had holes. */
 void repair_recheck(struct repair *);
 
+/* Returns true if the store is damaged or unverified. */
 bool repair_is_blocked(const struct repair *);
 /* Returns whether the log must not be applied now. */
 bool repair_holds_log(const struct repair *);
-/* A snapshot lists holes as deleted, and a replica that installs it would delete its own copies. */
+/* Returns true if the replica may save a snapshot. A snapshot lists holes as deleted, so a replica that
+ * installed it would delete its own copies. */
 bool repair_allows_snapshot(const struct repair *, int64_t now);
+/* Fills in the status for monitoring. */
 void repair_status(const struct repair *, int64_t now, struct repair_status *);
 
 #endif

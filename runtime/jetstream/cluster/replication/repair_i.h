@@ -1,10 +1,8 @@
-/* repair_i.h: the inside of the repair engine.
+/* repair_i.h: the state of the repair engine and the functions that its source files share. Private to
+ * them. Everything runs on the stream's thread, and repair.h defines the terms.
  *
- *     repair.c        life, and rounds: whom to ask, and what follows from the answers
- *     repair_fetch.c  one pass over the wanted ranges with one peer
- *     repair_serve.c  replies to peers
- *
- * Numbers on the wire are little-endian.
+ * repair.c runs the rounds, repair_fetch.c makes one *pass* over the wanted ranges with one peer, and
+ * repair_serve.c replies to peers. Numbers on the wire are little-endian:
  *
  *     request  u8 version, u8 flags, 8 bytes requester, u64 log index, then u64 first, u64 last ...
  *     reply    u8 version, u8 flags, u64 last sequence examined, then u32 length, ENTRY_MESSAGE ... */
@@ -30,10 +28,10 @@ enum {
 
 enum pass_state {
     PASS_ASKED,    /* waits for a reply until `at` */
-    PASS_PAUSED,   /* asks at `at` */
+    PASS_PAUSED,   /* sends the next request at `at` */
     PASS_DONE,     /* the peer has answered for all ranges */
-    PASS_FAILED,   /* it is silent, or stays behind */
-    PASS_UNSTORED, /* the store has refused the messages: `rc` */
+    PASS_FAILED,   /* the peer timed out, stayed behind or sent a malformed reply */
+    PASS_UNSTORED, /* the store has refused the messages with `rc` */
 };
 
 struct repair_pass {
@@ -42,7 +40,7 @@ struct repair_pass {
     bool by_catchup; /* the peer is a leader that only knows the catch-up protocol */
     bool heard, verified, intact;
     bool for_deletions;       /* REQUEST_DELETIONS comes before the ranges */
-    uint64_t from;            /* all below it is answered */
+    uint64_t from;            /* the peer has replied for all sequences below this */
     struct store_range asked; /* from the first to the last sequence of the open request */
     int64_t at;
     int64_t progress_at;
@@ -54,12 +52,12 @@ struct repair_pass {
 
 struct repair_round {
     bool runs;
-    bool stores; /* the store was damaged when it began: the log is held, and what comes is stored */
+    bool stores; /* the store was damaged at the start: the log is held, and replies are stored */
     raft_id peers[REPAIR_PEERS_MAX];
     size_t count, next;
-    bool answered;  /* by one peer at least */
-    bool confirmed; /* by one whose known damage does not overlap ours */
-    bool silent;    /* some peer has not answered */
+    bool answered;  /* at least one peer has completed its pass */
+    bool confirmed; /* such a peer has no known damage that overlaps this replica's */
+    bool silent;    /* some peer has not completed its pass */
 };
 
 struct repair {
@@ -77,7 +75,7 @@ struct repair {
     struct repair_round round;
     struct repair_pass pass;
     int64_t next_round;
-    bool announced;       /* the present damage is in the log */
+    bool announced;       /* the current damage has been logged */
     int64_t asking_since; /* the first round for the present damage; 0: none yet */
     unsigned rechecks;    /* background rounds that are still to be made */
     int64_t recheck_wait; /* before the next of them */
@@ -94,10 +92,11 @@ struct repair {
 
 void repair_log(const struct repair *, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The subject on which a member takes requests. */
+/* Writes the subject on which a member receives repair requests. */
 void repair_subject(const struct repair *, raft_id member, char out[CATCHUP_SUBJECT_MAX]);
 
 /* ---- repair_fetch.c ---- */
+/* Start a pass with a peer, send its requests and handle timeouts, and handle a reply. */
 void repair_pass_begin(struct repair *, const struct repair_view *, raft_id peer);
 void repair_pass_turn(struct repair *, const struct repair_view *);
 void repair_pass_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);
@@ -105,6 +104,7 @@ void repair_pass_message(struct repair *, const struct repair_view *, slice subj
 void repair_pass_end(struct repair *);
 
 /* ---- repair_serve.c ---- */
+/* Replies to a peer's request, and ignores a malformed one. */
 void repair_serve(struct repair *, const struct repair_view *, slice reply, slice body);
 
 #endif

@@ -1,26 +1,27 @@
-/* stream_group.h: a stream with several replicas: what stands between a raft group and a struct stream.
+/* stream_group.h: connects a replicated stream to its Raft group.
  *
- *     publish --> stream --admitted--> [proposals of a turn] --> raft group
- *                   ^                                                |
- *                   '----- stream_apply <---- [what is committed] <--'
+ *     publish --> stream --admitted--> [proposals of a turn] --> Raft group
+ *                   ^                                               |
+ *                   '----- stream_apply <---- [committed entries] <-'
  *
- * An engine without I/O. It numbers what the leader proposes, brings what the log gives back into the stream,
- * the same on each replica, and knows when the state may take the place of the log
- * (docs/internals/stream-apply.md).
+ * The group encodes the leader's proposals, applies committed entries to the stream in the same way on
+ * every replica, and compacts the log with snapshots (docs/internals/stream-apply.md).
  *
- * Numbers. The leader gives each message the next one (clseq). Some are refused when they are applied: their
- * count (clfs) is the same on all replicas, and the sequence of a message is its number less that count.
+ * Numbering. The leader numbers the messages that it proposes (the Go server's clseq). Some are refused
+ * when they are applied. Their count (clfs) is the same on all replicas, and a message's sequence is its
+ * number minus that count.
  *
- * A restart begins from the last snapshot and keeps the store. Entries that the store already reflects are
- * *replayed*: they restore what only the log knows and change no message. What the store misses comes from
- * the leader (catchup.h); until then nothing is applied.
+ * Recovery. A restart begins at the last snapshot and keeps the store. Entries that the store already
+ * reflects are *replayed*: they restore what only the log knows, and change no message. Messages that the
+ * store lacks come from the leader (catchup.h), and nothing is applied until then. The store uses
+ * STORE_SYNC_ALWAYS: no reply waits for its fsyncs, but a power cut then loses messages only at its end.
  *
- * The store is one with STORE_SYNC_ALWAYS: nobody waits for its syncs, but a power cut then takes messages
- * from its end alone, never some between.
+ * Lifetime. The owner calls stream_group_new, creates the stream with stream_group_log, and passes it to
+ * stream_group_join. It frees the group before it ends the stream.
  *
- * Owner thread: that of the stream. The raft group's callbacks (stream_group_committed, _state, _led) only
- * remember; all else happens in stream_group_turn, which takes the place of stream_turn. Slices that go in
- * are copied. Times: nanoseconds of the Unix epoch. */
+ * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue. stream_group_turn
+ * does the work, and the owner calls it instead of stream_turn. Times are nanoseconds of the Unix epoch.
+ * The group copies the slices that it keeps. */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_H
 #define JETSTREAM_CLUSTER_STREAM_GROUP_H
 
@@ -30,139 +31,158 @@
 struct stream_group;
 
 enum stream_group_trouble {
-    /* The log and the stream do not fit together: leave the group, forget its files and the stream, and join
-     * it again as one who has nothing. */
+    /* The log contradicts the stream. The owner deletes the group's files and the stream's messages, and
+     * joins again as an empty replica. */
     STREAM_GROUP_RESET,
-    /* The store or memory fails here: let another one lead, and show it. The group applies nothing more:
-     * close both and open them again after a while, then the log brings what is missing. */
+    /* The store or an allocation has failed, and nothing more is applied. The owner steps down and reports
+     * the error. After a delay it reopens the stream and the group, and the log supplies what is missing. */
     STREAM_GROUP_BROKEN,
 };
 
-/* All must be there but `flow` and `may_extend`. None may call the group. */
+/* The callbacks of a group. Only `flow` and `may_extend` may be NULL. A callback must not call the group
+ * unless its comment allows it. */
 struct stream_group_sink {
     void *ctx;
-    /* Propose in that term, all of them or none, in this order. */
+    /* Proposes the entries in that term and in order, either all or none. */
     enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
-    /* Up to `processed` entries were looked at, up to `applied` they are in the state. May call
-     * stream_group_led and _committed. */
+    /* Reports that entries up to `processed` were handled, and that the stream's state includes those up
+     * to `applied`; they differ inside a batch. It may call stream_group_led and stream_group_committed. */
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
-    /* Save the state at the applied index in place of the log. */
+    /* Saves a snapshot at the applied index and compacts the log, synchronously. With `force` it does so
+     * even while other replicas are catching up. */
     enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
-    /* The same without waiting for the disk: raft_node_draft, raft_node_save_draft. */
+    /* Save a snapshot in two steps without waiting for the disk, with raft_node_draft and
+     * raft_node_save_draft. The group takes the second step once the store is durable. */
     enum raft_rc (*draft)(void *ctx, slice state);
     void (*save_draft)(void *ctx);
-    /* The leader's answers; `why` NULL: it is done, and `count` messages are gone. */
+    /* On the leader, reply to an applied purge or delete request. `why` is NULL on success, and `count` is
+     * the number of purged messages. */
     void (*purged)(void *ctx, const struct entry_purge *, const struct js_failure *why, uint64_t count);
     void (*removed)(void *ctx, const struct entry_remove *, const struct js_failure *why);
-    /* An answer of a mirror or source to its origin went through the log. */
+    /* Sends a flow control reply of a mirror or source, which a leader has passed through the log. */
     void (*flow)(void *ctx, slice reply, slice hdr);
+    /* Reports, once, that the group has stopped applying entries. */
     void (*trouble)(void *ctx, enum stream_group_trouble, const char *why);
-    /* Does anybody lead the log, as far as we know? */
+    /* Returns true if the Raft group has a known leader. */
     bool (*has_leader)(void *ctx);
-    /* Lead the log no longer, if we do: here messages are missing. */
+    /* Gives up leadership, if this replica has it. */
     void (*step_down)(void *ctx);
-    /* The same, and do not try to lead it before `on` is false: RAFT_EV_PAUSE, RAFT_EV_RESUME. */
+    /* Steps down and stays out of elections until it is called with `on` false (RAFT_EV_PAUSE,
+     * RAFT_EV_RESUME). */
     void (*pause)(void *ctx, bool on);
-    void (*wake)(void *ctx); /* call stream_group_turn in this turn */
-    /* Is all of the log committed and applied? Only for stream_group_release. */
+    void (*wake)(void *ctx); /* requests stream_group_turn in this turn */
+    /* Returns true if the whole log is committed and applied. Only stream_group_release calls it. */
     bool (*has_settled)(void *ctx);
-    /* May a snapshot have the extension? Servers before 2.15 refuse such a snapshot. NULL: it may not. */
+    /* Returns true if snapshots may carry midge's extension, which servers before 2.15 refuse. NULL means
+     * false. */
     bool (*may_extend)(void *ctx);
 };
 
 struct stream_group_options {
     struct stream_group_sink sink;
     struct catchup_link link;
-    char self[CATCHUP_NAME]; /* our id */
-    slice sync;              /* $JSC.SYNC.<8>, of the assignment; copied */
+    char self[CATCHUP_NAME]; /* this server's id */
+    slice sync;              /* the assignment's catch-up subject, $JSC.SYNC.<8>; copied */
     /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
      * lets tests mix both kinds. */
     bool decides;
-    bool tells_sources; /* snapshots say how far the sources were read, which servers before 2.15 refuse */
-    bool one_by_one;    /* a gap is an entry for each sequence: older servers know no ranges */
-    uint64_t log_bytes; /* of entries, at which the state takes their place; 0: 8 MiB */
-    struct ledger *outstanding; /* of catch ups, of the whole server */
+    bool tells_sources;         /* snapshots carry the source positions, which servers before 2.15 refuse */
+    bool one_by_one;            /* a gap is proposed as one entry per sequence, for servers without ranges */
+    uint64_t log_bytes;         /* bytes of entries that trigger a snapshot; 0: 8 MiB */
+    struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
 };
 
-/* NULL without memory. */
+/* Creates a group that has no stream yet. Returns NULL on allocation failure. */
 struct stream_group *stream_group_new(const struct stream_group_options *);
-/* For struct stream_options. */
+/* Returns the value for stream_options.log. */
 struct stream_log stream_group_log(struct stream_group *);
-/* The stream that was made with it; lent until stream_group_free. What was committed before waits for this.
- */
+/* Attaches the stream that was created with this group's log. The group borrows it until
+ * stream_group_free. Entries that were committed earlier wait until now. */
 void stream_group_join(struct stream_group *, struct stream *);
-/* The same with a stream that runs, and has no log yet: it goes on alone until we lead, and then leads. */
+/* Attaches a running stream that has no log yet, to scale it up. The stream continues on its own until
+ * this replica is elected, and then uses the log. */
 void stream_group_adopt(struct stream_group *, struct stream *);
-/* The way back: the stream is to be alone. Nothing more is proposed from now on; true: all that was is in the
- * stream, which does not need the group any more. Else ask again in a later turn. */
+/* Starts detaching the stream, to scale it down to one replica, and stops new proposals. Returns true once
+ * all entries are durable in the store and the stream no longer needs the group. Otherwise call it again
+ * in a later turn. */
 bool stream_group_release(struct stream_group *, int64_t now);
-/* Nothing is applied while `on`: what consumers want of it is not known yet. */
+/* Suspends applying entries while `on` is true, as long as the stream's consumers are not all known. */
 void stream_group_hold(struct stream_group *, bool on);
-/* Before the stream ends. */
+/* Ends all catch-ups and frees the group. Call it before the stream ends. */
 void stream_group_free(struct stream_group *);
 
-/* ---- from the raft group: struct raft_upper ---- */
+/* ---- inputs from the Raft group (struct raft_upper) ---- */
 
+/* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
 void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
-/* RAFT_NOTE_LEADER, RAFT_NOTE_NOT_LEADER: we do, in that term, or do not. */
+/* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
+ * leader. */
 void stream_group_led(struct stream_group *, bool we, uint64_t term);
 
 /* ---- the configuration, which comes from the meta group ---- */
 
-/* The stream and its consumers on this server reflect the meta group's log through `meta_index`, or later.
- * `changed`: one of them has changed since the last call. */
+/* Records that the stream and its consumers on this server reflect the meta group's log at least up to
+ * `meta_index`. `changed` says that one of them has changed since the last call. */
 void stream_group_informed(struct stream_group *, uint64_t meta_index, bool changed);
-/* The stream's configuration was updated at that index: the log has to record it, whatever has changed. */
+/* Records that the stream's configuration was updated at that index, which the stream's log must record
+ * even if the policy is the same. */
 void stream_group_updated(struct stream_group *, uint64_t meta_index);
-/* Does the log know of a change that this server has not seen? */
+/* Returns true if the stream's log refers to a meta index that this server has not reached. */
 bool stream_group_lags_meta(const struct stream_group *);
-/* For a leader: the log's meta index is of a history that the meta group has lost. Proposes this server's. */
+/* Makes the leader propose this server's meta index, when the one in the log belongs to a history that the
+ * meta group has lost. */
 void stream_group_reset_meta(struct stream_group *);
-/* Is this a leader that waits for stream_group_informed to name a higher index? */
+/* Returns true if this replica leads and waits for stream_group_informed to report a higher index. */
 bool stream_group_awaits_meta(const struct stream_group *);
-/* Has the last update of the configuration come back from the log, and have its limits been enforced? */
+/* Returns true if the last update of the configuration has been applied from the log and its limits are
+ * enforced. */
 bool stream_group_is_configured(const struct stream_group *);
-/* The index of the meta group's log through which the leader knows the consumers whose interest it decides
- * by. UINT64_MAX if it decides by none. */
+/* Returns the meta index up to which the leader knows the consumers whose interest it decides by, or
+ * UINT64_MAX if it does not decide by interest. */
 uint64_t stream_group_interest_index(const struct stream_group *);
-/* Is this a follower that enforces no limits of its own, although the leader of `term` has proposed none? If
- * that lasts while the follower is current, the leader is a Go server or an earlier release, and the caller
- * calls stream_group_follow_configuration. */
+/* Returns true if this follower enforces no limits of its own although the leader of `term` has proposed
+ * none. If that lasts while the follower is current, the leader is a Go server or an earlier release, and
+ * the caller calls stream_group_follow_configuration. */
 bool stream_group_awaits_policy(const struct stream_group *, uint64_t term);
+/* Makes an idle follower enforce the limits of its own configuration (local mode in stream/policy.h). */
 void stream_group_follow_configuration(struct stream_group *);
 
 /* ---- turns ---- */
 
-/* The end of a turn, or a time that the stream's wake_at or stream_group_at has named. */
+/* Applies committed entries, acts on a change of leader, drives catch-ups, calls stream_turn, proposes the
+ * turn's entries, and saves a snapshot when one is due. Call it at the end of a turn, and at the times
+ * that the stream's wake_at and stream_group_at name. */
 void stream_group_turn(struct stream_group *, int64_t now);
-/* When to call it at the latest; STORE_TIME_NONE: not before something happens. */
+/* Returns the latest time for the next turn, or STORE_TIME_NONE if there is no deadline. */
 int64_t stream_group_at(const struct stream_group *);
-/* Before a stop: the state takes the place of the log, so that the next start has nothing to do. */
+/* Saves a snapshot before a shutdown, so that the next start has nothing to replay. */
 void stream_group_rest(struct stream_group *, int64_t now);
 
-/* ---- what is asked ---- */
+/* ---- requests ---- */
 
-/* As leader; the answer comes by the sink, from whoever leads then. false: not now. The asker's `last` is
- * filled in. */
+/* Propose a purge or a delete on the leader. The replica that leads when the entry is applied replies
+ * through its sink. The purge's `last` is filled in here. Both return false if the entry cannot be
+ * proposed now. */
 bool stream_group_purge(struct stream_group *, const struct entry_purge *);
 bool stream_group_remove(struct stream_group *, const struct entry_remove *);
 
-/* A message that came on a subject of the link. */
+/* Handles a message that arrived on a subscription of the catch-up link. */
 void stream_group_message(struct stream_group *, slice subject, slice reply, slice body, int64_t now);
 
 struct stream_group_status {
     bool leads;
     uint64_t term;
-    uint64_t failed; /* clfs */
+    uint64_t failed; /* the number of refused messages (clfs) */
     bool catching_up;
     bool replaying; /* the store is ahead of `applied` */
     bool broken;
     uint64_t applied, processed;
-    uint64_t begun; /* entries up to there may have been answered */
+    uint64_t begun; /* clients may have had replies for entries up to this index */
 };
+/* Fills in the status. It may be called before the group has a stream. */
 void stream_group_status(const struct stream_group *, struct stream_group_status *);
-/* How many messages the leader still has to send to a replica; 0: none. */
+/* Returns how many messages a catch-up still has to transfer to the peer, or 0 if it has none. */
 uint64_t stream_group_lag(const struct stream_group *, slice peer);
 
 #endif

@@ -1,11 +1,5 @@
-/* stream_group_i.h: the inside of a stream group.
- *
- *     stream_group.c        life, the leader's proposals, turns
- *     stream_group_state.c  what its snapshots say
- *     stream_group_save.c   when one takes the place of the log
- *     stream_group_apply.c  what is committed, into the stream
- *     stream_group_policy.c limits and the time, as entries of the log
- *     stream_group_peers.c  catch ups, as follower and as leader */
+/* stream_group_i.h: the state of a stream group and the functions that its source files share. Private to
+ * them. Everything runs on the stream's thread, and stream_group.h defines the terms. */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_I_H
 #define JETSTREAM_CLUSTER_STREAM_GROUP_I_H
 
@@ -15,10 +9,10 @@
 
 #define GROUP_ID_MAX 65535
 
-/* An atomic batch whose end has not come yet. Nothing of it is in the stream. */
+/* An atomic batch whose last entry is not applied yet. None of its messages is in the stream. */
 struct open_batch {
-    uint64_t count;       /* 0: there is none */
-    uint64_t before;      /* the index before the one that it begins in */
+    uint64_t count;       /* 0: no batch is open */
+    uint64_t before;      /* the log index before the one in which it begins */
     struct byte_buf id;   /* of the last batch message */
     struct byte_buf held; /* its messages, a u32 length before each */
 };
@@ -54,7 +48,7 @@ struct stream_group {
     char sync[CATCHUP_SUBJECT_MAX];
     struct stream *stream;
 
-    /* the log */
+    /* The log. */
     struct committed_queue log;
     uint64_t processed, applied;
     uint64_t reported_processed, reported_applied;
@@ -64,25 +58,25 @@ struct stream_group {
     uint64_t cursor;
     uint64_t ahead_through; /* a catch-up has brought the removals of the log up to this index */
     struct group_policy policy;
-    uint64_t failed;       /* clfs */
-    uint64_t saved_failed; /* the same in the last snapshot */
+    uint64_t failed;       /* the number of refused messages (clfs) */
+    uint64_t saved_failed; /* `failed` in the last snapshot */
     bool purging;
     uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
-    struct byte_buf purge;  /* the entry, for its answer */
-    bool stopped;           /* trouble: nothing more is applied */
-    bool waits;             /* the same for now: stream_group_hold */
-    uint64_t losses;        /* of the stream, as far as they are accounted for */
+    struct byte_buf purge;  /* the running purge's entry, for its reply */
+    bool stopped;           /* group_stop was called: nothing more is applied */
+    bool waits;             /* see stream_group_hold */
+    uint64_t losses;        /* the last value of stream_losses that was handled */
 
-    /* the lead */
+    /* Leadership. */
     bool leads;
-    bool alone;   /* the stream has no log yet */
-    bool adopted; /* it had none at first: its store may be one that is synced by a timer */
-    bool leaving; /* and soon none any more */
+    bool alone;   /* the adopted stream does not use the log yet */
+    bool adopted; /* see stream_group_adopt; the store may sync by a timer */
+    bool leaving; /* see stream_group_release */
     uint64_t term;
-    bool changed; /* what the raft group has said last: */
+    bool changed; /* the next turn adopts `will_lead` and `will_term` */
     bool will_lead;
     uint64_t will_term;
-    uint64_t next;       /* clseq */
+    uint64_t next;       /* the number of the next proposed message (clseq) */
     struct byte_buf out; /* proposals of this turn, a u32 length before each */
     size_t out_count;
     uint64_t out_from; /* `next` before the first of them */
@@ -90,23 +84,23 @@ struct stream_group {
     bool one_by_one, tells_sources, decides;
     struct {
         uint64_t first, count;
-    } gap; /* still to be proposed, one by one, before anything else */
+    } gap; /* skipped sequences to propose one by one, before anything else */
 
-    /* snapshots */
+    /* Snapshots. */
     bool has_state;
     uint64_t since_entries, since_bytes;
-    uint64_t log_bytes; /* of the options */
+    uint64_t log_bytes; /* from the options */
     int64_t state_at;
-    int64_t save_after; /* the last try has failed */
-    unsigned unsaved;   /* tries that have failed, since one did not */
+    int64_t save_after; /* the last attempt failed: no retry before this time */
+    unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    size_t state_len; /* of the last one */
-    bool drafted;     /* the last one may not have reached the disk */
-    bool draft_waits; /* until the store is durable up to: */
+    size_t state_len; /* size of the last snapshot */
+    bool drafted;     /* the last snapshot may not have reached the disk */
+    bool draft_waits; /* a pending snapshot waits until the store is durable up to `draft_mark` */
     uint64_t draft_mark;
 
     struct catchup_fetch fetch;
-    bool hears; /* requests of others */
+    bool hears; /* subscribed to the catch-up requests of other replicas */
     struct feed *feeds;
 };
 
@@ -132,15 +126,15 @@ static inline struct stream_decision group_decision_of(const struct entry_messag
     return (struct stream_decision){m->decided, m->no_interest, m->stored_subject};
 }
 
-/* ---- stream_group_state.c */
-/* What a snapshot says; malloc'ed. */
+/* ---- stream_group_state.c: the contents of snapshots ---- */
+/* Encodes a snapshot into *state, which the caller frees. */
 enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t *len);
 /* Takes the policy, message ids and source positions from a snapshot whose `last` sequence the store has
  * reached. A snapshot without a policy means local mode. */
 enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
 
-/* ---- stream_group_policy.c */
-/* The policy in force, with its term and meta index. Reading puts it in force. */
+/* ---- stream_group_policy.c: limits and the time as log entries ---- */
+/* Write the current policy with its term and meta index, or read one and put it in force. */
 void group_policy_write(const struct stream_group *, struct byte_buf *);
 enum store_rc group_policy_read(struct stream_group *, struct byte_reader *);
 /* Applies a policy entry. Returns false if it has to be given again in a later turn. */
@@ -152,28 +146,33 @@ void group_policy_restart(struct stream_group *);
 /* Proposes a policy entry if the configuration has changed or a message is due to expire. */
 void group_propose_policy(struct stream_group *, int64_t now);
 
-/* ---- stream_group_save.c */
-/* The state takes the place of the log, on disk when this returns. false: not now. */
+/* ---- stream_group_save.c: when to save snapshots ---- */
+/* Syncs the store and saves a snapshot, which is on disk when this returns. Returns false if that is not
+ * possible now. */
 bool group_save(struct stream_group *, int64_t now);
 void group_save_when_due(struct stream_group *, int64_t now);
 
-/* ---- stream_group.c */
+/* ---- stream_group.c ---- */
+/* Stops applying entries and calls sink.trouble, once. */
 void group_stop(struct stream_group *, enum stream_group_trouble, const char *why);
-/* Tell the log how far we are. */
+/* Calls sink.applied if the indexes have changed. */
 void group_report(struct stream_group *);
 
-/* ---- stream_group_apply.c */
-/* The next of what is committed; true: there is more that can be done now. */
+/* ---- stream_group_apply.c ---- */
+/* Applies a bounded number of committed entries. Returns true if more can be applied at once. */
 bool group_apply(struct stream_group *, int64_t now);
 /* Resumes the stream's policy if the replay is over. Call between entries. */
 void group_resume(struct stream_group *);
 
-/* ---- stream_group_peers.c */
-/* true: there is more to send now. */
+/* ---- stream_group_peers.c: catch-ups ---- */
+/* Drives the fetch and the feeds. Returns true if a feed can send more at once. */
 bool group_peers_turn(struct stream_group *, int64_t now);
+/* Subscribes to catch-up requests, or unsubscribes and ends all feeds. */
 void group_hear(struct stream_group *, bool on);
-/* Messages through `last` are missing; who has applied `min_applied` has them. */
+/* Pauses the Raft group and starts fetching the messages up to `last` from a replica that has applied
+ * `min_applied`. */
 void group_fetch(struct stream_group *, uint64_t last, uint64_t min_applied, int64_t now);
+/* Returns the earliest deadline of the catch-ups, or STORE_TIME_NONE. */
 int64_t group_peers_at(const struct stream_group *);
 
 #endif
