@@ -1,4 +1,4 @@
-/* Requests about an account, and those that one server can not serve. */
+/* The requests INFO and ACCOUNT.PURGE, and the reply for an account without JetStream. */
 #include "jetstream/api/api_i.h"
 #include <stdio.h>
 

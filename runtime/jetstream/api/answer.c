@@ -1,4 +1,4 @@
-/* How answers are written. */
+/* Writes the parts that API replies share: the type, and the infos of streams and consumers. */
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/metadata.h"
 #include <stdlib.h>

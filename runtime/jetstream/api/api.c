@@ -1,4 +1,4 @@
-/* The way of a request: in, to its route, over its tasks, out. */
+/* The lifecycle of an API request: routing, its tasks, and its reply. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "jetstream/api/screen.h"

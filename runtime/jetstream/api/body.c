@@ -1,4 +1,4 @@
-/* The bodies of requests. */
+/* Parses the bodies of API requests. */
 #include "jetstream/api/api_i.h"
 #include <stdio.h>
 #include <stdlib.h>

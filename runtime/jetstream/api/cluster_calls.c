@@ -1,4 +1,5 @@
-/* Requests about the servers that run a stream or consumer. One server alone can not serve them. */
+/* Requests that change the servers or the leader of a stream or consumer, which need a cluster, and the
+ * infos that other servers request for their lists. */
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* Requests that make, change and remove consumers, or ask about one. */
+/* Requests that create, update, delete, pause, unpin or describe a consumer. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "jetstream/api/requester.h"

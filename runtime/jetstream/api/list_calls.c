@@ -1,4 +1,4 @@
-/* Names and infos of many streams or consumers, a page at a time. */
+/* Requests for the names or infos of streams and consumers, one page at a time. */
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/fields.h"
 #include <midge/subject.h>

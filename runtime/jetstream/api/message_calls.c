@@ -1,4 +1,4 @@
-/* Requests about single messages of a stream. */
+/* Requests that get or delete one message of a stream. */
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/fields.h"
 

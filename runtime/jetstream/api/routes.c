@@ -1,4 +1,4 @@
-/* Every request, by its subject. */
+/* The table of API endpoints, by subject. */
 #include "jetstream/api/api_i.h"
 #include <midge/subject.h>
 

@@ -1,4 +1,4 @@
-/* Requests that make, change and remove streams, or ask about one. */
+/* Requests that create, update, delete, purge or describe a stream. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* What the operators of a cluster ask, from the system account. */
+/* Operator requests about a cluster: meta leader step-down, server removal and stream moves. */
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/fields.h"
 

@@ -1,4 +1,4 @@
-/* Backups: requests that begin to send or to take one, and their ends (docs/spec/jetstream-api.md 12). */
+/* The start and the end of backups and restores (docs/spec/jetstream-api.md 12). */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_i.h"
 #include "jetstream/config/fields.h"

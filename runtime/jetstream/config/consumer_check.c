@@ -1,5 +1,5 @@
-/* Is this what a consumer can be? The rules stand in the order in which the Go server applies them, so that
- * of several mistakes the same one is told (docs/spec/jetstream-api.md 8.2 and 8.3). */
+/* Validates a consumer's configuration. The rules run in the Go server's order, so that both report the
+ * same one of several errors (docs/spec/jetstream-api.md 8.2 and 8.3). */
 #include "jetstream/config/check.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"

@@ -1,4 +1,4 @@
-/* The consumer's configuration as a table. What it may say is in consumer_check.c. */
+/* The JSON table of a consumer's configuration. consumer_check.c validates it. */
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

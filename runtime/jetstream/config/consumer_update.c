@@ -1,4 +1,4 @@
-/* May a consumer become another one? (docs/spec/jetstream-api.md 9.1) */
+/* Checks which fields of a consumer an update may change (docs/spec/jetstream-api.md 9.1). */
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"

@@ -1,5 +1,5 @@
-/* Is this what a stream can be? The rules stand in the order in which the Go server applies them, so that of
- * several mistakes the same one is told (docs/spec/jetstream-api.md 7.2). */
+/* Validates a stream's configuration. The rules run in the Go server's order, so that both report the same
+ * one of several errors (docs/spec/jetstream-api.md 7.2). */
 #include "jetstream/config/check.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"

@@ -1,5 +1,5 @@
-/* The stream's configuration as a table: reading, writing, copying and comparing follow it. What a
- * configuration may say is in stream_check.c. */
+/* The JSON table of a stream's configuration, which drives parsing, writing, copying and comparing.
+ * stream_check.c validates it. */
 #include "jetstream/config/stream_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* Where a stream's messages come from: the rules for mirrors and sources (docs/spec/jetstream-api.md 7.3). */
+/* Validates a stream's mirror and sources (docs/spec/jetstream-api.md 7.3). */
 #include "jetstream/config/check.h"
 #include "jetstream/config/document.h"
 #include "interest/transform.h"

@@ -1,5 +1,5 @@
-/* What a stream listens to, and what becomes of its subjects (docs/spec/jetstream-api.md 7.2, rows 33 to 46).
- */
+/* Validates a stream's subjects, subject transform and republishing (docs/spec/jetstream-api.md 7.2, rows
+ * 33 to 46). */
 #include "jetstream/config/check.h"
 #include "interest/transform.h"
 #include "jetstream/config/overlap.h"

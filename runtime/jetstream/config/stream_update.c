@@ -1,4 +1,4 @@
-/* May a stream become another one? (docs/spec/jetstream-api.md 7.5) */
+/* Checks which fields of a stream an update may change (docs/spec/jetstream-api.md 7.5). */
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/stream_config.h"

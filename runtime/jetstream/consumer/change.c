@@ -1,4 +1,4 @@
-/* What the API changes: configuration, pause, position (semantics 13.12 to 13.14). */
+/* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14), and a step of the wall clock. */
 #include "jetstream/consumer/consumer_i.h"
 
 /* ---- pause ---- */

@@ -1,4 +1,4 @@
-/* Whose turn it is among those who wait (semantics 13.7, 13.8). */
+/* Selects the waiting pull request that gets the next message (semantics 13.7, 13.8). */
 #include "jetstream/consumer/consumer_i.h"
 
 /* ---- the pinned client ---- */

@@ -1,4 +1,4 @@
-/* Life, the one timer, and a turn. */
+/* The lifecycle, the timer and the turn of a consumer. */
 #include "jetstream/consumer/consumer_i.h"
 
 #include <stdarg.h>

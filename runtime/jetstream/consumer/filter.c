@@ -1,5 +1,5 @@
-/* Which messages a consumer wants: its filters, an index when they are many, and what the stream knows about
- * where no match lies. */
+/* A consumer's subject filters, their index if there are many, and the range in which the stream has found
+ * no match. */
 #include "jetstream/consumer/consumer_i.h"
 
 #include "base/container_of.h"

@@ -1,5 +1,6 @@
-/* Which message is next (semantics 13.5): those that are due again, then, as long as max_ack_pending allows,
- * those that a raised max_deliver revived, the last ones of each subject, then whatever comes after. */
+/* Selects the next message (semantics 13.5). Redeliveries come first. While max_ack_pending allows, they
+ * are followed by messages that a raised max_deliver revived, the last message of each subject, and new
+ * messages. */
 #include "jetstream/consumer/consumer_i.h"
 
 /* Behind its last delivery it is not pending any more; the message stays in the stream. */

@@ -1,4 +1,4 @@
-/* A pull request arrives (semantics 13.7, jetstream-api.md 14). */
+/* Validates and queues a pull request (semantics 13.7, jetstream-api.md 14). */
 #include "jetstream/consumer/consumer_i.h"
 
 #include <midge/ack.h>

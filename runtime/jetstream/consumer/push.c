@@ -1,5 +1,4 @@
-/* What only push consumers have: interest, heartbeats, flow control, a pace (semantics 13.6, 13.16, 13.17).
- */
+/* Push consumers: interest, heartbeats, flow control and pacing (semantics 13.6, 13.16, 13.17). */
 #include "jetstream/consumer/consumer_i.h"
 
 #include <midge/headers.h>

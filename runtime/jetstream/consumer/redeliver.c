@@ -1,5 +1,5 @@
-/* When no ack comes (semantics 13.10). Every pending message that is not queued for redelivery has an entry
- * in the heap, at the latest at the time when it is due; a message's own record says when that really is. */
+/* Ack timeouts and redelivery (semantics 13.10). Every pending message that is not queued for redelivery
+ * has an entry in the heap, no later than its timeout. The message's own record has the exact time. */
 #include "jetstream/consumer/consumer_i.h"
 
 #define SLACK MS   /* messages that are due within it are taken together */

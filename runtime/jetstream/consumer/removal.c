@@ -1,4 +1,5 @@
-/* Messages that went away without this consumer (semantics 12.6, 12.7). */
+/* Handles messages that the stream has removed while the consumer still tracked or counted them (semantics
+ * 12.6, 12.7). */
 #include "jetstream/consumer/consumer_i.h"
 
 #include "jetstream/consumer/purge_list.h"

@@ -1,4 +1,4 @@
-/* One message on its way: made ready, given to whoever gets it, recorded when it was taken. */
+/* Delivers one message: prepares it, passes it to the sink, and records the delivery if it was accepted. */
 #include "jetstream/consumer/consumer_i.h"
 
 #include <stdio.h>

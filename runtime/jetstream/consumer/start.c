@@ -1,4 +1,4 @@
-/* Where a new consumer starts (semantics 13.4). */
+/* Chooses the first sequence of a new consumer (semantics 13.4). */
 #include "jetstream/consumer/consumer_i.h"
 
 #include "store/repair.h"

@@ -1,4 +1,4 @@
-/* Pull requests that wait: a list, served from the front (semantics 13.7). */
+/* The queue of waiting pull requests, which is served from the front (semantics 13.7). */
 #include "jetstream/consumer/consumer_i.h"
 
 static void unlink_request(struct waiting *w, struct request *r)

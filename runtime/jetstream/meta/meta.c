@@ -1,4 +1,4 @@
-/* Accounts, and what all their streams take together. */
+/* The catalog's lifecycle and its accounts. */
 #include "jetstream/meta/meta_i.h"
 #include <assert.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* May there be this consumer? (docs/spec/jetstream-api.md 9.1) */
+/* Decides on creating and updating consumers (docs/spec/jetstream-api.md 9.1). */
 #include "jetstream/config/metadata.h"
 #include "jetstream/meta/meta_i.h"
 #include <stdlib.h>

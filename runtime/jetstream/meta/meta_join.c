@@ -1,4 +1,4 @@
-/* May this consumer stand beside the others of its stream (docs/spec/jetstream-semantics.md 12.4, 17)? */
+/* Checks a consumer against the other consumers of its stream (docs/spec/jetstream-semantics.md 12.4, 17). */
 #include "jetstream/config/overlap.h"
 #include "jetstream/meta/meta_i.h"
 

@@ -1,4 +1,4 @@
-/* What an account may have, and what it has (docs/spec/jetstream-api.md 6). */
+/* Counts what an account has, and checks streams against its limits (docs/spec/jetstream-api.md 6). */
 #include "jetstream/meta/meta_i.h"
 
 const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)

@@ -1,4 +1,4 @@
-/* Asking the origin for a consumer, and what comes of it. */
+/* Requests a consumer from the origin, and handles the reply. */
 #include "jetstream/source/intake.h"
 
 #include "jetstream/config/consumer_config.h"

@@ -1,4 +1,4 @@
-/* How mirrors and sources are doing. */
+/* Writes the status of the mirror and the sources for a stream's info. */
 #include "jetstream/source/intake.h"
 
 #include "jetstream/config/js_time.h"

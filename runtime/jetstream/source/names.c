@@ -1,4 +1,4 @@
-/* What origins and consumers are called, so that any server of the stream finds them again. */
+/* Derives the names of sources and of their consumers, in the same way on every server. */
 #include "jetstream/source/intake.h"
 
 #include "store/format/hash.h"

@@ -1,4 +1,4 @@
-/* What a consumer at the origin delivers: messages, heartbeats and flow control. */
+/* Handles what the origin's consumer delivers: messages, heartbeats and flow control requests. */
 #include "jetstream/source/intake.h"
 
 #include <inttypes.h>

@@ -1,10 +1,9 @@
-/* Atomic batches: messages that are stored all together or not at all (docs/spec/jetstream-semantics.md 8).
+/* Atomic batches, whose messages are stored either all or not at all (docs/spec/jetstream-semantics.md 8).
  *
- * An open batch lies in memory. At its commit every message is admitted against the stream and those before
- * it in the batch; only then are they stored, one behind the other within one call, so that no reader finds a
- * part. Nothing else goes while they are being written: limits and rollups wait for the last one. So when the
- * power goes in between, what has arrived of the batch is cut off at the next start (recover.c), and the
- * stream is as it was. */
+ * An open batch is kept in memory. At its commit, every message is admitted against the stream and the
+ * earlier messages of the batch. Only then are they stored, within one call, so that no reader sees a
+ * part. Limits and rollups remove nothing before the last message is stored. After a power cut, recovery
+ * can therefore cut off the partial batch (recover.c) and leave the stream as it was. */
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_impl.h"
 

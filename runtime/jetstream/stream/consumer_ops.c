@@ -1,4 +1,4 @@
-/* A consumer (consumer.h) as the stream's interface to consumers has it. */
+/* Implements struct stream_consumer_ops for a struct consumer (consumer.h). */
 #include "jetstream/stream/stream_impl.h"
 
 #include "base/container_of.h"

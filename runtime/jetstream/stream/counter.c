@@ -1,5 +1,5 @@
-/* Counters: messages that say by how much, and are stored as the total (docs/spec/jetstream-semantics.md 5).
- */
+/* Counter streams: a message carries an increment, and is stored with the new total
+ * (docs/spec/jetstream-semantics.md 5). */
 #include "jetstream/stream/stream_impl.h"
 
 #include "base/arena.h"

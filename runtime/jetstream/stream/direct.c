@@ -1,7 +1,7 @@
-/* Direct gets: a request comes in, messages go out (docs/spec/jetstream-semantics.md 15).
+/* Serves direct gets (docs/spec/jetstream-semantics.md 15).
  *
- * A get goes through its steps until it is done, until the store has to fetch something, or until its piece
- * of the turn is over; then it waits as a task of the stream's long work. */
+ * A get runs until it is complete, the store must read from disk, or its step is used up. It then
+ * continues as a task of the stream's long work. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* A message that is rewritten on its way into the store. */
+/* Prepares and rewrites an incoming message before it is stored. */
 #include "jetstream/stream/stream_impl.h"
 
 #include <midge/headers.h>

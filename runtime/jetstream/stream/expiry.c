@@ -1,4 +1,5 @@
-/* Messages whose time has passed, and the markers that tell of them (docs/spec/jetstream-semantics.md 6). */
+/* Expires messages by max_age and TTL, and stores subject delete markers (docs/spec/jetstream-semantics.md
+ * 6). */
 #include "jetstream/stream/stream_impl.h"
 
 #include "store/msg_ttl.h"

@@ -1,9 +1,9 @@
-/* Fast batches: messages that are acknowledged many at a time, under a reply subject that says where each
- * stands (docs/spec/jetstream-semantics.md 9).
+/* Fast batches, whose messages are acknowledged many at a time. Each reply subject encodes the message's
+ * position (docs/spec/jetstream-semantics.md 9).
  *
- * Each message is stored by itself. A batch here is only what its publisher has been told. With several
- * replicas its messages go to the log, and what they lead to is told when they come back from there. All
- * replicas follow that, so that the next leader can go on with the batch. */
+ * Each message is stored separately, and a batch records only its publisher's progress. On a replicated
+ * stream, acks are sent when the messages are applied. Every replica tracks the batch, so that a new
+ * leader can continue it. */
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_impl.h"
 

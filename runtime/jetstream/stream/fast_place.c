@@ -1,5 +1,5 @@
-/* Where a message stands in its fast batch, as its reply subject says (docs/spec/jetstream-semantics.md 9.1).
- */
+/* Parses a message's position in its fast batch from the reply subject (docs/spec/jetstream-semantics.md
+ * 9.1). */
 #include "jetstream/stream/stream_impl.h"
 
 #include <midge/headers.h>

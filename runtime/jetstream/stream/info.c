@@ -1,4 +1,4 @@
-/* What a stream says of itself. */
+/* Writes the `state` of a stream's info. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/config/js_time.h"

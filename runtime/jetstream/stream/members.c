@@ -1,4 +1,4 @@
-/* Who consumes a stream, and what they are told. */
+/* The registry of a stream's consumers, and their notifications. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/stream/purge_report.h"

@@ -1,4 +1,4 @@
-/* How far each source was read. */
+/* Tracks how far each source has been read. */
 #include "jetstream/stream/stream_impl.h"
 
 #include <stdlib.h>

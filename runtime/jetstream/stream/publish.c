@@ -1,4 +1,5 @@
-/* Which way a message goes (docs/spec/jetstream-semantics.md 1.2). */
+/* Routes a published message to the store, the log or a batch (docs/spec/jetstream-semantics.md 1.2), and
+ * handles changes of leader. */
 #include "jetstream/stream/stream_impl.h"
 
 #include <midge/headers.h>

@@ -1,4 +1,4 @@
-/* What a stream knows beside its messages, found again in them after a start. */
+/* Rebuilds a stream's derived state from its messages after it is opened. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "store/msg_ttl.h"

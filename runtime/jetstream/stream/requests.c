@@ -1,4 +1,4 @@
-/* What is asked of a stream by its API: purge, delete, read, change. */
+/* The API's requests to a stream: purge, delete, get and update. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/stream/purge_report.h"

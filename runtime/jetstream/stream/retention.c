@@ -1,4 +1,5 @@
-/* Streams whose messages go when they have been consumed (docs/spec/jetstream-semantics.md 12). */
+/* Interest and work queue retention, which remove messages once they are consumed
+ * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_impl.h"
 
 #define SWEEP_PIECE  256  /* messages that one turn looks at */

@@ -1,4 +1,4 @@
-/* What a message must keep to, one function a rule. apply.c and admit.c put them in order. */
+/* The validation rules for a message, one function each. apply.c and admit.c put them in order. */
 #include "jetstream/stream/stream_impl.h"
 
 #include "store/msg_ttl.h"

@@ -1,5 +1,4 @@
-/* Scheduled messages: what may be stored as one, and what becomes of it when its time has come
- * (docs/spec/jetstream-semantics.md 7). */
+/* Validates, tracks and fires message schedules (docs/spec/jetstream-semantics.md 7). */
 #include "jetstream/stream/stream_impl.h"
 
 #include "jetstream/config/js_time.h"

@@ -1,4 +1,4 @@
-/* Whoever is told of a change waits until it is safe. */
+/* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/stream_impl.h"
 
 uint64_t tell_mark(const struct stream *s)

@@ -1,4 +1,4 @@
-/* What a traced message has met in the stream. Its words are not quite those of the answer
+/* Reports the outcome of a traced message. Its error texts differ from those of the PubAck
  * (docs/spec/jetstream-semantics.md 20). */
 #include "jetstream/stream/stream_impl.h"
 

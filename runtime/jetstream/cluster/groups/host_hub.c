@@ -1,7 +1,7 @@
-/* Leaf nodes that share the system account of their hub. With the same JetStream domain both are one cluster,
- * which the hub's servers lead (docs/spec/jetstream-cluster.md 1.1). Until the hub has been heard nobody
- * knows that, and this server leads nobody; what it has heard is kept on the disk, so that the next start
- * need not wait. */
+/* Decides whether a leaf node that shares its hub's system account joins the hub's meta group. With the
+ * same JetStream domain both form one cluster, which the hub's servers lead
+ * (docs/spec/jetstream-cluster.md 1.1). This server does not campaign until it knows the hub's domain. It
+ * saves the result, so that the next start need not wait. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "account/accounts.h"

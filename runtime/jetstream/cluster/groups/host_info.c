@@ -1,4 +1,4 @@
-/* Groups as clients and operators are shown them. */
+/* Writes the status of Raft groups for info replies, health checks and /raftz. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "jetstream/config/js_time.h"

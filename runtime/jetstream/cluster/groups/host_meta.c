@@ -1,6 +1,5 @@
-/* The meta group: the log on which all JetStream servers of a domain agree. What its entries mean is the
- * upper layer's; how it begins, how large it is and who leads it is told here (docs/spec/raft.md 9.1, 9.2).
- */
+/* Runs the meta group, the Raft group of all JetStream servers of a domain: its bootstrap, its size and
+ * its elections (docs/spec/raft.md 9.1, 9.2). The upper layer interprets its entries. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "base/container_of.h"

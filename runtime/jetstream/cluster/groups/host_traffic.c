@@ -1,6 +1,6 @@
-/* Which account carries what the members of a group tell each other: the system account, or the one that the
- * group's stream belongs to, when that wants it (`cluster_traffic: owner`) and all members can do it
- * (docs/spec/raft.md 2.2). All of them come to the same result as soon as they have heard of each other. */
+/* Chooses the account that carries a group's Raft traffic. That is the stream's account if it has
+ * `cluster_traffic: owner` and all members support it, and otherwise the system account (docs/spec/raft.md
+ * 2.2). All members reach the same result once they know each other. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "account/accounts.h"

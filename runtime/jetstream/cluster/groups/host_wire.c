@@ -1,7 +1,6 @@
-/* $NRG subjects, mostly in the system account. Each loop has one mailbox for all its groups.
- *
- * A letter is for the subscription that its tag names, if that still has the letter's subject: tags are used
- * again. What a group says does not come back to its own server. */
+/* Carries Raft traffic on $NRG subjects, usually in the system account. Each loop has one mailbox for all
+ * its groups. A message belongs to the subscription that its tag names, but only if the subjects match,
+ * because tags are reused. A group's messages are not echoed to its own server. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "account/accounts.h"

@@ -1,4 +1,4 @@
-/* What other servers say of themselves: as little of it as is used here. */
+/* Parses the fields of the servers' STATSZ, SHUTDOWN and LAMEDUCK events that JetStream needs. */
 #include "jetstream/cluster/groups/host_i.h"
 
 #include "jetstream/config/document.h"

@@ -1,4 +1,4 @@
-/* Assignments as documents. */
+/* Parses and writes assignments and the meta group's snapshots as JSON. */
 #include "jetstream/cluster/metagroup/assignment.h"
 #include "base/s2.h"
 #include "jetstream/config/document.h"

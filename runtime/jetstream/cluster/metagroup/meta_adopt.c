@@ -1,5 +1,4 @@
-/* Consumers that are there without having been asked for here (a backup had them), and such that nobody uses
- * any more. */
+/* Assigns streams and consumers that already exist on a server, and removes inactive consumers. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* The table of assignments, and what entries make of it. */
+/* The assignment table, and how entries change it. */
 #include "jetstream/cluster/metagroup/meta_engine_i.h"
 
 #include <stdlib.h>

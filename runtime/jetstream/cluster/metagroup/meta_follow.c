@@ -1,4 +1,4 @@
-/* Consumers live on servers of their stream: where that goes, they follow. */
+/* Moves consumers so that they stay on the servers of their stream. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 
 struct follow {

@@ -1,4 +1,4 @@
-/* New streams and consumers, and their end. */
+/* The meta leader's engine: its proposals, and the placement and deletion of streams and consumers. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 #include "jetstream/config/document.h"
 

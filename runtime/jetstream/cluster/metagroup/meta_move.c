@@ -1,4 +1,4 @@
-/* A stream leaves a server because an operator wants that, and comes back when he changes his mind. */
+/* Starts or cancels the move of a stream to other servers, at an operator's request. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What leaders of groups report of their way, and consumers that come or go by themselves. */
+/* Advances a reconfiguration on the reports of the group's leader. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-/* Servers that leave streams, and streams that lack servers. */
+/* Replaces servers that leave a stream, and adds servers to streams that have too few. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 #include "store/format/hash.h"
 

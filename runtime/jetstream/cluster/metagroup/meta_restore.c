@@ -1,4 +1,4 @@
-/* The table out of a snapshot, and into one. */
+/* Loads the assignment table from a snapshot, and saves it as one. */
 #include "jetstream/cluster/metagroup/meta_engine_i.h"
 
 struct restoring {

@@ -1,4 +1,4 @@
-/* Streams and consumers that change: more or fewer replicas, other servers, another retention. */
+/* Updates of streams and consumers that change their replicas, placement or retention. */
 #include "jetstream/cluster/metagroup/meta_lead_i.h"
 #include "jetstream/config/document.h"
 

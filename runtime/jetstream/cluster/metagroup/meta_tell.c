@@ -1,4 +1,4 @@
-/* What has changed since it was told last. */
+/* Reports to the sink how the assignment table has changed since the last report. */
 #include "jetstream/cluster/metagroup/meta_engine_i.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* What both sides of a catch up say to each other: the request, and subjects. */
+/* The request and the subjects that both sides of a catch-up use. */
 #include "jetstream/cluster/replication/catchup_i.h"
 
 #include <midge/json.h>

@@ -1,4 +1,4 @@
-/* The leader: it sends what one replica misses, as fast as that one takes it. */
+/* The sending side of a catch-up. The receiver's acks provide flow control. */
 #include "jetstream/cluster/replication/catchup_i.h"
 
 #include <stdio.h>

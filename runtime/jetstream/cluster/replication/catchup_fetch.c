@@ -1,4 +1,5 @@
-/* The replica that misses messages: it asks, stores what comes, and asks again when nothing does. */
+/* The receiving side of a catch-up: it requests the missing messages, stores them, and retries after a
+ * timeout. */
 #include "jetstream/cluster/replication/catchup_i.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* A consumer group's life, who leads it, and its snapshots. */
+/* The lifecycle, leadership, snapshots and turns of a consumer group. */
 #include "jetstream/cluster/replication/consumer_group_i.h"
 
 #include <stdlib.h>

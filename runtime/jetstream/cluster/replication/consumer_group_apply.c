@@ -1,4 +1,4 @@
-/* What is committed, into the state of the consumer: the same on each replica. */
+/* Applies committed entries to the consumer's state, in the same way on every replica. */
 #include "jetstream/cluster/replication/consumer_group_i.h"
 
 #define REQUESTS_MAX (1u << 20) /* bytes of their subjects */

@@ -1,4 +1,4 @@
-/* What the leader's consumer has decided goes to the log; what it tells the world waits for that. */
+/* Proposes the decisions of the leader's consumer, and holds its effects until they are committed. */
 #include "jetstream/cluster/replication/consumer_group_i.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What the stream asks and tells a consumer with several replicas, on each of them. */
+/* Implements struct stream_consumer_ops for a replicated consumer, on every replica. */
 #include "jetstream/cluster/replication/consumer_group_i.h"
 
 /* By what is committed: the leader's consumer may know more. */

@@ -1,4 +1,4 @@
-/* Entries as bytes (docs/spec/jetstream-cluster.md 5 and 6). */
+/* Encodes and decodes Raft entries (docs/spec/jetstream-cluster.md 5 and 6). */
 #include "jetstream/cluster/replication/entry.h"
 
 #include "base/s2.h"

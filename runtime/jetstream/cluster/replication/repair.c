@@ -1,4 +1,4 @@
-/* The repair engine's life, and its rounds. */
+/* The lifecycle and the rounds of the repair engine. */
 #include "jetstream/cluster/replication/repair_i.h"
 
 #include <inttypes.h>

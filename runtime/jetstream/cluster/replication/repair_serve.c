@@ -1,4 +1,4 @@
-/* Replies to a peer that asks for the sequences it cannot show. Nothing is kept between two requests. */
+/* Replies to a peer's request for the sequences that it lacks. No state is kept between requests. */
 #include "jetstream/cluster/replication/repair_i.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* A group's life, what its leader proposes, and turns. */
+/* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/cluster/replication/stream_group_i.h"
 
 #include <stdio.h>

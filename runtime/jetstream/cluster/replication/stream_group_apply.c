@@ -1,4 +1,5 @@
-/* What is committed, into the stream: the same on each replica (docs/spec/jetstream-cluster.md 4 and 5). */
+/* Applies committed entries to the stream, in the same way on every replica
+ * (docs/spec/jetstream-cluster.md 4 and 5). */
 #include "jetstream/cluster/replication/stream_group_i.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Catch ups: what this replica misses, and what others miss that it leads. */
+/* Runs a stream group's catch-ups: its own fetch, and its feeds for other replicas. */
 #include "jetstream/cluster/replication/stream_group_i.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* When the state takes the place of the log (docs/spec/jetstream-cluster.md 4). What the log forgets must be
- * safe in the store: where it can wait the state is drafted, and saved when the store has come that far. */
+/* Decides when a snapshot replaces the log (docs/spec/jetstream-cluster.md 4). The store must be durable
+ * before the log is compacted. Unless it is urgent, a snapshot is encoded first and saved once the store
+ * has caught up. */
 #include "jetstream/cluster/replication/stream_group_i.h"
 
 #include <stdlib.h>
