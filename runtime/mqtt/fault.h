@@ -1,5 +1,5 @@
-/* fault.h: what is wrong with a packet: in the words of the Go server's log, and as the reason that MQTT 5 is
- * told. Pure. */
+/* fault.h: translates an error of the MQTT parser into the Go server's log text and an MQTT 5 reason code.
+ * The functions are pure and may run on any thread. */
 #ifndef MQTT_FAULT_H
 #define MQTT_FAULT_H
 
@@ -13,7 +13,7 @@ enum mqtt_reason {
     MQTT_WITH_WILL = 0x04,
     MQTT_NO_SUBSCRIPTION = 0x11,
     MQTT_GO_ON = 0x18,
-    MQTT_AGAIN = 0x19, /* AUTH: who is connected proves it once more */
+    MQTT_AGAIN = 0x19, /* in AUTH: a connected client starts reauthentication */
     MQTT_UNSPECIFIED = 0x80,
     MQTT_MALFORMED = 0x81,
     MQTT_PROTOCOL_ERROR = 0x82,
@@ -37,13 +37,14 @@ enum mqtt_reason {
     MQTT_USE_ANOTHER = 0x9c,
 };
 
-/* The sentence, NUL-terminated, and the reason. */
+/* Writes the NUL-terminated log text for the parser error in `ev`, and returns its reason code. */
 enum mqtt_reason mqtt_fault(const struct codec_mqtt_event *ev, char text[MQTT_FAULT_MAX]);
 
-/* The return code of a CONNACK of 3.1.1 for a reason; 0: it has none, and the connection just ends. */
+/* Returns the MQTT 3.1.1 CONNACK return code for a failure. 0 means that there is none, and the server closes
+ * the connection without a CONNACK. */
 uint8_t mqtt_return_code(enum mqtt_reason reason);
 
-/* Fault text: `before` and the quoted bytes. */
+/* Writes `before` and then the first 200 bytes of `bytes`, quoted and escaped for the log. */
 void mqtt_quoted(char text[MQTT_FAULT_MAX], const char *before, slice bytes);
 
 #endif

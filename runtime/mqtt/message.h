@@ -19,8 +19,10 @@ struct mqtt_message {
 
 /* Returns a copy with one reference, or NULL on allocation failure. */
 struct mqtt_message *mqtt_message_new(slice subject, slice hdr, slice payload, uint8_t qos);
+/* Adds a reference and returns `m`. */
 struct mqtt_message *mqtt_message_ref(struct mqtt_message *m);
-void mqtt_message_drop(struct mqtt_message *m); /* NULL is allowed */
+/* Drops a reference; the last one frees the message. NULL is allowed. */
+void mqtt_message_drop(struct mqtt_message *m);
 
 static inline size_t mqtt_message_size(const struct mqtt_message *m)
 {

@@ -1,8 +1,12 @@
-/* mqtt.h: MQTT clients: connections of the mqtt block, and those that come over WebSocket.
+/* mqtt.h: serves MQTT clients, on the port of the mqtt block and over WebSocket.
  *
- * They are clients (client/client.h) that speak another language: accounts, permissions, limits, reload and
- * monitoring are the same. Topics are subjects (topic.h), so both kinds talk to each other.
- * Facts: docs/spec/mqtt.md; docs/internals/mqtt.md follows a message through these files. */
+ * An MQTT connection is a struct client (client/client.h) with another protocol, so accounts, permissions,
+ * limits, reloads and monitoring apply unchanged. Topics map to subjects (topic.h), which lets MQTT and NATS
+ * clients exchange messages. Sessions, retained messages and messages of QoS 1 and 2 are kept in JetStream.
+ *
+ * A struct mqtt_host is the MQTT state of one server, shared by all loops. The brackets say which thread may
+ * call a function. docs/spec/mqtt.md has the protocol, and docs/internals/mqtt.md follows a message through
+ * this directory. */
 #ifndef MQTT_MQTT_H
 #define MQTT_MQTT_H
 
@@ -12,52 +16,59 @@ struct mqtt_host;
 struct websocket_door;
 struct websocket_request;
 
-/* What the mqtt block says beside its listener; strings live as long as the host. */
+/* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
-    bool no_v5; /* version: 3 */
+    bool no_v5; /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
-    uint32_t max_filters;    /* of a session */
+    uint32_t max_filters;    /* per session */
     bool alone;              /* there is no cluster, gateway or leaf node */
-    int64_t replicas;        /* of its streams */
-    bool replicas_are_given; /* by the configuration: others are worth a warning */
+    int64_t replicas;        /* of the MQTT streams */
+    bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
     bool consumers_in_memory;
-    int64_t consumer_inactive; /* ns; 0: never */
-    slice domain;              /* of the JetStream that is asked; empty: this server's */
-    /* ... for an account that has one of its own, perhaps an empty one; false: it has none. NULL: none has */
+    int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
+    slice domain;              /* the JetStream domain to use; empty: this server's */
+    /* Returns true and sets *domain, which may be empty, if the account has a default domain of its own. It
+     * is called with `ctx`, and may be NULL. */
     bool (*default_domain)(const void *ctx, slice account, slice *domain);
     const void *ctx;
-    slice server_reference; /* where clients of MQTT 5 are sent when the server ends; empty: nowhere */
+    /* The server to which MQTT 5 clients are referred at shutdown; empty: none. */
+    slice server_reference;
 };
 
-/* NULL when out of memory. It lives until the loops are joined. */
+/* Creates the host, or returns NULL on allocation failure. `clients` must outlive it. */
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings);
+/* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
-/* [any] After a reload: what may change counts for what comes. */
+/* [any] Replaces the settings after a reload. Existing consumers keep their configuration, and `alone`,
+ * `domain` and `server_reference` keep their initial values. */
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings);
 
-/* [each loop] The users were replaced: retained messages go whose publisher may not have published them now.
- */
+/* [each loop] Call this after a reload has replaced the users. The first loop then removes the retained
+ * messages that were published on this server by a user who is gone or may no longer publish them. */
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
-/* [the first loop, before the loops stop] Closes all MQTT connections, and calls `done` when their sessions
- * are stored or two seconds have passed. */
+/* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they are saved or two
+ * seconds have passed. A second call does nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
-/* [each loop, when its last connection is gone] Nothing more is waited for. */
+/* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. The first
+ * loop also publishes the delayed wills. */
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l);
 
-/* [any, once] Creates the streams of the global account now, so that the first client need not wait for that.
- */
+/* [any, once] Starts to create the streams of the global account, so that the first client need not wait for
+ * them. Does nothing if users are configured. */
 void mqtt_host_prepare(struct mqtt_host *h);
 
-/* [the loop that is to own it] */
+/* [loop l] Creates an MQTT connection that belongs to `l`, and takes ownership of the pipe. A failure closes
+ * the pipe. */
 void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe);
-/* [from websocket_door_host.open] */
+/* [from websocket_door_host.open] Completes the upgrade and creates an MQTT connection. On failure `d` keeps
+ * the socket and closes it. */
 void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_door *d, const struct websocket_request *r);
 
-/* Deliveries to MQTT clients, for delivery_host.ops. */
+/* The delivery operations for DELIVERY_MQTT. */
 extern const struct delivery_ops mqtt_delivery_ops;
 
 #endif

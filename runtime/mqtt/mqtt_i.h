@@ -1,7 +1,16 @@
-/* mqtt_i.h: what the files of runtime/mqtt share; nothing else includes it. Sessions are in session.h.
+/* mqtt_i.h: the connections, accounts and JetStream requests of the MQTT server. Private to this directory.
+ * session.h declares the sessions.
  *
- * Threads. A connection belongs to its loop, and so do its session and their requests to JetStream. An
- * account's state is shared by all loops, under short locks that are never held together. */
+ * The server stores all MQTT state through the JetStream API, as a client would, so the streams may be on
+ * other servers. A "node" is the hash of a server's name. A QoS 2 message is "staged" in $MQTT_qos2in between
+ * its PUBLISH and its PUBREL.
+ *
+ * Threads: a connection belongs to its loop, and so do its session and their requests. A function that takes
+ * a client runs on that loop unless it is marked otherwise, and "[loop]" means the loop `l` that is passed.
+ * The state of an account is shared by all loops, under short locks that are never held together.
+ *
+ * Errors: a function that handles a packet closes the connection on a protocol error or allocation
+ * failure. */
 #ifndef MQTT_MQTT_I_H
 #define MQTT_MQTT_I_H
 
@@ -16,9 +25,9 @@
 
 enum {
     MQTT_HASH = 8,             /* characters of a hash */
-    MQTT_TOKEN = 22,           /* ... of a unique token */
-    MQTT_NAME = 64,            /* room for the names made of them */
-    MQTT_ACK_WINDOW = 1024,    /* acknowledgements that wait for JetStream before reading stops */
+    MQTT_TOKEN = 22,           /* characters of a unique token */
+    MQTT_NAME = 64,            /* bytes of a buffer for a name that is made of those */
+    MQTT_ACK_WINDOW = 1024,    /* pending acknowledgements beyond which the server stops reading */
     MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
 };
 
@@ -31,63 +40,68 @@ enum {
     MQTT_JS_NO_SEQUENCE = 10043,
     MQTT_JS_NO_STREAM = 10059,
     MQTT_JS_WRONG_SEQUENCE = 10071,
-    MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject under way */
+    MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject in flight */
 };
 
-/* Flags of struct sub that belong to DELIVERY_MQTT; CLIENT_SUB_CHECK_DENY is one, too. */
-#define MQTT_SUB_STORED   0x20 /* QoS above 0: what MQTT stores comes through a consumer */
-#define MQTT_SUB_RESERVED 0x40 /* mqtt_is_reserved */
+/* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_CHECK_DENY. */
+#define MQTT_SUB_STORED   0x20 /* stored messages arrive through a consumer, not through this sub */
+#define MQTT_SUB_RESERVED 0x40 /* it does not match topics that begin with "$" */
 
-/* What MQTT 5 says of a subscription, in one number: its identifier (0: none) and these bits. `max` of its
- * struct sub has it. */
+/* The MQTT 5 options of a subscription, packed into sub.max: its identifier (0: none) and two flags. */
 #define MQTT_OPTIONS_ID   0x0fffffffu
-#define MQTT_NO_LOCAL     0x10000000u /* not what its own session publishes */
-#define MQTT_AS_PUBLISHED 0x20000000u /* with the retain flag that the publisher set */
+#define MQTT_NO_LOCAL     0x10000000u /* skip what the same session has published */
+#define MQTT_AS_PUBLISHED 0x20000000u /* keep the publisher's retain flag */
 #define MQTT_OPTIONS_ALL  0x3fffffffu
 
-/* The header of messages that were published to be retained. */
+/* The header line of a message that was published with the retain flag. */
 #define MQTT_RETAIN_LINE "Nmqtt-Retain:1\r\n"
 
-/* The header that counts, whatever MQTT 5 adds to it. */
+/* The header block that counts towards a publisher's limits and statistics, whatever MQTT 5 properties
+ * add. */
 #define MQTT_COUNTED_HDR SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n")
 
-/* ---- questions to JetStream: calls.c ---- */
+/* ---- requests to JetStream: calls.c ---- */
 
 struct mqtt_account;
 struct mqtt_session;
 
+/* A request. Its slices need to be valid only during the call that sends it. */
 struct mqtt_question {
-    const char *kind; /* two letters: docs/spec/mqtt.md, 6.1 */
-    slice hash;       /* of SP: of the client id */
+    const char *kind; /* two letters for the reply subject: docs/spec/mqtt.md, 6.1 */
+    slice hash;       /* the hash of the client id if `kind` is "SP"; otherwise empty */
     slice subject, hdr, body;
-    int64_t timeout; /* ns, and the request fails at once if nothing subscribes; 0: js_api_timeout */
+    /* The timeout in ns; the request then also fails at once without responders. 0 selects js_api_timeout. */
+    int64_t timeout;
 };
 
-/* The answer, or why there is none. Slices live during the call. */
+/* The outcome of a request, valid during the callback. */
 struct mqtt_reply {
-    const char *failed; /* NULL: there is one */
+    const char *failed; /* why no reply came; NULL: `data` is the reply */
     slice data;
 };
 typedef void mqtt_answer(void *ctx, const struct mqtt_reply *r);
 
-/* [loop] Ask; `answer` is called on this loop, once, and never before this returns. ctx must live until then.
- * false: out of memory or the loop has stopped, and nothing is sent. */
+/* [loop] Sends a request. The callback runs exactly once on this loop, never before this function returns,
+ * and `ctx` must live until then. Returns false, without sending or calling back, on allocation failure or
+ * after the loop has stopped. */
 bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_question *q, mqtt_answer *answer,
               void *ctx);
-/* [loop] Publish without a reply: acknowledgements. */
+/* [loop] Publishes a message in the account and expects no reply. Failures are not reported. */
 void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
-/* [loop] Sends a request to the JetStream API whose replies go to a subscription of the caller's. */
+/* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`. */
 void mqtt_tell_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
-/* [loop] Subscribes a function of the server in the account. Returns NULL on allocation failure. */
+/* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL on
+ * allocation failure. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
                            struct delivery_service *service);
-/* Writes the body of a request that deletes one message. */
+/* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
-/* [loop] All that wait are told that no answer comes. */
+/* [loop] Fails the loop's pending requests, and refuses further ones. */
 void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l);
+/* [loop of `r`] Subscribes to the account's replies. Returns false on allocation failure. */
 bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r);
 
-/* An answer of the JetStream API, or to a message that was stored. */
+/* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */
 struct mqtt_js_message {
     slice subject, hdrs, data;
     uint64_t seq;
@@ -117,24 +131,28 @@ struct mqtt_js_answer {
     } config; /* of a stream */
     bool has_config;
     struct codec_json_strings streams; /* names */
-    void *memory;                      /* of the strings: to be freed */
+    void *memory;                      /* holds the strings; the caller frees it */
 };
-/* The body that asks a stream for its last message on a subject, in `out`, which the caller frees. */
+/* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
+ * `out`. */
 slice mqtt_last_on(slice subject, struct codec_out *out);
-/* false when it is no such answer: error.description says so. Free `memory` in any case. */
+/* Parses a reply into `a`. Returns false, with a->error set, if the request failed, the reply is malformed or
+ * JetStream reports an error. The caller frees a->memory in either case. */
 bool mqtt_read_answer(const struct mqtt_reply *r, struct mqtt_js_answer *a);
-/* Behind mqtt_read_answer: an answer without the part that is wanted is an error, too. */
+/* Call this after mqtt_read_answer. Returns true if the response has no error and `there` is true. If only
+ * `there` is false, it sets an "incomplete response" error. */
 bool mqtt_has_part(struct mqtt_js_answer *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
 bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_answer *answer);
-/* The error as logs have it: with its number, if it has one. Returns out. */
+/* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
 
 /* ---- accounts: account.c ---- */
 
-/* Who waits until the streams are there. */
+/* A callback that waits for an account's streams or for the end of a session. It must live until it has
+ * run. */
 struct mqtt_waiter {
     struct mqtt_waiter *next;
     struct net_task task;
@@ -148,13 +166,14 @@ enum mqtt_account_state { MQTT_ACCOUNT_NEW, MQTT_ACCOUNT_BUILDING, MQTT_ACCOUNT_
 /* [any] Runs w->fn on w->loop. */
 void mqtt_wake(struct mqtt_waiter *w);
 
+/* The MQTT state of one account. It is created on first use and lives as long as the host. */
 struct mqtt_account {
-    struct delivery_service answers;  /* first: who hears the answers */
+    struct delivery_service answers;  /* first; receives replies and the requests of other servers */
     struct delivery_service rivals;   /* receives the acks of session records that other servers store */
-    struct sub *heard;                /* that of `answers` */
-    struct mqtt_migration *migration; /* old sessions on their way; NULL: none */
-    struct origin_client who;         /* as whom it asks JetStream: in a cluster others answer */
-    int64_t since;                    /* Unix time of it, ns */
+    struct sub *heard;                /* the subscription of the first member */
+    struct mqtt_migration *migration; /* the migration of old sessions in progress, or NULL */
+    struct origin_client who;         /* the client that JetStream sees as the requestor */
+    int64_t since;                    /* that client's start time, in ns of Unix time */
     struct mqtt_account *next;
     struct mqtt_host *host;
     struct account *account; /* a reference */
@@ -164,45 +183,57 @@ struct mqtt_account {
         struct net_loop *loop;
         size_t at;
         bool creating;
-    } building;                 /* of who makes them */
+    } building;                 /* the progress of the loop that creates the streams */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
     struct mqtt_waiter *waiters;
-    struct table sessions;          /* those that this server has open, by hash; under the lock */
+    struct table sessions;          /* the sessions that are open here, by hash; under the lock */
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
     atomic_uint subscribing;        /* connections whose `subscribing` is set */
     atomic_uint reaping;            /* sessions that the reaper has open */
     bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
-    char domain[MQTT_NAME];       /* of the JetStream that is asked; "": the one at hand */
-    bool has_domain;              /* it is configured, perhaps as "" */
+    char domain[MQTT_NAME];       /* the JetStream domain of requests; "": the local one */
+    bool has_domain;              /* a domain is configured, perhaps as "" */
     char token[MQTT_NAME];        /* in the subjects of sessions: "" or "<domain>." */
 };
 
-/* [loop] The state of an account, made at the first call; NULL when out of memory. */
+/* [loop of `r`] Returns the account's MQTT state, which the first call creates. Returns NULL on allocation
+ * failure. */
 struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *a, struct epoch_reader *r);
+/* Frees the state after the loops have ended. */
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r);
-/* [loop] Run fn when its streams are there, or cannot be (a->error); perhaps before this returns. */
+/* [loop] Returns true if the account's streams are ready; `w` is then unused. Otherwise starts to look them
+ * up or create them, and returns false. w->fn runs later on `l` and must check a->state; a->error says why
+ * the attempt failed. */
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w);
-/* [any] The head of a list that only grows at its front. */
+/* [any] Returns the first account of the host's list. The list grows only at its front, so it can be walked
+ * without a lock. */
 struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
 
-/* ---- the same client id on another server: takeover.c ---- */
+/* ---- session takeover between servers: takeover.c ---- */
 
+/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false on
+ * allocation failure. */
 bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r);
-/* [any loop] Serves a request of another server to this one. Returns false when the message is none. */
+/* [loop] Serves a handover request or liveness probe of another server. Returns false if `m` is neither. */
 bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);
 
-/* ---- sessions of old versions: migrate.c ---- */
+/* ---- data of old Go servers: migrate.c, migrate_retained.c ---- */
 
-/* [loop] Take them over, as far as that goes; then `done`, perhaps before this returns. */
+/* [loop] Moves the records of per-session streams into $MQTT_sess. Calls `done` after one pass, perhaps
+ * before it returns. Records that failed are retried every five seconds. */
 void mqtt_migrate_sessions(struct mqtt_account *a, struct net_loop *l, void (*done)(struct mqtt_account *));
+/* Frees a->migration, if there is one. None of its requests or timers may be pending. */
 void mqtt_migration_free(struct mqtt_account *a);
-/* [loop] Retained messages: `info` is what JetStream says of their stream. error: why it cannot be used. */
+/* [loop] Moves retained messages in the old layout to one subject each. `info` is the STREAM.INFO response of
+ * $MQTT_rmsgs. Calls `done`, perhaps before it returns, with NULL or the reason why the stream is
+ * unusable. */
 void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice info,
                            void (*done)(struct mqtt_account *, const char *error));
 
-/* ---- the host ---- */
+/* ---- the host: host.c ---- */
 
+/* The pending requests of one loop. */
 struct mqtt_call_list {
     struct table open; /* by id */
     uint64_t last_id;
@@ -211,15 +242,15 @@ struct mqtt_call_list {
 
 struct mqtt_host {
     struct client_host *clients;
-    char *server_reference; /* NULL: none */
-    char *domain;           /* of the JetStream that is asked; "": the one at hand */
+    char *server_reference; /* a copy of the setting; empty: none */
+    char *domain;           /* the configured JetStream domain; "": the local one */
     char node[MQTT_HASH + 1];
     pthread_mutex_t lock;
     struct mqtt_settings settings; /* under the lock */
-    atomic_uint max_ack_pending;   /* the same as in them, for who delivers */
+    atomic_uint max_ack_pending;   /* a copy of the setting that is read without the lock */
     struct mqtt_account *accounts;
-    struct mqtt_call_list calls[NET_LOOPS_MAX]; /* each its loop's */
-    int64_t start;                              /* of the server, in ns of Unix time */
+    struct mqtt_call_list calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
+    int64_t start;                              /* the server's start time, in ns of Unix time */
     uint64_t seed;                              /* of hash tables */
     bool alone;                                 /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
@@ -233,62 +264,68 @@ struct mqtt_host {
         void *ctx;
     } end; /* of mqtt_host_end */
 };
+/* [any] Returns a copy of the current settings. Takes the host's lock. */
 struct mqtt_settings mqtt_settings_now(struct mqtt_host *h);
+/* [any] Writes the NUL-terminated hash by which subjects name a client id or a server. */
 void mqtt_hash(slice name, char out[MQTT_HASH + 1]);
-/* 22 random characters and a NUL. */
+/* [any] Writes MQTT_TOKEN random base-62 characters and a NUL. */
 void mqtt_token(struct mqtt_host *h, char out[MQTT_TOKEN + 1]);
 
-/* ---- connections ---- */
+/* ---- connections: conn.c ---- */
 
+/* A will message, in one allocation. */
 struct mqtt_will {
     uint8_t qos;
     bool retain;
-    bool lost;      /* by a mapping: nobody will get it */
-    uint32_t delay; /* s */
+    bool lost;      /* a subject mapping dropped it */
+    uint32_t delay; /* the will delay in seconds */
     slice subject, payload, properties;
     uint8_t bytes[];
 };
 
-/* An acknowledgement to the client that waits for JetStream; they leave in order. */
+/* An acknowledgement to the client that waits for JetStream. Acknowledgements are sent in the order of their
+ * packets. */
 struct mqtt_ack {
     struct mqtt_ack *next;
-    struct client *client;        /* held */
-    struct mqtt_session *session; /* of QoS 2: does not close while `waits` > 0; else NULL */
-    uint64_t staged;              /* of PUBCOMP: the staged copy to delete after the other answers; 0: none */
+    struct client *client;        /* held while `waits` > 0 */
+    struct mqtt_session *session; /* for QoS 2, held likewise; otherwise NULL */
+    uint64_t staged;              /* for PUBCOMP: the staged message to delete last; 0: none */
     uint8_t type;                 /* enum codec_mqtt_type */
     uint16_t id;
     uint8_t reason; /* for MQTT 5 */
-    uint8_t waits;  /* for so many answers */
-    bool dropped;   /* its connection is gone: the last answer frees it */
+    uint8_t waits;  /* the number of outstanding replies */
+    bool dropped;   /* the connection has closed, so the last reply frees it */
 };
 
+/* The MQTT state of one connection; the client owns it. */
 struct mqtt {
     struct codec_mqtt parser;
     struct mqtt_host *host;
     struct mqtt_account *account;
-    struct mqtt_session *session; /* NULL before the login has claimed one, and after the close */
+    struct mqtt_session *session; /* NULL before authentication and after the close */
     struct mqtt_will *will;
-    int64_t keep_alive; /* ns */
+    int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
     struct mqtt_ack *acks, **acks_end;
     uint32_t ack_count;
-    bool greeted;                     /* CONNACK is out */
-    bool clean;                       /* no session from before */
-    bool ends;                        /* the session goes with the connection */
-    int64_t expiry;                   /* ns; of the session that stays */
-    uint32_t receive_max, max_packet; /* what the client takes; 0: all */
-    uint32_t alias_max;               /* the highest alias that it takes */
-    struct mqtt_aliases *aliases;     /* the client's; NULL: none yet */
-    struct mqtt_aliases *own_aliases; /* the server's; under the outbox lock */
-    struct mqtt_proof *proof;         /* that is being asked for: prove.c; NULL: none */
-    bool proved;                      /* its login was by enhanced authentication */
-    bool named;                       /* by this server */
+    bool greeted;                     /* CONNACK has been sent */
+    bool clean;                       /* Clean Start: an existing session is discarded */
+    bool ends;                        /* the session ends with the connection */
+    int64_t expiry;                   /* otherwise its expiry interval in ns; 0: never */
+    uint32_t receive_max, max_packet; /* the client's limits; 0: none */
+    uint32_t alias_max;               /* the highest alias that the client accepts */
+    struct mqtt_aliases *aliases;     /* inbound; NULL: none yet */
+    struct mqtt_aliases *own_aliases; /* outbound; under the outbox lock */
+    struct mqtt_proof *proof;         /* the enhanced authentication in progress, or NULL */
+    bool proved;                      /* the client used enhanced authentication */
+    bool named;                       /* the server assigned the client id */
     atomic_bool subscribing;          /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
-    int64_t waits_since,
-        may_wait_at; /* as a publisher, for such a SUBSCRIBE; waits_since is 0 when it does not */
+    /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
+     * again. */
+    int64_t waits_since, may_wait_at;
     uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
     bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool held_back;  /* parked for the window of acknowledgements */
-    uint8_t reason;  /* why it ends, for MQTT 5; 0: follows from how it is closed */
+    bool held_back;  /* parked because MQTT_ACK_WINDOW is exceeded */
+    uint8_t reason;  /* the MQTT 5 reason of the close; 0: derived from the close reason */
 };
 
 static inline struct mqtt *mqtt_of(const struct client *c)
@@ -296,8 +333,9 @@ static inline struct mqtt *mqtt_of(const struct client *c)
     return c->own;
 }
 
+/* Queues a copy of an encoded packet. */
 void mqtt_send(struct client *c, const void *bytes, size_t len);
-/* How long a session stays, in ns, out of seconds as MQTT 5 says them; 0: for ever. */
+/* Converts an MQTT 5 session expiry interval to ns. The value for "never" becomes 0. */
 static inline int64_t mqtt_expiry(uint32_t seconds)
 {
     return seconds == UINT32_MAX ? 0 : seconds * INT64_C(1000000000);
@@ -306,28 +344,29 @@ static inline bool mqtt_is_v5(const struct client *c)
 {
     return mqtt_of(c)->parser.version == 5;
 }
-/* `reason` is that of MQTT 5 (enum mqtt_reason); 3.1.1 gets its return code, or nothing when it has none. */
+/* Sends CONNACK with an enum mqtt_reason. An MQTT 3.1.1 client gets the matching return code, or no packet if
+ * there is none. */
 void mqtt_send_connack(struct client *c, bool present, uint8_t reason);
-/* An acknowledgement; only MQTT 5 hears the reason. */
+/* Sends an acknowledgement of `type` for a packet id. Only MQTT 5 carries the reason. */
 void mqtt_send_id(struct client *c, enum codec_mqtt_type type, uint16_t id, uint8_t reason);
-/* End it with a line in the log. */
+/* Logs the formatted error and closes the connection. Does nothing if it is already closing. */
 __attribute__((format(printf, 2, 3))) void mqtt_fail(struct client *c, const char *fmt, ...);
-/* The same, and MQTT 5 is told the reason. */
+/* Like mqtt_fail, and sets the reason code of the DISCONNECT that an MQTT 5 client gets. */
 #define mqtt_fail_for(c, why, ...)   \
     do {                             \
         mqtt_of(c)->reason = (why);  \
         mqtt_fail((c), __VA_ARGS__); \
     } while (0)
 
-/* trace.c: only while client_tracing */
+/* trace.c: these log a received packet, a parser error and a sent packet. Call them only if client_tracing is
+ * true. */
 void mqtt_trace_in(struct client *c, const struct codec_mqtt_event *ev);
 void mqtt_trace_fault(struct client *c, enum codec_mqtt_type type, const char *text);
 void mqtt_trace_out(struct client *c, const struct codec_mqtt_event *ev);
 
-/* deliver.c: a PUBLISH to the outbox, whose lock is held. Returns false when the packet is longer than the
- * client accepts or the subject is no valid topic. */
+/* deliver.c: the contents of an outbound PUBLISH. */
 struct mqtt_out {
-    slice subject; /* its topic is made of it */
+    slice subject; /* is converted to the topic */
     slice payload;
     slice hdr, reply; /* for MQTT 5 */
     bool stored;      /* it comes from one of MQTT's streams */
@@ -335,77 +374,93 @@ struct mqtt_out {
     uint8_t flags;    /* of the first byte */
     uint16_t id;      /* 0: QoS 0 */
 };
+/* [any loop, holding the outbox lock] Appends a PUBLISH to the outbox of `to`. `shared` is a body that holds
+ * the payload, or NULL. Returns false if the packet is longer than the client accepts or the subject is no
+ * valid topic. On allocation failure the outbox closes itself. */
 bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
 
 /* Returns the retain bit of a live message for a subscription with these options. */
 uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
 
-/* spread.c */
+/* spread.c: a message that a client or a will publishes. */
 
 struct mqtt_publication {
     slice subject, payload; /* subject: after the account's mappings */
     uint8_t qos;
     bool retain;
-    bool tells_retain;  /* spread.c sets it */
-    const char *msg_id; /* of the stored copy; "": none */
-    slice lines, reply; /* what MQTT 5 says besides */
+    bool tells_retain;  /* add MQTT_RETAIN_LINE; set by mqtt_spread */
+    const char *msg_id; /* the Nats-Msg-Id of the stored copy; "": none */
+    slice lines, reply; /* the MQTT 5 properties as header lines; the reply subject */
 };
-/* Who publishes, perhaps after its connection has gone. */
+/* The publisher of a message. For a delayed will, its connection has already closed. */
 struct mqtt_speaker {
     struct mqtt_account *account;
     struct net_loop *loop;
     struct origin *from;
     slice user;            /* empty: not known */
-    const char *session;   /* of MQTT 5: its hash; "" else */
-    struct client *client; /* NULL: it has gone */
+    const char *session;   /* the session's hash, for No Local; "" for plain MQTT 3.1.1 */
+    struct client *client; /* NULL: the connection has closed */
 };
-/* [loop] Publish what is allowed; what JetStream keeps of it is waited for by `a`, if there is one. */
+/* [the publisher's loop] Delivers an authorized message to live subscribers, stores it if its QoS is above 0,
+ * and updates the retained message if it has the retain flag. `a` may be NULL; otherwise it waits for those
+ * writes. */
 void mqtt_spread(const struct mqtt_speaker *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
-/* publish.c */
+/* publish.c: handles a complete PUBLISH packet. */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
-/* Counts a message and checks the client's permission to publish it. Logs a refusal. */
+/* Counts a message and returns whether the client may publish it. Logs a refusal. */
 bool mqtt_admit(struct client *c, struct message *m);
+/* Handles PUBREL: publishes the staged message, deletes it and sends PUBCOMP. */
 void mqtt_on_pubrel(struct client *c, uint16_t id);
+/* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);
-/* The client as who publishes now. */
+/* Returns the client as a publisher. The result borrows from the client. */
 struct mqtt_speaker mqtt_speaker_of(struct client *c);
-/* Ask for something that an acknowledgement waits for. Or count an answer that somebody else asks for; then
- * mqtt_ack_settle must follow, once. */
+/* Sends a request that stores a message, and delays the acknowledgement until its PubAck. An error closes the
+ * connection. */
 void mqtt_ack_ask(struct mqtt_ack *a, const struct mqtt_question *q);
+/* Delays the acknowledgement until a matching call of mqtt_ack_settle. */
 void mqtt_ack_wait(struct mqtt_ack *a);
+/* Ends one wait, and sends the acknowledgements that are due. This may free `a`. */
 void mqtt_ack_settle(struct mqtt_ack *a);
 
 /* will.c */
-/* Its subject is what the mappings of the account before the login make of the topic: those of the global
- * one. Empty: it is no topic. NULL: out of memory. */
+/* Copies the will of a CONNECT; the caller frees it. The subject is mapped in the global account, since the
+ * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
+/* Discards the client's will, if it has one. */
 void mqtt_free_will(struct client *c);
-/* [its loop, still bound to its account] The connection closes: publishes its will, or hands a delayed one to
- * the reaper. */
+/* Publishes the will of a closing connection if its user may do so, or hands a delayed one to the reaper. The
+ * client must still be bound to its account. */
 void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why);
-/* [loop] Publishes a will whose permissions have been checked. */
+/* [the publisher's loop] Publishes a will whose permissions have been checked. The caller keeps `w`. */
 void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w);
 
-/* login.c */
+/* login.c: handles CONNECT, and starts the authentication. */
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
+/* Opens the session of an authenticated client. The connection is parked until CONNACK has been sent. */
 void mqtt_begin_session(struct client *c);
 
 /* prove.c: enhanced authentication */
 #define MQTT_AUTH_METHOD "nkey"
 
-/* false: the client does not say that it wants it. Else it was asked for a proof, or refused. */
+/* Returns false if the CONNECT names no authentication method. Otherwise sends a nonce to sign, or refuses
+ * the client, and returns true. `said` is the CONNECT as NATS options. */
 bool mqtt_ask_proof(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said);
+/* Handles AUTH, which carries the signature or starts a reauthentication. */
 void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p);
-/* It was let in once more, and is told so. */
+/* Sends the AUTH packet that confirms a reauthentication. */
 void mqtt_proved_again(struct client *c);
+/* Frees the exchange in progress, if there is one. */
 void mqtt_proof_free(struct client *c);
-/* subscribe.c */
+/* subscribe.c: handles SUBSCRIBE. The connection is parked until SUBACK has been sent. */
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
-/* Sets or clears `subscribing`. */
+/* wait.c: sets or clears `subscribing`, and keeps the account's count. */
 void mqtt_set_subscribing(struct client *c, bool subscribing);
-/* Returns true, with the connection parked for a moment, when a PUBLISH should be read again later. */
+/* Returns true, with the connection parked briefly, if the PUBLISH must be read again later because a
+ * matching SUBSCRIBE on this server is still creating its consumers. */
 bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p);
+/* Handles UNSUBSCRIBE. The connection is parked until UNSUBACK has been sent. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 
 #endif

@@ -45,12 +45,14 @@ bool mqtt_fits_header(slice value);
 
 /* Returns when a message expires, in ms of Unix time; 0: never. */
 int64_t mqtt_expiry_of(slice hdr);
+/* Returns whether the message has an expiry, and that is not later than `now_ms`. */
 bool mqtt_has_expired(slice hdr, int64_t now_ms);
 
 /* Appends one encoded property. */
 void mqtt_property_put(struct codec_out *out, const struct codec_mqtt_property *p);
 
-/* Finds the first property of a kind. */
+/* Stores the first property with this id in *p, which borrows from `properties`. Returns false if there is
+ * none. */
 bool mqtt_property_find(slice properties, uint8_t id, struct codec_mqtt_property *p);
 
 #endif

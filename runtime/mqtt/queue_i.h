@@ -13,17 +13,18 @@
 
 /* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. */
 void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id);
-/* The entry is complete or not wanted: acknowledges it to JetStream and frees it. A waiting one is the first.
- */
+/* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of
+ * its list or of the heap. */
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
-/* The message of the entry cannot be sent. If the client may have seen its QoS 2 packet id, that is released.
- */
+/* Ends an entry whose message cannot be sent. If the client may have seen its QoS 2 packet id, the entry
+ * moves on to PUBREL; otherwise it is freed. */
 void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
 /* Notes that the first unsent entry of the list is sent. */
 void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
 /* Sends an unacknowledged PUBLISH again, unless the outbox is full. */
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m);
 
+/* Returns whether the entry comes from a shared subscription. */
 static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
 {
     return e->source.feed != NULL && e->source.feed->shared;

@@ -11,20 +11,22 @@
 
 #include "mqtt/mqtt_i.h"
 
-struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a); /* NULL on allocation failure */
-/* The account's streams exist. */
+/* Creates the reaper of an account. Returns NULL on allocation failure. */
+struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a);
+/* Starts the reaper. Call it once, after the account's streams are ready. */
 void mqtt_reaper_start(struct mqtt_reaper *r);
 /* [the first loop] Publishes the wills that still wait, and stops. */
 void mqtt_reaper_stop(struct mqtt_reaper *r);
-/* [the loops are joined] NULL is allowed. */
+/* Frees the reaper after the loops have ended. NULL is allowed. */
 void mqtt_reaper_free(struct mqtt_reaper *r);
 
-/* Reads the record with this hash after `delay` ns. */
+/* Makes the reaper inspect the session record with this hash within `delay` ns. */
 void mqtt_reaper_watch(struct mqtt_reaper *r, const char *hash, int64_t delay);
-/* A login on this server, or a `remote` server, has written the record. That may cancel a will. */
+/* Reports that a login on this server, or a `remote` server, has written the record. That may cancel a
+ * delayed will. */
 void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote);
-/* [the session's loop] Takes the delayed will of a connection that closes. False: the will is still the
- * caller's. */
+/* [the session's loop] Takes ownership of the delayed will of a closing connection. Returns false on
+ * allocation failure; the caller then keeps the will. */
 bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w);
 
 #endif

@@ -14,11 +14,13 @@
 
 struct mqtt_node;
 
-struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a); /* NULL on allocation failure */
+/* Creates an empty index. Returns NULL on allocation failure. */
+struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a);
+/* Frees the index after the loops have ended. NULL is allowed. */
 void mqtt_retained_free(struct mqtt_retained *r);
 
-/* Starts a new consumer, whose messages replace the index. `done` may be NULL; its `error` is NULL on
- * success. */
+/* [loop l] Starts a new consumer, whose messages replace the index. `done`, which may be NULL, is called when
+ * the consumer exists or has failed; its `error` is NULL on success. */
 void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
                         void (*done)(struct mqtt_account *a, const char *error));
 
@@ -43,10 +45,11 @@ struct mqtt_matches {
     uint64_t last_seq; /* of the stream, as far as this server knows */
     bool failed;       /* some are missing after an allocation failure */
 };
-/* Finds the messages that match a filter or its parent. */
+/* Fills *out with the messages that match `filter`, a subject with wildcards, or its parent
+ * (mqtt_parent_of). */
 void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matches *out);
 
-/* Deletes the messages whose expiry interval has passed. */
+/* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);
 
 #endif

@@ -1,24 +1,30 @@
-/* session.h: an open session: its filters, their consumers and its delivery queue. Private to runtime/mqtt.
+/* session.h: an open MQTT session with its filters, feeds and delivery queue. Private to this directory.
+ *
+ * A filter is one topic filter that the client has subscribed to. A feed is the session's end of a JetStream
+ * consumer, which delivers a filter's messages of QoS 1 and 2. An entry is one message in the delivery queue.
+ * The window is the number of messages that may be unacknowledged.
  *
  * The record in $MQTT_sess is the authority for a session. A server opens the session when its client
  * connects, by claiming the client id and loading the record, and keeps nothing in memory after the
  * connection has closed and the record is saved. A reconnect, a restart and a move to another server
  * therefore take the same path.
  *
- * Owner thread: the connection's loop. Other loops only post tasks: deliveries (feed.c) and signals.
+ * Owner thread: the connection's loop, unless a function is marked "[any]". Other loops only post tasks:
+ * deliveries (feed.c) and signals.
  *
  * Invariants:
- * 1. At most one session per client id is open on a server. Between servers, a save succeeds only if the
- * record is the one that was loaded, so a server that lost the session cannot record or send more QoS 2
- * messages.
- * 2. A consumer is in the record before it is created, and is deleted before it leaves the record.
- * 3. A feed accepts messages in stream order without gaps. Its cursor is the last one that got a packet id,
- * so a message up to the cursor that has no entry in the queue is complete.
- * 4. In a persistent session, the packet id of a QoS 2 message is saved before its PUBLISH is sent, and its
- * PUBREC before the PUBREL.
+ *
+ *   1. At most one session per client id is open on a server. Between servers, a save succeeds only if the
+ *      record is the one that was loaded, so a server that lost the session cannot record or send more QoS 2
+ *      messages.
+ *   2. A consumer is in the record before it is created, and is deleted before it leaves the record.
+ *   3. A feed accepts messages in stream order without gaps. Its cursor is the last one that got a packet id,
+ *      so a message up to the cursor that has no entry in the queue is complete.
+ *   4. In a persistent session, the packet id of a QoS 2 message is saved before its PUBLISH is sent, and its
+ *      PUBREC before the PUBREL.
  *
  * Work that needs replies from JetStream is a chain of steps. A step sends requests and names the next step,
- * which runs when all of them are answered. Closing the connection replaces the next step by the close. */
+ * which runs after all their replies. Closing the connection replaces the next step by the close. */
 #ifndef MQTT_SESSION_H
 #define MQTT_SESSION_H
 
@@ -87,19 +93,22 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
 slice mqtt_feed_subject(const struct mqtt_feed *f);
 /* Starts the requests that the feed's state needs. The session's next step waits for them. */
 void mqtt_feed_sync(struct mqtt_feed *f);
-/* Starts or stops receiving deliveries. */
+/* Subscribes to the feed's deliveries if it is ready and not suspended. */
 void mqtt_feed_listen(struct mqtt_feed *f);
+/* Unsubscribes from the feed's deliveries and stops its timer. */
 void mqtt_feed_mute(struct mqtt_feed *f);
-/* Both take the feed out of the session; the second deletes its consumer too. */
+/* Both remove the feed from the session and drop its reference; the second also deletes its consumer. */
 void mqtt_feed_close(struct mqtt_feed *f);
 void mqtt_feed_delete(struct mqtt_feed *f);
-/* Requests messages for the session's shared subscriptions, as far as `room` in its window goes. */
+/* Sends pull requests for the session's shared subscriptions, each for at most `room` messages. */
 void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room);
-/* Writes the consumer's configuration. `brief`: only its names. */
+/* Writes the consumer's configuration as a JSON object. `brief` leaves out the policies, limits and
+ * filter. */
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w);
-/* Sends the next request of a feed whose state is not READY: consumer.c. Calls mqtt_feed_requested after it.
- */
+/* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_requested with its
+ * outcome. */
 void mqtt_consumer_request(struct mqtt_feed *f);
+/* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
 void mqtt_feed_requested(struct mqtt_feed *f, bool ok);
 
 /* ---- filters: filter.c ---- */
@@ -126,6 +135,7 @@ bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
 /* Subscribes the connection to a filter for messages of QoS 0. Returns false, and logs why, when it is
  * refused. */
 bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options);
+/* Removes the subscriptions that mqtt_listen made for the filter, if there are any. */
 void mqtt_unlisten(struct client *c, slice key);
 /* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. Empty on
  * allocation failure. */
@@ -193,33 +203,38 @@ struct mqtt_queue {
     struct net_timer wake_timer, save_timer, hold_timer;
 };
 
-/* Takes an entry that a consumer has delivered, in order. `delivered` counts its deliveries. */
+/* Takes ownership of an entry that a consumer has delivered in order. `delivered` is the message's delivery
+ * count. */
 void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered);
 /* Queues the retained messages of a filter, starting with the subject `from` if that is not NULL. */
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
-/* Queues one of them. Returns false on allocation failure. */
+/* Queues one retained message, and takes a reference of its own. Returns false on allocation failure. */
 bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
-/* Drops those of a filter that are still waiting. */
+/* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
-/* Adds a copy of an entry of the record; `subject` is that of a retained one. False: malformed, or no memory.
- */
+/* Adds a copy of an entry from the record; `subject` is that of a retained one. Returns false if its packet
+ * id is 0, if it is a duplicate, or on allocation failure. */
 bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *e, slice subject);
 /* Sends what the window, the record and the outbox allow. */
 void mqtt_queue_pump(struct mqtt_session *s);
+/* These handle the client's PUBACK, PUBREC and PUBCOMP. An unknown packet id is ignored, except that PUBREC
+ * gets a PUBREL. */
 void mqtt_queue_puback(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason);
 void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 /* Sets whether the feed's consumer has more messages to deliver. */
 void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog);
-/* Follows a change of f->suspended. */
+/* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
 /* Detaches the entries of a feed that is deleted, and the retained ones of a filter that is removed. */
 void mqtt_queue_forget_feed(struct mqtt_feed *f);
 void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f);
 /* The connection has closed: gives messages of shared subscriptions back to their groups. */
 void mqtt_queue_close(struct mqtt_session *s);
+/* Frees all entries without acknowledging them, and stops the queue's timers. */
 void mqtt_queue_clear(struct mqtt_session *s);
-/* [any, for an entry that is not queued yet] Takes the reference to `m`, which may be NULL. */
+/* Replaces the entry's message, and takes over the reference to `m`, which may be NULL. Any loop may call it
+ * for an entry that is not queued yet. */
 void mqtt_entry_set_message(struct mqtt_queue *q, struct mqtt_entry *e, struct mqtt_message *m);
 /* Frees an entry that is not in the queue. */
 void mqtt_entry_free(struct mqtt_session *s, struct mqtt_entry *e);
@@ -228,14 +243,14 @@ uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
 
 /* ---- sessions: session.c ---- */
 
-/* The life cycle of a session, as its record has it. Times are ns of Unix time. */
+/* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
 struct mqtt_life {
     char origin[MQTT_HASH + 1]; /* the server that wrote the record */
     bool clean;                 /* it ends with its connection */
-    int64_t expiry;             /* ns that it lasts without a connection; 0: for ever */
-    int64_t created;            /* 0: the record has no life cycle, as those of the Go server */
-    int64_t connected;          /* the last time */
-    int64_t left;               /* when it lost its connection; 0: it has one, or its server has crashed */
+    int64_t expiry;             /* how long it lasts without a connection, in ns; 0: for ever */
+    int64_t created;            /* 0: the record has no lifecycle, like those of the Go server */
+    int64_t connected;          /* when a client last connected */
+    int64_t left;               /* when that client disconnected; 0: it has not, or its server crashed */
 };
 
 typedef void mqtt_step(struct mqtt_session *s);
@@ -285,18 +300,23 @@ struct mqtt_session {
 /* Returns a session that is neither claimed nor loaded, or NULL on allocation failure. Its reference is
  * dropped by mqtt_session_finish. `c` may be NULL. */
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id);
+/* [any] Adds a reference and returns `s`. */
 struct mqtt_session *mqtt_session_ref(struct mqtt_session *s);
-void mqtt_session_drop(struct mqtt_session *s); /* [any] */
+/* [any] Drops a reference; the last one frees the session. */
+void mqtt_session_drop(struct mqtt_session *s);
 
 enum mqtt_claim { MQTT_CLAIMED, MQTT_CLAIM_BUSY, MQTT_CLAIM_OTHER_ID };
-/* Makes this the open session of its client id. If there is another and `evict` is set, that one is closed
- * and the next step waits for its end. */
+/* Tries to make this the open session of its client id. Returns MQTT_CLAIM_OTHER_ID if an open session has
+ * the same hash and another id, and MQTT_CLAIM_BUSY if one has the same id. With `evict`, that one is then
+ * closed, and the next step waits for its end and must claim again. */
 enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict);
-/* Gives up the claim and everything in memory. */
+/* Releases the claim, frees the session's contents and drops its first reference. Nothing may be awaited. */
 void mqtt_session_finish(struct mqtt_session *s);
-/* The connection has closed: saves the record, or deletes the session if it is clean, and then finishes. */
+/* Call this when the connection has closed. It saves the record, or deletes a clean session, and then
+ * finishes the session. */
 void mqtt_session_close(struct mqtt_session *s);
-/* Deletes the consumers and staged messages; the next step waits for that and checks `abandoned`. */
+/* Deletes the session's consumers and staged messages. The next step waits for that, and must check
+ * `abandoned`. */
 void mqtt_session_empty(struct mqtt_session *s);
 /* Forgets what was loaded from the record. */
 void mqtt_session_unload(struct mqtt_session *s);
@@ -304,25 +324,25 @@ void mqtt_session_unload(struct mqtt_session *s);
 /* Runs `step` once nothing is awaited, never before this returns. Does nothing after the connection has
  * closed. */
 void mqtt_session_then(struct mqtt_session *s, mqtt_step *step);
-/* The same after a delay in ns. */
+/* Like mqtt_session_then, after a delay in ns. */
 void mqtt_session_after(struct mqtt_session *s, int64_t delay, mqtt_step *step);
-/* Counts something that the next step waits for, and its end. */
+/* Makes the next step wait until a matching call of mqtt_session_settle. */
 void mqtt_session_hold(struct mqtt_session *s);
 void mqtt_session_settle(struct mqtt_session *s);
 /* Runs the queue, and the next step if it is due, at the end of this turn. */
 void mqtt_session_wake(struct mqtt_session *s);
 
-/* Sends a request that the next step waits for. `fn` is called once; at once if the request cannot be sent.
- */
+/* mqtt_session_ask sends a request that the next step waits for. `fn` is called once, with a response that is
+ * valid during the call; at once with an error if the request cannot be sent. */
 typedef void mqtt_session_answer(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer);
 void mqtt_session_ask(struct mqtt_session *s, const struct mqtt_question *q, mqtt_session_answer *fn,
                       void *ctx);
-/* Requests the record. */
+/* Requests the session's record as mqtt_session_ask does. */
 void mqtt_session_load(struct mqtt_session *s, mqtt_session_answer *fn);
 /* Saves the record, after the save that is under way. If that fails and it is `required`, or if another
  * server has the session, the connection is closed; during a login the step that follows decides. */
 void mqtt_session_save(struct mqtt_session *s, bool required);
-/* Writes "$MQTT.sess.", the domain and `last`. */
+/* Writes "$MQTT.sess.", the domain and `last` into `out`, and returns that subject. */
 slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME]);
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id: publish.c. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
@@ -334,29 +354,31 @@ enum mqtt_signal {
     MQTT_SIGNAL_VERIFY, /* another server took this one for dead: check that the record is still there */
     MQTT_SIGNAL_SHUTDOWN,
 };
-/* [any] Signals the open session with this hash; `w`, if not NULL, is woken after its end. Returns false when
- * there is no such session: takeover.c. */
+/* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
+ * session has ended. Returns false if there is no such session, or on allocation failure. */
 bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
                  struct mqtt_waiter *w);
+/* [any] Posts a signal to every open session of the account. */
 void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal);
 /* Closes the session if another server has written a newer record. */
 void mqtt_session_check_rival(struct mqtt_session *s);
 /* Asks the server that wrote the record to close and save the session. The next step waits for that. */
 void mqtt_session_request_handover(struct mqtt_session *s);
-/* Writes the subject on which a server answers liveness probes. */
+/* Writes the subject on which the server `node` replies to liveness probes, and returns it. With `verify`,
+ * the probe also sends MQTT_SIGNAL_VERIFY to its sessions. */
 slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME]);
 
 /* ---- the record: record.c ---- */
 
-/* Returns false on allocation failure. */
+/* Appends the session's record as JSON. Returns false on allocation failure. */
 bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out);
 #define MQTT_OTHER_ID "stored session does not match client ID"
 /* Reads a record into an empty session. Returns NULL, or what is wrong: MQTT_OTHER_ID or another text. */
 const char *mqtt_record_read(struct mqtt_session *s, slice json);
-/* Reads only the life cycle. Returns the client id for the caller to free, or NULL if the record is
+/* Reads only the lifecycle. Returns the client id for the caller to free, or NULL if the record is
  * malformed. */
 char *mqtt_record_life(slice json, struct mqtt_life *life);
-/* Returns when a session lost its connection, as well as is known, given that its server no longer has it
+/* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
 int64_t mqtt_life_left(const struct mqtt_life *life, const struct mqtt_host *h, int64_t now);
 

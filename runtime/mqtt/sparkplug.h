@@ -1,24 +1,27 @@
-/* sparkplug.h: what Sparkplug B asks of a server that knows it: births are kept as certificates, and deaths
- * say when they happened. Pure; any thread. Facts: docs/spec/mqtt.md, section 13. */
+/* sparkplug.h: the duties of a Sparkplug B aware server. It retains birth messages as certificates, and sets
+ * the timestamp of death messages. The functions are pure and may run on any thread. See docs/spec/mqtt.md,
+ * section 13. */
 #ifndef MQTT_SPARKPLUG_H
 #define MQTT_SPARKPLUG_H
 
 #include <midge/slice.h>
 
-/* Subjects of certificates begin so. */
+/* The prefix of the subjects of certificates. */
 #define SPARKPLUG_CERTIFICATES "$sparkplug.certificates."
 
 struct sparkplug {
     bool birth, death;
-    bool certificate; /* the topic is that of one */
+    bool certificate; /* the subject has the prefix of certificates */
 };
 
-/* What the subject of a topic stands for. */
+/* Classifies a subject. All fields are false outside Sparkplug's namespace. */
 struct sparkplug sparkplug_of(slice subject);
 
-/* The most bytes that a death grows by. */
+/* The most bytes that sparkplug_death adds to a payload. */
 #define SPARKPLUG_DEATH_ROOM 16
-/* A death's payload with the time (ms of Unix time) in its first field; 0: it is none, send it as it is. */
+/* Copies a death message's protobuf payload to `out`, with its timestamp set to `ms` (Unix time). `out` has
+ * room for payload.len + SPARKPLUG_DEATH_ROOM bytes. Returns the new length, or 0 if the payload is
+ * malformed; the caller then sends it unchanged. */
 size_t sparkplug_death(slice payload, uint64_t ms, uint8_t *out);
 
 #endif
