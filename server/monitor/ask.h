@@ -1,7 +1,9 @@
-/* ask.h: one question on its way from its options to its answer. For the views; nobody else includes it.
+/* ask.h: one monitoring request, from its options to its response, and the state of the monitor. Private to
+ * this directory; monitor.h defines the terms.
  *
- * A question belongs to one thread at a time: a view may take it over loops and jobs, and ends it by ask_end
- * or ask_fail, once. */
+ * A request belongs to one thread at a time. It starts on its home loop, a->home, and its view may pass it
+ * through other loops and jobs. The view must end it exactly once, with ask_end, ask_fail or ask_end_in_job,
+ * and must not use it afterwards. In those functions, `here` is the calling loop. */
 #ifndef SERVER_MONITOR_ASK_H
 #define SERVER_MONITOR_ASK_H
 
@@ -13,24 +15,24 @@
 #include "server/monitor/text.h"
 #include "server/config/options.h"
 
-#define ASK_ROOM 2048 /* bytes of an arena beside what the texts of the options take */
+#define ASK_ROOM 2048 /* bytes of the arena that a view may use besides the options' strings */
 
 struct ask {
     struct net_task task;
     struct work work;
-    struct ask *next; /* waiting for its turn among the heavy ones */
+    struct ask *next; /* in the queue of heavy requests */
     void (*begin)(struct ask *a);
-    bool heavy; /* counts as one of MONITOR_HEAVY_MAX */
+    bool heavy; /* it counts towards MONITOR_HEAVY_MAX */
     struct monitor *monitor;
-    struct net_loop *home; /* where it was asked */
+    struct net_loop *home; /* the loop that made the request */
     enum monitor_form form;
     slice options, account;
-    struct codec_arena arena; /* for options and their strings; ASK_ROOM bytes and more */
-    void *view_options;       /* the view's own */
+    struct codec_arena arena; /* for the options and their strings */
+    void *view_options;       /* for the view's own use */
     int status;
     const char *type;
     struct text text;
-    struct codec_json_writer json; /* on `text` */
+    struct codec_json_writer json; /* writes to `text` */
     void (*done)(void *ctx, const struct monitor_answer *answer);
     void *ctx;
 };
@@ -38,75 +40,79 @@ struct ask {
 struct monitor {
     struct monitor_config config;
     int64_t start, start_mono;             /* ns: wall clock and monotonic */
-    _Atomic int64_t loaded;                /* wall clock: when the present settings came */
-    _Atomic uint64_t asked[MONITOR_VIEWS]; /* over HTTP */
+    _Atomic int64_t loaded;                /* ns of Unix time: the last start or reload */
+    _Atomic uint64_t asked[MONITOR_VIEWS]; /* counts the HTTP requests */
     struct http_server *http, *profiling;
-    _Atomic(struct js_node *) jetstream; /* NULL: there is none */
-    const struct fabric *_Atomic fabric; /* likewise */
-    struct mailbox *_Atomic requests;    /* of the system account; NULL: there is none */
-    pthread_mutex_t lock;                /* of what follows */
+    _Atomic(struct js_node *) jetstream; /* NULL: no JetStream */
+    const struct fabric *_Atomic fabric; /* NULL: no fabric */
+    struct mailbox *_Atomic requests;    /* the system account's request queue, or NULL */
+    pthread_mutex_t lock;                /* guards the fields up to `cpu` */
     struct net_tls_context *tls;         /* of HTTPS */
-    struct ask *waiting, *waiting_last;  /* heavy ones, oldest first */
+    struct ask *waiting, *waiting_last;  /* the heavy requests that wait, oldest first */
     struct jsz_stats *last_sums;         /* for /varz while the API loop is stalled; NULL: none yet */
-    unsigned heavy;                      /* under way */
-    int64_t cpu_at, cpu_used;            /* the last look at the processor time: monotonic, and used; ns */
-    double cpu;                          /* percent between the last two */
-    struct access access;                /* who may use the HTTP ports */
-    struct surveyor *surveyor;           /* these two exist while the monitoring port does */
+    unsigned heavy;                      /* the heavy requests that run */
+    /* The monotonic time and the processor time of the last CPU sample, in ns. */
+    int64_t cpu_at, cpu_used;
+    double cpu;                /* percent between the last two samples */
+    struct access access;      /* authenticates HTTP requests */
+    struct surveyor *surveyor; /* these two exist while the monitoring port does */
     struct history *history;
     _Atomic uint64_t store_free, store_size; /* bytes of the store's file system; size 0: not measured */
     _Atomic int port, profiling_port;
-    struct pieces *pieces; /* one for each loop */
-    struct arena *arena;   /* for what lives as long */
-    slice base;            /* path before all others; "" or "/a/b" */
+    struct pieces *pieces; /* one for each loop, by slot */
+    struct arena *arena;   /* lives as long as the monitor */
+    slice base;            /* http_base_path: "" or "/a/b" */
 };
 
-/* What a view reads its options into, and how. */
+/* Describes a view's options: `table` parses them from JSON, and `query` from a URL. */
 struct ask_options {
     const struct codec_json_table *table;
     void (*query)(struct query *q, void *into);
 };
 
-/* [a->home] Read the options into *into, which holds the defaults. false: the question has ended with what is
- * wrong. */
+/* [a->home] Parses the request's options into *into, which holds the defaults. Returns false after it has
+ * ended the request with status 400. */
 bool ask_read(struct ask *a, const struct ask_options *how, void *into);
-/* It was asked over HTTP: varz counts it. */
+/* Counts the request in /varz, if it came over HTTP. */
 void ask_count(struct ask *a, enum monitor_view view);
 
-/* [any loop] The text is written. */
+/* [any loop] Ends the request with the text that was written. The callback runs on the home loop, which then
+ * frees the request. */
 void ask_end(struct ask *a, struct net_loop *here);
-/* [any loop] A sentence instead, with a status that is not 200. */
+/* [any loop] Like ask_end, but replaces the text by an error message with that HTTP status. */
 __attribute__((format(printf, 4, 5))) void ask_fail(struct ask *a, struct net_loop *here, int status,
                                                     const char *fmt, ...);
 
+/* [any loop] Returns the server's current options, valid for this turn. */
 static inline const struct options *ask_server_options(const struct ask *a)
 {
     return client_settings(a->monitor->config.host)->owner;
 }
-/* `"server_id": ..., "now": ...`, with which most views begin. */
+/* Writes the members `server_id` and `now`, with which most views begin. */
 void ask_put_server(struct ask *a);
 
-/* [a->home] For views that hold much memory: `begin` is called on a->home when there is room for one more; it
- * ends with the question. */
+/* [a->home] Calls `begin` on the home loop, at once or when fewer than MONITOR_HEAVY_MAX heavy requests run.
+ * A view that needs much memory uses it. The request counts until it ends. */
 void ask_heavy(struct ask *a, void (*begin)(struct ask *a));
 
-/* [any loop] Run `write` in a job, so that a long text holds up no loop, then ask_end. */
+/* [any loop] Runs `write` in a job, so that a long text stalls no loop, and then ends the request. `write` is
+ * always called, so it may free `ctx`. */
 void ask_end_in_job(struct ask *a, struct net_loop *here, void (*write)(void *ctx), void *ctx);
 
-/* profiling.c: the port of `prof_port`. [first loop] false: it can not listen, and has said why. */
+/* profiling.c: [first loop] listens on `prof_port`, if that is set. Returns false after logging a failure. */
 bool profiling_listen(struct monitor *m);
 
-/* `"path": count` for each path that was asked for over HTTP. */
+/* Writes a member `"path": count` for each endpoint that was requested over HTTP. */
 void monitor_put_requests(const struct monitor *m, struct codec_json_writer *w);
 
-/* The views. Each is called on the loop where it was asked. */
+/* The views. Each is called on the home loop, and takes ownership of the request. */
 typedef void (*ask_view_fn)(struct ask *a);
 void ask_varz(struct ask *a);
 void ask_connz(struct ask *a);
 void ask_routez(struct ask *a);
 void ask_gatewayz(struct ask *a);
 void ask_leafz(struct ask *a);
-/* The member `gateway` of varz. */
+/* Writes the member `gateway` of /varz. This is no view, and does not end the request. */
 void gatewayz_put_config(struct ask *a, const struct options *o);
 void ask_subsz(struct ask *a);
 void ask_accountz(struct ask *a);
@@ -125,10 +131,10 @@ void ask_root(struct ask *a);
 void ask_dashboard(struct ask *a);
 void ask_clusterz(struct ask *a);
 
-/* [any] An account in numbers: the members of /accstatz and of events, into an open object. */
+/* [any loop] Writes an account's statistics into an open object, for /accstatz and for events. */
 void accounts_put_stat(struct codec_json_writer *w, const struct accounts *all, const struct account *acc);
 
-/* [any] Does the server accept clients? */
+/* [any] Returns whether the server accepts clients: it listens or is ready, and is not in lame duck mode. */
 bool healthz_ok(const struct monitor *m);
 
 #endif

@@ -1,10 +1,10 @@
-/* connz.h: connections, open and closed; for connz.c, connz_options.c, connz_gather.c and connz_write.c.
+/* connz.h: the view of open and closed connections, /connz. Private to the connz*.c files.
  *
- * Options are read and judged first. Then every loop walks over its clients in pieces and keeps the
- * offset + limit best of them by the order that was asked for; these are held and copied, again in pieces.
- * Last, the copies of all loops and the closed ones are sorted together and written.
- *
- * So 100,000 connections cost a look each, and 1024 copies. */
+ * After the options are validated, every loop walks its clients in steps and keeps the first offset + limit
+ * in the requested order. It then copies those, again in steps. Finally the copies of all loops and the
+ * closed connections are sorted together and written. With the default limit, 100,000 connections therefore
+ * cost one comparison each and 1,024 copies per loop. A struct connz belongs to the thread that holds its
+ * request. */
 #ifndef SERVER_MONITOR_CONNZ_H
 #define SERVER_MONITOR_CONNZ_H
 
@@ -36,35 +36,37 @@ struct connz_options {
     uint64_t cid;
     int64_t state;
     slice mqtt_client, user, account, filter_subject;
-    enum connz_sort order; /* what `sort` means; set by connz_judge */
+    enum connz_sort order; /* parsed from `sort` by connz_judge */
 };
 
 extern const struct ask_options connz_options;
-/* Fill in the defaults and check them together. false with a sentence in `error`. */
+/* Fills in the defaults and validates the options. Returns false with a message in `error`. */
 bool connz_judge(struct connz_options *o, char error[QUERY_ERROR_MAX]);
 
-/* What all loops found. */
+/* The result of all loops. */
 struct connz {
     struct ask *ask;
     struct connz_options options;
     int64_t now;                /* ns of Unix time */
-    uint64_t total;             /* open and closed, whoever they are */
-    struct client_view **views; /* those that fit, in no order; a reference each */
+    uint64_t total;             /* the connections of the account, before the other filters */
+    struct client_view **views; /* the matches, unsorted; a reference each */
     size_t count;
 };
 
-/* Does the connection fit user, cid and so on? (The account was looked at before.) */
+/* Returns whether a connection passes the cid, user and MQTT client filters. The caller checks the
+ * account. */
 bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client);
-/* The smaller the earlier. Of stops and reasons connz_write knows more. */
+/* Returns the sort key of a connection; smaller keys come first. For CONNZ_BY_REASON it is only the cid. */
 int64_t connz_rank(enum connz_sort order, const struct client_view *v);
 
-/* [loop] Look at all open clients, then call `done` with what was found, on some loop. `z` is as it was. */
+/* [the request's home loop] Collects the open clients into z->views and z->total, and then calls `done` on
+ * some loop. An allocation failure leaves the list incomplete. */
 void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop *here));
 
-/* [any] Leaf nodes and hubs are connections, too. */
+/* [any loop] Adds the matching leaf node connections. */
 void connz_add_leafs(struct connz *z);
 
-/* [any] Sort, and write the page that was asked for. */
+/* [any] Sorts the connections, and writes the requested page to the request's JSON. */
 void connz_write(struct connz *z);
 
 #endif

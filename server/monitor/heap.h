@@ -1,10 +1,11 @@
-/* heap.h: who holds the program's memory.
+/* heap.h: samples the program's live allocations, for heap profiles.
  *
- * The program (not the tests, which link its library) stands in front of the allocator's malloc and notes the
- * caller of about one in HEAP_STEP bytes that are asked for, until that memory is freed. It begins with the
- * first question, since it costs a busy server a part of its speed: what was allocated before is not shown.
- * Libraries are seen, too. Absent in builds with sanitizers, which have a malloc of their own,
- * and where the C library's malloc cannot be wrapped (cmake/allocator.cmake). */
+ * The program wraps malloc, and records the call stack of about one allocation per HEAP_STEP bytes until that
+ * memory is freed. Allocations of libraries are included. Sampling slows a busy server, so it starts with the
+ * first call of heap_samples, and earlier allocations are missing.
+ *
+ * The functions are weak symbols, which the caller must compare with NULL. They are absent in tests and the
+ * library, in sanitizer builds, and where malloc cannot be wrapped (cmake/allocator.cmake). */
 #ifndef SERVER_MONITOR_HEAP_H
 #define SERVER_MONITOR_HEAP_H
 
@@ -12,18 +13,18 @@
 #include <stdint.h>
 
 enum {
-    HEAP_STEP = 512 * 1024, /* bytes between two samples, on average: as the Go server has it */
+    HEAP_STEP = 512 * 1024, /* average bytes between two samples, as in the Go server */
     HEAP_FRAMES_MAX = 32,
 };
 
 struct heap_sample {
-    size_t size; /* of the one allocation */
+    size_t size; /* of the sampled allocation */
     uint64_t frames[HEAP_FRAMES_MAX];
     unsigned depth;
 };
 
-/* [any] Copies up to `room` samples of memory that is held now; their number is the result. The
- * first call (room may be 0) starts the noting. */
+/* [any] Copies up to `room` samples of live allocations to `out`, and returns their number. The first call,
+ * whose `room` may be 0, starts the sampling. */
 size_t heap_samples(struct heap_sample *out, size_t room) __attribute__((weak));
 
 struct heap_usage {

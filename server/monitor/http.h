@@ -1,12 +1,13 @@
-/* http.h: HTTP/1.1 on the server's own loops, for monitoring.
+/* http.h: the HTTP/1.1 server of the monitoring and profiling ports, which runs on the server's own loops.
  *
- * Each loop serves the connections that the listener gives it. A request is handed to `answer`, which calls
- * http_answer once, at once or later, on the loop of the connection (http_loop). Requests of one connection
- * are answered one after another, and none is begun before the answer to the one before has been written: so
- * a scraper that sends much and reads nothing costs the memory of one answer.
+ * Each loop serves the connections that the listener gives it. A request is passed to the configured handler,
+ * which must call http_answer exactly once, at once or later, on the connection's loop (http_loop). A
+ * connection's next request starts only after the previous response was written, so a client that pipelines
+ * and never reads costs the memory of one response.
  *
- * Limits: HTTP_CONNS_MAX connections, then 503; HTTP_HEAD_MAX bytes of a head; HTTP_BODY_MAX of a body, which
- * nobody looks at; 5 s for a request to arrive; 10 s in which some bytes of an answer must be taken. */
+ * Limits: HTTP_CONNS_MAX connections, and then status 503; HTTP_HEAD_MAX bytes of a head; HTTP_BODY_MAX bytes
+ * of a body, which is discarded. A request must arrive within 5 s, a response must make progress every 10 s,
+ * and an idle connection is closed after 5 minutes. */
 #ifndef SERVER_MONITOR_HTTP_H
 #define SERVER_MONITOR_HTTP_H
 
@@ -20,19 +21,19 @@ enum {
     HTTP_AUTHORIZATION_MAX = 1024, /* a longer value is cut, so that it matches nothing */
 };
 
-/* Lives until http_answer. */
+/* A request. It is valid until http_answer. */
 struct http_request {
     slice path;          /* decoded */
-    slice query;         /* as it came, without '?' */
+    slice query;         /* not decoded, and without '?' */
     slice authorization; /* the value of that header; empty: none */
-    bool head;           /* HEAD: the body is left out */
-    bool openmetrics;    /* it accepts that format */
+    bool head;           /* the method is HEAD, so no body is sent */
+    bool openmetrics;    /* the client accepts that format */
 };
 
 struct http_reply {
     int status;
     const char *type; /* Content-Type */
-    bool any_origin;  /* scripts of other sites may read it */
+    bool any_origin;  /* send Access-Control-Allow-Origin: * */
     slice location;   /* of a 301; empty: none */
     struct body *body;
 };
@@ -42,23 +43,26 @@ struct http_server;
 struct http_config {
     struct net_loops *loops;
     struct log *log;
-    /* [loop] A reference to the TLS context for a new connection; NULL: plain HTTP. */
+    /* [any loop] Returns a reference to the TLS context for a new connection, or NULL for plain HTTP. The
+     * callback may be NULL too. */
     struct net_tls_context *(*tls)(void *ctx);
     void (*answer)(struct http_request *r, void *ctx);
     void *ctx;
 };
 
-/* NULL when out of memory. */
+/* Creates a server with a copy of `config`. Returns NULL on allocation failure. */
 struct http_server *http_server_new(const struct http_config *config);
-/* [first loop] Listen: 0 or -errno; *bound is the real address. */
+/* [first loop] Starts listening, and stores the bound address in *bound. Returns 0 or -errno. */
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound);
-/* [first loop] No new connections. */
+/* [first loop] Stops listening. Open connections stay. */
 void http_server_close(struct http_server *s);
-/* When the loops are joined. */
+/* Frees the server after the loops have ended. NULL is allowed. */
 void http_server_free(struct http_server *s);
 
+/* Returns the loop of the request's connection. */
 struct net_loop *http_loop(const struct http_request *r);
-/* [http_loop] Takes over the reference to the body; NULL: there was no memory for one. */
+/* [http_loop] Sends the response, unless the connection has closed, and ends the request. Takes over the
+ * reference to reply->body. A NULL body means an allocation failure, and sends status 500. */
 void http_answer(struct http_request *r, const struct http_reply *reply);
 
 #endif

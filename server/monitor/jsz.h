@@ -1,7 +1,8 @@
-/* jsz.h: JetStream; for jsz.c, jsz_gather.c and jsz_write.c.
+/* jsz.h: the view of JetStream, /jsz, and the parts of it that other views use. Private to this directory.
  *
- * The loop that knows the accounts says which there are; then every loop walks over its streams in pieces,
- * adds up their numbers, and writes the documents of those that are asked for. Last, all is put together. */
+ * JetStream's API loop lists the accounts. Then every shard walks its streams in steps, adds up their
+ * statistics, and writes the JSON of the requested ones. Finally these are joined into the response. A struct
+ * jsz belongs to the thread that holds its request. */
 #ifndef SERVER_MONITOR_JSZ_H
 #define SERVER_MONITOR_JSZ_H
 
@@ -14,17 +15,17 @@ struct jsz_options {
     slice account;
 };
 
-/* The sums that varz shows, too. */
+/* The totals, which /varz shows too. */
 struct jsz_stats {
     uint64_t memory, storage, reserved_memory, reserved_storage, accounts, requests, errors;
-    uint64_t ha_assets; /* raft groups of this server */
-    struct text *meta;  /* in a cluster: the object of the meta group; else NULL */
+    uint64_t ha_assets; /* this server's Raft groups */
+    struct text *meta;  /* the JSON object of the meta group; NULL outside a cluster */
 };
 
 struct jsz_stream {
     struct jsz_stream *next;
     slice account, name;
-    struct text document; /* as a member of the answer */
+    struct text document; /* its JSON, indented for its place in the response */
     uint8_t bytes[];      /* account, name */
 };
 
@@ -38,26 +39,31 @@ struct jsz {
     size_t account_count, account_room;
     struct arena *arena;
     size_t first, shown; /* the page of accounts */
-    bool refused;        /* only the leader was asked, and that is another server */
+    bool refused;        /* leader_only is set, and this server is not the meta leader */
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
 };
 
-/* NULL: out of memory, and the question has ended with that. */
+/* Creates the state for a request, with a copy of the options. On allocation failure it ends the request and
+ * returns NULL. */
 struct jsz *jsz_new(struct ask *a, const struct jsz_options *which);
-/* [ask->home] Gather what the options ask for, then call `done` on some loop. */
+/* [the request's home loop] Collects what the options select, and then calls `done` on some loop. The server
+ * must have JetStream. */
 void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here));
-/* Is the account on the page, with its streams? */
+/* Returns whether the account is on the requested page. */
 bool jsz_shows(const struct jsz *z, slice account);
-/* [any] */
+/* [any] Writes the response to the request's JSON. */
 void jsz_write(struct jsz *z);
+/* Frees the state, but does not end the request. */
 void jsz_free(struct jsz *z);
 
-/* Sum up the accounts on the loop that knows them, then call `done` on a->home. While that loop is stalled,
- * `done` gets the previous sums, without the meta group. */
+/* [a->home] Adds up the accounts on the API loop, and then calls `done` on the home loop with totals that are
+ * valid during the call. They are NULL without JetStream or on allocation failure. While the API loop is
+ * stalled, they are the previous totals, without the meta group. */
 void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats));
 
-/* Parts that varz has, too: `config`, the members of `stats`, the meta group, `limits`. */
+/* These write the parts that /varz has too: the member `config`, the members of `stats`, the meta group under
+ * `key` if there is one, and the member `limits`. */
 void jsz_put_config(struct codec_json_writer *w, const struct js_node *node, const struct options *o);
 void jsz_put_stats(struct codec_json_writer *w, const struct jsz_stats *s, int level);
 void jsz_put_meta(struct codec_json_writer *w, const char *key, const struct jsz_stats *s);

@@ -1,12 +1,14 @@
-/* monitor.h: what the operator sees.
+/* monitor.h: the monitoring endpoints of the server.
  *
- * Each question (varz, connz ...) has one view, gathered over the loops and written once: over HTTP for
- * people and scrapers, and by monitor_ask for the requests `$SYS.REQ.SERVER.*` and `$SYS.REQ.ACCOUNT.*`.
- * Names, order and texts are those of the Go server: docs/spec/monitoring-events.md.
+ * A view produces the response of one endpoint, such as /varz or /connz. The same view serves HTTP and,
+ * through monitor_ask, the requests `$SYS.REQ.SERVER.*` and `$SYS.REQ.ACCOUNT.*`. Names, order and texts are
+ * those of the Go server (docs/spec/monitoring-events.md). No response contains a password, token, signature
+ * or private key.
  *
- * Everything runs on the server's loops, in pieces of a fraction of a millisecond with pauses between them;
- * long texts are written in jobs. Views that look at every connection or subscription wait for each other
- * beyond MONITOR_HEAVY_MAX at once. No answer has a password, token, signature or key. */
+ * Views run on the server's loops, in steps of a fraction of a millisecond with pauses between them, and jobs
+ * write long texts. A heavy view is one that visits every connection, subscription or stream; at most
+ * MONITOR_HEAVY_MAX of them run at once, and the others wait. The control thread calls the functions that are
+ * not marked. */
 #ifndef SERVER_MONITOR_MONITOR_H
 #define SERVER_MONITOR_MONITOR_H
 
@@ -17,51 +19,57 @@
 
 struct monitor;
 
+/* What the fields point to must outlive the monitor. */
 struct monitor_config {
     struct client_host *host;
     const struct server_identity *identity;
-    const atomic_int *port;   /* that clients connect to */
+    const atomic_int *port;   /* the client port */
     const atomic_bool *ready; /* Clients are served, perhaps without a port. */
-    unsigned loops;           /* with the workers */
-    int argc;                 /* the command line, with nothing secret in it; may be 0 */
+    unsigned loops;           /* the number of loops, including the workers */
+    int argc;                 /* the command line, with secrets redacted; may be 0 */
     char *const *argv;
 };
 
-/* Before the loops start. NULL when out of memory. */
+/* Creates the monitor before the loops start. Returns NULL on allocation failure. */
 struct monitor *monitor_new(const struct monitor_config *config);
 struct js_node;
-/* Before monitor_listen: the server has JetStream. It is used until the loops are joined. */
+/* Sets the JetStream that the views show; NULL: none. It must live until the loops have ended. */
 void monitor_jetstream(struct monitor *m, struct js_node *node);
 struct mailbox;
-/* [any] Requests to the system account come in here; it is there until the loops are joined. */
+/* [any] Sets the system account's request queue, which monitoring reports. It must live until the loops have
+ * ended. */
 void monitor_requests(struct monitor *m, struct mailbox *box);
 /* Publishes a request in the system account. The reply goes to monitor_peer_replied with the same token. */
 typedef void (*monitor_request_fn)(void *ctx, slice subject, slice token, slice data);
-/* [first loop] From now on the monitor can query other servers; NULL: no longer. */
+/* [first loop] Sets the function by which the monitor queries other servers; NULL removes it. */
 void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx);
-/* [first loop] `data` lies in `body`, of which the monitor takes a reference; without a body it is copied. */
+/* [first loop] Supplies the reply to such a request. If `data` lies in `body`, the monitor takes a reference
+ * to that. With a NULL body it copies the data. */
 void monitor_peer_replied(struct monitor *m, slice token, slice data, struct body *body);
 struct fabric;
-/* Likewise: the server belongs to a cluster. */
+/* Sets the fabric that the views show; NULL: none. It must live until the loops have ended. */
 void monitor_fabric(struct monitor *m, const struct fabric *fabric);
+/* [any] Returns that fabric, or NULL. */
 const struct fabric *monitor_peers(const struct monitor *m);
-/* [each loop] At its start and its end. */
+/* [each loop] Call these when the loop starts and before it ends. The second completes the loop's pending
+ * work. */
 void monitor_loop_start(struct monitor *m, struct net_loop *l);
 void monitor_loop_stop(struct monitor *m, struct net_loop *l);
-/* [first loop] Serve HTTP or HTTPS if the options say so. Failure is logged as the end of the server. */
+/* [first loop] Opens the HTTP or HTTPS port and the profiling port, as far as they are configured. Returns
+ * false after logging a fatal error. */
 bool monitor_listen(struct monitor *m);
-/* [first loop] */
+/* [first loop] Closes the listeners, and stops the history and the surveyor. */
 void monitor_close(struct monitor *m);
-/* When the loops are joined; NULL is allowed. */
+/* Frees the monitor after the loops have ended. NULL is allowed. */
 void monitor_free(struct monitor *m);
 struct options;
-/* [any] These options are in force now. */
+/* [any] Records the time of a reload, and renews the HTTPS certificate from the new options. */
 void monitor_reloaded(struct monitor *m, const struct options *o);
-/* [any] The port that is listened on; 0: none. */
+/* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);
 int monitor_profiling_port(const struct monitor *m);
 
-/* ---- questions ---- */
+/* ---- running a view ---- */
 
 enum monitor_view {
     MONITOR_VARZ,
@@ -71,7 +79,7 @@ enum monitor_view {
     MONITOR_LEAFZ,
     MONITOR_SUBSZ,
     MONITOR_ACCOUNTZ,
-    MONITOR_ACCOUNT_INFO, /* the detail of one account: of $SYS.REQ.ACCOUNT.A.INFO alone */
+    MONITOR_ACCOUNT_INFO, /* one account in detail; only for $SYS.REQ.ACCOUNT.A.INFO */
     MONITOR_ACCSTATZ,     /* STATZ */
     MONITOR_JSZ,
     MONITOR_HEALTHZ,
@@ -80,7 +88,7 @@ enum monitor_view {
     MONITOR_EXPVARZ,
     MONITOR_STACKSZ,
     MONITOR_PROFILEZ,
-    MONITOR_METRICS, /* the rest is for HTTP */
+    MONITOR_METRICS, /* this and the following views are served only over HTTP */
     MONITOR_OPENMETRICS,
     MONITOR_ROOT,
     MONITOR_DASHBOARD,
@@ -89,27 +97,29 @@ enum monitor_view {
 };
 
 enum monitor_form {
-    MONITOR_QUERY, /* options as in a URL; the answer is indented */
-    MONITOR_JSON,  /* options as a JSON object, or nothing; the answer is compact */
+    MONITOR_QUERY, /* the options are a URL query; the response is indented */
+    MONITOR_JSON,  /* the options are a JSON object or empty; the response is compact */
 };
 
 struct monitor_answer {
-    int status;        /* as in HTTP */
-    const char *type;  /* of the text: application/json for a view (healthz tells of trouble so, too), else a
-                        * sentence about what is wrong */
-    struct body *text; /* a reference for whoever is told; NULL: there was no memory */
+    int status; /* an HTTP status */
+    /* The content type. It is text/plain for an error message; a failed health check is still
+     * application/json. */
+    const char *type;
+    struct body *text; /* a reference that the callback must drop; NULL: allocation failure */
 };
 
 struct monitor_question {
     enum monitor_view view;
     enum monitor_form form;
     slice options; /* copied */
-    slice account; /* not empty: only this one, whatever the options say; copied */
+    slice account; /* if not empty, overrides the account in the options; copied */
     void (*done)(void *ctx, const struct monitor_answer *answer);
     void *ctx;
 };
 
-/* [loop] Ask. `done` is called once, on this loop, perhaps before this returns. */
+/* [loop l] Runs a view. `done` is called exactly once on this loop, perhaps before the function returns. `q`
+ * need not outlive the call. */
 void monitor_ask(struct monitor *m, struct net_loop *l, const struct monitor_question *q);
 
 #endif

@@ -1,8 +1,8 @@
-/* pieces.h: work on a loop that clients must not feel.
+/* pieces.h: runs long work on a loop in short steps, so that clients see no added latency.
  *
- * Works take turns, a step at a time, for PIECES_NS in one turn of the loop; then the loop belongs to its
- * connections for PIECES_REST_NS. A step should take no more than some 200 us. Owner thread: the
- * loop. */
+ * The work items take turns, one step at a time, for up to PIECES_NS in one turn of the loop. The loop then
+ * serves only its connections for PIECES_REST_NS. A step should take at most about 200 us. Each loop has its
+ * own scheduler, which starts zeroed, and only that loop may call the functions. */
 #ifndef SERVER_MONITOR_PIECES_H
 #define SERVER_MONITOR_PIECES_H
 
@@ -11,25 +11,27 @@
 #define PIECES_NS      200000
 #define PIECES_REST_NS 500000
 
+/* A work item. The caller owns it, and keeps it alive until its last step. */
 struct work {
     struct work *next;
-    int64_t at; /* pieces_add_at */
-    /* false: it is done, and its memory may be gone. */
+    int64_t at; /* the start time given to pieces_add_at */
+    /* Runs one step. Returns false if it was the last; the item may then already be freed. */
     bool (*step)(struct work *w, struct net_loop *l);
 };
 
 struct pieces {
-    struct net_loop *loop; /* set by who owns them, as the loop starts */
+    struct net_loop *loop; /* set by the owner when the loop starts */
     struct work *first, *last;
-    struct work *later; /* in no order: they are few */
+    struct work *later; /* the few delayed items, unsorted */
     struct net_timer timer, clock;
-    bool ended; /* the loop is about to end: works are done at once */
+    bool ended; /* the loop is ending, so items run to completion at once */
 };
 
+/* Queues an item. If the loop is ending or a timer cannot be allocated, it completes before this returns. */
 void pieces_add(struct pieces *p, struct work *w);
-/* Not before `at` (monotonic), unless the loop ends. */
+/* Like pieces_add, but starts the item at the monotonic time `at`, or earlier if the loop ends. */
 void pieces_add_at(struct pieces *p, struct work *w, int64_t at);
-/* At the end of the loop: do all that is left, and from now on everything at once. */
+/* Completes all items now, and later ones as soon as they are added. Call it when the loop ends. */
 void pieces_end(struct pieces *p);
 
 #endif

@@ -1,8 +1,7 @@
-/* profile.h: call stacks with numbers, as a file that `go tool pprof` opens (profile.proto, gzipped) or as a
- * text.
+/* profile.h: encodes sampled call stacks as a gzipped profile.proto for `go tool pprof`, or as text.
  *
- * Functions are named in it, so it can be read where the program is not. One thread; blocks on the disk for
- * the names: for jobs. */
+ * The profile contains the function names, so it can be read without the program. One thread owns a profile.
+ * It reads the names from disk, so that thread must be a job. */
 #ifndef SERVER_MONITOR_PROFILE_H
 #define SERVER_MONITOR_PROFILE_H
 
@@ -10,7 +9,7 @@
 
 enum { PROFILE_VALUES_MAX = 2 };
 
-/* A kind of number: "cpu" in "nanoseconds". */
+/* The type and unit of a value, such as "cpu" and "nanoseconds". */
 struct profile_unit {
     const char *type, *unit;
 };
@@ -18,17 +17,19 @@ struct profile_unit {
 struct profile_kind {
     struct profile_unit values[PROFILE_VALUES_MAX];
     unsigned value_count;
-    struct profile_unit period; /* what passes between two samples ... */
-    int64_t between;            /* ... and how much of it; 0: samples have no period */
+    struct profile_unit period; /* the unit of the sampling period */
+    int64_t between;            /* the period; 0: the samples have none */
 };
 
 struct profile;
 
-/* `text`: for people. NULL when out of memory. */
+/* Starts a profile, in the text format if `text` is set. Returns NULL on allocation failure. */
 struct profile *profile_new(const struct profile_kind *kind, bool text);
-/* Innermost frame first; all but that are return addresses. */
+/* Adds a sample with kind->value_count values. The innermost frame comes first, and the others are return
+ * addresses. */
 void profile_add(struct profile *p, const uint64_t *frames, size_t depth, const int64_t *values);
-/* Writes it to `to` and frees it. `at` is wall clock, both in ns. false: out of memory. */
+/* Appends the profile to `to`, and frees it in any case. `at` is its Unix time, in ns like `duration`.
+ * Returns false if an allocation has failed. */
 bool profile_end(struct profile *p, int64_t at, int64_t duration, struct text *to);
 
 #endif

@@ -1,7 +1,8 @@
-/* query.h: the parameters of a URL, read as Go reads them.
+/* query.h: parses the parameters of a URL query as the Go server does.
  *
- * The first value of a name counts. An absent or empty one gives false, 0 or "". What is wrong is told in
- * Go's words. Decoded strings are taken from the arena, which must be as large as the query. */
+ * The first value of a name counts. An absent or empty one gives false, 0 or "". So does an invalid one,
+ * which also stores the Go server's message in `error`, so the caller checks that once at the end. One thread
+ * owns a struct query. Decoded values live in its arena, which must be as large as the query. */
 #ifndef SERVER_MONITOR_QUERY_H
 #define SERVER_MONITOR_QUERY_H
 
@@ -9,24 +10,26 @@
 
 #define QUERY_ERROR_MAX 512
 
-/* %XX, and '+' for a blank when `plus`, into `out`, which has as much room as s is long (it may be s itself).
- * false: a '%' without its digits; `out` is useless then. */
+/* Decodes %XX and, with `plus`, '+' as a space. `out` has room for s.len bytes and may be s itself; *len gets
+ * the length. Returns false for an invalid escape, and `out` is then unspecified. */
 bool query_decode(slice s, bool plus, uint8_t *out, size_t *len);
 
 struct query {
     slice text; /* without '?' */
     struct codec_arena *arena;
-    char error[QUERY_ERROR_MAX]; /* of the first parameter that was wrong; "" until then */
+    char error[QUERY_ERROR_MAX]; /* the first error; "" if there is none */
 };
 
-/* Note an error of another kind, unless there is one: `what` and the value behind it. */
+/* Stores `what` followed by `value` as the error, unless there already is one. */
 void query_fail(struct query *q, const char *what, slice value);
 
+/* These return the value of the parameter `name`. */
 slice query_string(struct query *q, const char *name);
 bool query_bool(struct query *q, const char *name);
 int64_t query_int(struct query *q, const char *name);
 uint64_t query_uint(struct query *q, const char *name);
-/* subs: "detail" in any letter case (*detail), or a boolean. */
+/* Reads the parameter `subs`. If it is "detail" in any letter case, sets *detail and returns false. Otherwise
+ * returns it as a boolean. */
 bool query_subs(struct query *q, bool *detail);
 
 #endif

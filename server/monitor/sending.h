@@ -1,8 +1,8 @@
-/* sending.h: the body of an HTTP answer on its way out.
+/* sending.h: writes the body of an HTTP response in parts.
  *
- * A socket takes megabytes at once and the kernel copies them meanwhile: 8 ms for 4 MB, in which the loop
- * serves nobody. So a long body goes out in parts, with a turn of the loop between two of them, and its
- * memory is given back by a job. Owner thread: the connection's loop. */
+ * A socket accepts megabytes in one write, and the loop serves no other connection while the kernel copies
+ * them. A long body is therefore sent in parts, with a turn of the loop between them, and a job frees it. The
+ * functions run on the connection's loop. */
 #ifndef SERVER_MONITOR_SENDING_H
 #define SERVER_MONITOR_SENDING_H
 
@@ -11,17 +11,18 @@
 #define SENDING_PART ((size_t)128 << 10) /* bytes */
 
 struct sending {
-    struct body *body; /* a reference; NULL: nothing is left to be done */
-    size_t sent;       /* bytes given to the connection */
+    struct body *body; /* a reference; NULL: idle */
+    size_t sent;       /* bytes that were queued on the connection */
 };
 
-/* Give the first part to the connection. `s` is zeroed or at its end. The caller keeps his reference. */
+/* Queues the first part of `body`. `s` must be zeroed or idle. The caller keeps its own reference. */
 void sending_begin(struct sending *s, struct net_conn *c, struct body *body);
-/* The next part, if the last one is written. false: all is written, or was short enough to go at once. */
+/* Queues the next part if the previous one was written. Returns true if it must be called again later, and
+ * false once `s` is idle. */
 bool sending_step(struct sending *s, struct net_conn *c);
-/* Give all that is left to the connection: there will be no further turn. */
+/* Queues the whole rest at once, because the loop is ending. */
 void sending_finish(struct sending *s, struct net_conn *c);
-/* Forget it: the connection is gone. */
+/* Discards the rest, because the connection has closed. */
 void sending_drop(struct sending *s);
 
 #endif

@@ -1,13 +1,14 @@
-/* sharing.h: mappings, exports and imports of an account, as its detail shows them. */
+/* sharing.h: writes the mappings, exports and imports in the detail of an account (/accountz). The functions
+ * append to an open object, keep no state, and may run on any thread. */
 #ifndef SERVER_MONITOR_SHARING_H
 #define SERVER_MONITOR_SHARING_H
 
 #include "account/share.h"
 #include "server/monitor/put.h"
 
-/* The member `mappings`, when there are some. */
+/* Writes the member `mappings`, unless the list is empty. */
 void put_mappings(struct codec_json_writer *w, const struct mapping_config *list, size_t count);
-/* The members `exports` and `imports`, each when it has some; s may be NULL. */
+/* Writes the members `exports` and `imports`, leaving out an empty one. `s` may be NULL. */
 void put_sharing(struct codec_json_writer *w, const struct share *s);
 
 #endif

@@ -1,11 +1,12 @@
-/* stacks.h: what the program's threads are doing, as call stacks.
+/* stacks.h: samples the call stacks of the process's threads.
  *
- * A recording interrupts threads by SIGPROF and notes where each was: every so often of the processor time
- * that it uses (stacks_record), or once, at work or waiting (stacks_of_threads). There is one recording at a
- * time in a process, for the signal is one. The handler allocates nothing and takes no lock. Outside of a
- * recording SIGPROF is ignored.
+ * A recording interrupts threads with SIGPROF: either STACKS_HZ times per second of their processor time
+ * (stacks_record), or once each, whether running or waiting (stacks_of_threads). The signal is process-wide,
+ * so only one recording runs at a time. The handler neither allocates nor locks, and after a recording
+ * SIGPROF is ignored. At most 512 threads are sampled.
  *
- * Samples lie one behind another as words: the number of frames, then their addresses, innermost first. */
+ * The samples are consecutive words. Each is a frame count followed by that many addresses, innermost
+ * first. */
 #ifndef SERVER_MONITOR_STACKS_H
 #define SERVER_MONITOR_STACKS_H
 
@@ -15,7 +16,7 @@
 
 enum {
     STACKS_FRAMES_MAX = 64,
-    STACKS_WORDS_MAX = 1 << 20, /* of all samples; what comes then is counted as lost */
+    STACKS_WORDS_MAX = 1 << 20, /* of all samples; further ones are counted as lost */
     STACKS_HZ = 100,
 };
 
@@ -27,13 +28,16 @@ struct stacks {
 
 /* [any] Returns false in a process whose signals are not the server's, where no recording can begin. */
 bool stacks_available(void);
-/* [any] Begin to sample every thread that there is now. false: another recording runs, or there is no memory.
- */
+/* [any] Starts sampling the threads that exist now. Returns false if another recording runs, or on allocation
+ * failure. */
 bool stacks_record(void);
-/* [any] The end of it. The samples are the caller's: stacks_free. */
+/* [any] Ends the recording that stacks_record began, and returns its samples, which the caller frees with
+ * stacks_free. */
 struct stacks stacks_take(void);
-/* [a job: waits up to 50 ms] One sample of each thread. false as above. */
+/* [job] Takes one sample of each thread into *out, waiting about a second at most. Fails as stacks_record
+ * does. */
 bool stacks_of_threads(struct stacks *out);
+/* Frees the samples and zeroes `s`. */
 void stacks_free(struct stacks *s);
 
 #endif

@@ -1,8 +1,8 @@
-/* symbols.h: the functions behind addresses of this process.
+/* symbols.h: finds the function name for a code address of this process.
  *
- * Names of the program's own functions come from its symbol table, or from the copy of it that a package
- * keeps when it strips the program (sections .midge.symtab and .midge.strtab); those of libraries from what
- * they export. Made and used by one thread; blocks on the disk. */
+ * The program's own names come from its symbol table, or from the copy that a stripped package keeps in the
+ * sections .midge.symtab and .midge.strtab. A library contributes its exported names, or else its file name.
+ * One thread owns a struct symbols, and may block on the disk. */
 #ifndef SERVER_MONITOR_SYMBOLS_H
 #define SERVER_MONITOR_SYMBOLS_H
 
@@ -11,12 +11,15 @@
 struct symbols;
 
 struct symbol {
-    slice name;      /* empty: nobody knows; lives as long as the symbols */
-    uint64_t begins; /* address of the function, or the address itself */
+    slice name;      /* empty: unknown; valid until symbols_free */
+    uint64_t begins; /* the start of what is named; otherwise the address itself */
 };
 
-struct symbols *symbols_new(void); /* NULL when out of memory; without a table it knows libraries alone */
+/* Loads the symbol table; without one, only libraries are resolved. Returns NULL on allocation failure. */
+struct symbols *symbols_new(void);
+/* Frees the table. NULL is allowed. */
 void symbols_free(struct symbols *s);
+/* Returns the symbol that contains `address`. */
 struct symbol symbols_find(const struct symbols *s, uint64_t address);
 
 #endif

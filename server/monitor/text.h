@@ -1,7 +1,7 @@
-/* text.h: a text that grows, and that connections can share once it is written.
+/* text.h: a growing output buffer that becomes a reference-counted body without a copy.
  *
- * It is made by one thread, by the writers of codec (`out`). text_body hands it over as a counted body, so an
- * answer of many megabytes is never copied. */
+ * One thread at a time writes to `out`, with the codec's writers or the functions below. After an allocation
+ * failure the text stays failed, which text_body reports. */
 #ifndef SERVER_MONITOR_TEXT_H
 #define SERVER_MONITOR_TEXT_H
 
@@ -9,20 +9,24 @@
 #include <midge/json.h>
 
 struct text {
-    struct codec_out out; /* first: grow finds the text by it */
+    struct codec_out out; /* must be first */
     struct body *body;
 };
 
-#define TEXT_MAX ((size_t)1 << 30) /* bytes; a longer text fails as one without memory does */
+#define TEXT_MAX ((size_t)1 << 30) /* bytes; a longer text fails like an allocation */
 
+/* Initializes an empty text. */
 void text_init(struct text *t);
-void text_free(struct text *t); /* also after text_body */
+/* Frees the buffer. It may also be called after text_body. */
+void text_free(struct text *t);
 
-/* Take what was written: one reference is the caller's. NULL when there was no memory for all of it. */
+/* Returns the contents as a body with one reference for the caller, and leaves the text empty. Returns NULL
+ * if the text has failed. */
 struct body *text_body(struct text *t);
 
+/* Appends formatted text, truncated to 511 bytes. */
 __attribute__((format(printf, 2, 3))) void text_printf(struct text *t, const char *fmt, ...);
-/* Somebody's text as text of HTML, also in an attribute. */
+/* Appends untrusted text, escaped for HTML content or a quoted attribute. */
 void text_html(struct text *t, slice s);
 
 #endif

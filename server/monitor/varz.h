@@ -1,4 +1,4 @@
-/* varz.h: the server in numbers, for /varz, /metrics and STATSZ. */
+/* varz.h: a snapshot of the server's counters and gauges, for /varz, /metrics and STATSZ. */
 #ifndef SERVER_MONITOR_VARZ_H
 #define SERVER_MONITOR_VARZ_H
 
@@ -18,7 +18,7 @@ struct varz {
     uint64_t subscriptions;
 };
 
-/* [any loop] Counters of other loops may be a moment old. */
+/* [any loop] Fills *v. The counters of other loops may be slightly stale. */
 void varz_gather(struct monitor *m, struct varz *v);
 
 #endif

@@ -1,7 +1,8 @@
-/* wanted.h: lists of what the servers at the other ends of routes and gateways want.
+/* wanted.h: lists the subscriptions of remote servers, for /routez and /gatewayz.
  *
- * They may want millions of subjects. So the sublists are read in pieces, each list is a text of its own, a
- * view says where in its answer a list stands, and a job puts the texts together. */
+ * A route or gateway may have millions of them, so the sublists are scanned in steps, into one text for each
+ * list. The view then writes its response and marks where each list belongs, and a job splices the lists
+ * in. */
 #ifndef SERVER_MONITOR_WANTED_H
 #define SERVER_MONITOR_WANTED_H
 
@@ -12,22 +13,23 @@ struct wanted;
 
 struct wanted_options {
     enum delivery_kind kind; /* of the connections: DELIVERY_ROUTE or DELIVERY_GATEWAY */
-    slice account;           /* only of this one; empty: of all */
+    slice account;           /* only this account; empty: all */
     bool by_account;         /* each account has a list of its own */
     bool detail;
-    unsigned depth; /* of the member in the answer */
-    /* With `detail`, the sid: [any] under the lock of the sublist. NULL: it is empty. */
+    unsigned depth; /* the JSON nesting depth of the lists in the response */
+    /* With `detail`, appends a subscription's sid, under the lock of its sublist. NULL leaves the sids
+     * empty. */
     void (*put_sid)(struct codec_out *out, const struct sub *s);
-    /* [a->home] Writes the answer, with wanted_put where a list is to stand. NULL: there is no memory for
-     * lists. */
+    /* [a->home] Writes the response and calls wanted_put for each list. It must not end the request. */
     void (*write)(struct ask *a, struct wanted *w);
 };
 
-/* [a->home] As one of the heavy questions: gather, write and end it. `o` lives as long as the question. */
+/* [a->home] Serves the request as a heavy one: collects the lists, calls o->write and ends the request. `o`
+ * must live as long as the request. */
 void wanted_ask(struct ask *a, const struct wanted_options *o);
 
-/* The member with the list of that connection, unless it is empty. `account`: the number of one, or 0. w may
- * be NULL. */
+/* [from o->write] Writes the member with that connection's list, unless it is empty. `account` is an
+ * account's id with `by_account`, and otherwise 0. A NULL `w` writes nothing. */
 void wanted_put(struct wanted *w, uint64_t connection, uint64_t account);
 
 #endif
