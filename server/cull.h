@@ -1,15 +1,15 @@
-/* cull.h: closing the clients that a reload does not allow any more.
+/* cull.h: evicts the clients that a reload or a lower account limit no longer allows.
  *
- * Each call looks through the clients of all loops, on the loops, and logs at the end how many it closed.
- * From the thread that reloads; the host outlives the look. */
+ * The functions only start the eviction, which each loop then performs for its own clients, so the host must
+ * outlive the loops. The control thread calls the first two, which log how many clients they closed. */
 #ifndef SERVER_CULL_H
 #define SERVER_CULL_H
 
 #include "client/host.h"
 
-/* Until max_connections holds again; which ones is not promised. */
+/* Closes arbitrary clients until max_connections holds again. */
 void cull_excess(struct client_host *h);
-/* Who came with a certificate that is not pinned any more. */
+/* Closes the clients whose certificate is no longer pinned. */
 void cull_unpinned(struct client_host *h);
 
 struct account;
@@ -17,7 +17,7 @@ struct account;
 bool cull_is_due(const struct account *a);
 /* [any loop, online] Closes the account's newest connections until its limits hold again. */
 void cull_account(struct client_host *h, const struct account *a);
-/* The same for every account. */
+/* [any loop, online] Calls cull_account for every account. */
 void cull_accounts(struct client_host *h);
 
 #endif

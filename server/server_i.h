@@ -1,5 +1,10 @@
-/* server_i.h: the inside of a server, shared by server.c (its life), server_start.c (it begins to listen) and
- * server_reload.c (it gets new options). */
+/* server_i.h: the state of a server (server.h), shared by the server*.c files and private to them.
+ *
+ *    server.c         creation, lame duck mode and shutdown
+ *    server_start.c   opens the listeners
+ *    server_reload.c  applies new options
+ *
+ * The control thread is the one that creates, reloads and frees the server. */
 #ifndef SERVER_SERVER_I_H
 #define SERVER_SERVER_I_H
 
@@ -24,7 +29,7 @@
 #include "server/system/user_info.h"
 #include "server/wiring/websocket.h"
 
-/* A call from outside, on its way to the first loop. */
+/* A task by which another thread has the first loop do something. */
 struct control_task {
     struct net_task task;
     struct server *server;
@@ -32,10 +37,10 @@ struct control_task {
 
 struct server {
     struct server_config config;
-    const struct options *options; /* the settings' */
+    const struct options *options; /* owned by `settings` */
     struct server_identity identity;
     struct epoch_domain epochs;
-    struct epoch_reader control; /* of the thread that makes, reloads and frees the server */
+    struct epoch_reader control; /* the epoch reader of the control thread */
     uint64_t last_account_id;
     struct delivery_host delivery;
     struct imports imports;
@@ -43,27 +48,28 @@ struct server {
     struct user_info user_info;
     struct client_host host;
     struct client_settings *settings;
-    struct client_settings *born_with; /* JetStream and routes keep texts of its options */
-    struct client_settings
-        *leafs_with; /* ... and the first leaf nodes, if a reload has brought them; or NULL */
+    /* The first settings, kept because JetStream and the routes borrow their strings. */
+    struct client_settings *born_with;
+    /* Likewise, the settings of the reload that added the first leaf nodes; or NULL. */
+    struct client_settings *leafs_with;
     struct net_listener *listener;
     struct tenants *tenants;
     struct websocket_server *websocket;
     struct mqtt_server *mqtt; /* NULL: no mqtt block */
     atomic_int websocket_port, mqtt_port;
     struct claims *claims;
-    struct js_node *_Atomic jetstream; /* NULL: it has none */
+    struct js_node *_Atomic jetstream; /* NULL: no JetStream */
     struct monitor *monitor;
     struct system *system;
-    struct fabric *_Atomic fabric;    /* NULL: it is alone */
-    struct leaf_nodes *_Atomic leafs; /* NULL: neither has it any nor is it one */
-    struct gateways *gateways;        /* NULL: it knows no other clusters */
+    struct fabric *_Atomic fabric;    /* NULL: no routes, gateways or leaf nodes */
+    struct leaf_nodes *_Atomic leafs; /* NULL: no leaf node listener or remotes */
+    struct gateways *gateways;        /* NULL: no gateways */
     struct lame_duck duck;
     struct control_task monitor_task, start_task, duck_task, end_task;
     atomic_bool ready, ending;
     atomic_int port;
-    atomic_bool failed; /* it never listened, and has said why: its end is not worth a line */
-    char *ports_file;   /* path, when one was written; the first loop's until `ready` */
+    atomic_bool failed; /* the start failed and logged why, so the shutdown is not logged */
+    char *ports_file;   /* its path, or NULL; the first loop owns it until `ready` */
 };
 
 static inline struct log *server_log(const struct server *s)
@@ -74,28 +80,32 @@ static inline struct log *server_log(const struct server *s)
 /* ---- server.c ---- */
 
 /* [control thread] Starts the worker loops if they do not run yet, and opens JetStream on them. Returns false
- * with a sentence in err (JETSTREAM_ERROR_MAX bytes). */
+ * with a message in `err` (JETSTREAM_ERROR_MAX bytes). */
 bool server_open_jetstream(struct server *s, char *err);
-/* [any] Makes every loop follow the new settings and accounts. `done` may be NULL; it runs when the
- * connection loops have. Returns false without memory. */
+/* [any] Makes every loop apply the current settings and accounts. `done`, which may be NULL, is called with
+ * `s` after the connection loops have done so. Returns false on allocation failure. */
 bool server_spread_settings(struct server *s, void (*done)(void *ctx));
 
-/* Writes the sentence into err (SETTINGS_ERROR_MAX bytes): false. */
+/* Copies `what` into `err` (SETTINGS_ERROR_MAX bytes), and returns false. */
 bool server_fail(char *err, const char *what);
+/* [control thread] Logs the warnings of options_advice. */
 void server_log_advice(struct server *s);
-/* A table of accounts with its imports, ready to be published; NULL and a sentence in err. The tenants are
- * locked. */
+/* [control thread, holding tenants_lock once the loops run] Builds the accounts table of `o` and its imports,
+ * for imports_publish. `old` is the current table, or NULL. The fourth argument gets the JWTs for
+ * tenants_commit. Returns NULL with a message in `err` on failure. */
 struct import_set *server_make_accounts(struct server *s, const struct options *o, struct accounts *old,
                                         struct tenant_set **tenants, char *err);
+/* Applies the options that say how often failed connection attempts are logged. */
 void server_take_dial_reports(struct client_host *h, const struct options *o);
-/* [any loop] Is another server connected? */
+/* [any loop] Returns whether a route or gateway is connected. `ctx` is the server. */
 bool server_has_others(void *ctx);
 
 /* ---- server_start.c ---- */
 
-/* Of the port for clients. */
+/* The callbacks of the client listener. Their context is the server. */
 extern const struct net_listener_handler server_door;
-/* [first loop until `ready`, then the control thread] */
+/* [first loop until `ready`, then the control thread] Write and remove the ports file, if one is configured.
+ * Failures are logged. */
 void server_write_ports_file(struct server *s);
 void server_remove_ports_file(struct server *s);
 

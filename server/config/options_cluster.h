@@ -1,16 +1,19 @@
-/* options_cluster.h: the cluster block and the flags on it, for options_*.c. */
+/* options_cluster.h: reads the cluster block and the command-line flags that override it. Private to this
+ * directory. The functions run on the thread that loads the options, and report errors to the reader
+ * (options_read.h). */
 #ifndef SERVER_OPTIONS_CLUSTER_H
 #define SERVER_OPTIONS_CLUSTER_H
 
 #include "server/config/flags.h"
 #include "server/config/options_read.h"
 
-/* The top-level key; `into` is struct options. */
+/* The opt_setter of the top-level key. `into` is the struct options. */
 bool opt_read_cluster(struct opt_reader *r, void *into, const struct cfg_entry *e);
 
-/* Defaults, when all else has been read. */
+/* Adds the system account to the pinned accounts, unless pooling is off. Call it after everything else has
+ * been read. */
 void opt_end_cluster(struct opt_reader *r);
-/* Lays the flags over the block; false after an error. */
+/* Overrides the block with the flags that are set. Returns false after it has reported an error. */
 bool opt_apply_cluster_flags(struct opt_reader *r, const struct flags *f);
 
 #endif

@@ -1,7 +1,9 @@
-/* options_operator.h: what the configuration says of operators, and where the tokens of accounts come from.
+/* options_operator.h: the options of operator mode: the trusted operators, and the resolver that supplies
+ * account JWTs.
  *
- * Part of `struct options`; tokens and their texts are counted, everything else lies in the arena of the
- * options. Facts: docs/spec/accounts-auth.md, sections 13 and 14.1. */
+ * The structs are part of struct options, and are immutable once it is loaded. They hold references to their
+ * JWTs; everything else lives in the arena of the options. Unless marked otherwise, the functions run on the
+ * thread that loads the options. See docs/spec/accounts-auth.md, sections 13 and 14.1. */
 #ifndef SERVER_OPTIONS_OPERATOR_H
 #define SERVER_OPTIONS_OPERATOR_H
 
@@ -11,8 +13,8 @@ enum opt_resolver_kind {
     OPT_RESOLVER_NONE,
     OPT_RESOLVER_MEMORY,
     OPT_RESOLVER_URL,
-    OPT_RESOLVER_FULL,  /* a folder that has every account */
-    OPT_RESOLVER_CACHE, /* a folder of those that were used */
+    OPT_RESOLVER_FULL,  /* a directory with every account */
+    OPT_RESOLVER_CACHE, /* a directory with the accounts that were used */
 };
 
 struct opt_tls;
@@ -22,22 +24,22 @@ struct cfg_entry;
 
 struct opt_resolver {
     enum opt_resolver_kind kind;
-    slice url; /* with a / at its end */
+    slice url; /* ends with "/" */
     slice dir;
     const struct opt_tls *tls; /* resolver_tls; NULL: none */
     bool allow_delete, hard_delete;
-    int64_t limit;                           /* accounts; 0: none, or 1000 of a cache */
-    int64_t ttl_ns, interval_ns, timeout_ns; /* 0: none, 1 minute, 1.9 s */
+    int64_t limit;                           /* most accounts; 0: no limit, or 1000 for a cache */
+    int64_t ttl_ns, interval_ns, timeout_ns; /* 0 selects no TTL, 1 minute and 1.9 s */
 };
 
-/* An account's token, and what is asked of all of them at a start: so each is read once. */
+/* An entry of resolver_preload, with the facts that startup needs, so that each JWT is parsed only once. */
 struct opt_preload {
     slice account;
     struct token_text *text;
     uint8_t hash[TOKEN_HASH];
     int64_t issued, expires;
-    bool is_its_own; /* the token is about this account */
-    bool is_sound;   /* nothing is to be said about its claims, today or later */
+    bool is_its_own; /* the JWT's subject is `account` */
+    bool is_sound;   /* its claims are valid and have no time limit */
 };
 
 struct opt_operator {
@@ -53,19 +55,23 @@ struct opt_operator {
     slice sentinel; /* default_sentinel */
 };
 
+/* Returns whether the server runs in operator mode. */
 static inline bool opt_operator_mode(const struct opt_operator *o)
 {
     return o->operator_count + o->trusted_count > 0;
 }
+/* Drops the references to the JWTs, but does not free `o` itself. */
 void opt_operator_free(struct opt_operator *o);
 
-/* [any thread] Reads the text and fills in the rest; false: it is no good token of an account. */
+/* [any thread] Verifies p->text and fills in the fields after it. Returns false if it is no account JWT with
+ * a valid signature. */
 bool opt_preload_read(struct opt_preload *p);
 
-/* NULL, or Go's text of what is wrong, as options_check. */
+/* Validates these options. Returns NULL, or the Go server's error text, which lives as long as the
+ * options. */
 const char *opt_operator_check(const struct options *o);
 
-/* Setters of the keys. */
+/* The opt_setters of the top-level keys. `into` is the struct options. */
 bool opt_read_operators(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_trusted(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_pinned(struct opt_reader *r, void *into, const struct cfg_entry *e);

@@ -1,24 +1,31 @@
-/* options_share.h: how accounts share: exports, imports, mappings. Private to options_*.c. */
+/* options_share.h: reads the exports, imports, subject mappings and message trace settings of accounts.
+ * Private to this directory.
+ *
+ * The functions run on the thread that loads the options. They allocate in the reader's arena, and report
+ * errors to the reader (options_read.h). */
 #ifndef SERVER_OPTIONS_SHARE_H
 #define SERVER_OPTIONS_SHARE_H
 
 #include "server/config/options_read.h"
 
+/* These read the list `v` into the account's exports or imports. */
 void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct account_config *account);
 void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct account_config *account);
 
-/* When all accounts are read, and there was no error: do their exports and imports fit? Faults are reported
- * at that value, as Go does. */
+/* Checks the imports against the exports after all accounts have been read. Does nothing if an error was
+ * reported before. As in the Go server, errors are reported at the value `at`. */
 void opt_check_sharing(struct opt_reader *r, const struct cfg_value *at);
 
-/* false: a conversion error, which ends the block. What was right before it counts. */
+/* Reads the map `v` into *out and *count, leaving out invalid mappings. Returns false if `v` is no map, which
+ * ends the enclosing block. */
 bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const struct mapping_config **out,
                        size_t *count);
 
-/* The account's key msg_trace. */
+/* Reads an account's msg_trace key. */
 void opt_read_msg_trace(struct opt_reader *r, const struct cfg_entry *e, struct account_config *out);
 
-/* A number with or without a `%`; *digits is the text without. */
+/* Parses a decimal integer with an optional "%" into *n. *digits is the text without "%". Returns false if it
+ * is no such number. */
 bool opt_percent(slice text, slice *digits, int64_t *n);
 
 #endif

@@ -1,11 +1,12 @@
-/* ocsp.h: certificates that were taken back (docs/spec/accounts-auth.md, 27 and 28).
+/* ocsp.h: checks certificates for revocation by OCSP (docs/spec/accounts-auth.md, sections 27 and 28).
  *
- * The server shows beside its own certificate what the authority says of it ("stapling"), and asks the
- * authorities about those of its peers. Both are built into the TLS contexts that are made with it: a staple
- * is renewed at half its time, a peer is judged during its handshake in a job.
+ * With stapling, the server attaches the responder's signed status to its own certificate, and renews it
+ * after half of its remaining validity. With peer verification, a background job queries the responder about
+ * a peer's certificate during the handshake. Both are built into a TLS context by ocsp_equip. OpenSSL lets no
+ * TLS client send a staple, so the server queries the responder about an inbound route or gateway.
  *
- * OpenSSL lets no client show a staple, so a route or gateway that comes in is asked about at its authority.
- */
+ * Threads: the control thread, which creates and reloads the server, calls the functions that are not marked.
+ * A reload calls ocsp_take, creates its TLS contexts, and then calls ocsp_settle. */
 #ifndef SERVER_OCSP_H
 #define SERVER_OCSP_H
 
@@ -14,46 +15,53 @@
 
 struct ocsp;
 
-/* Whose connections a context is for. */
+/* The connections that a TLS context is for. */
 enum tls_purpose {
     TLS_OF_CLIENTS,
     TLS_OF_WATCHERS, /* monitoring */
     TLS_OF_ROUTES,
     TLS_OF_GATEWAYS,
     TLS_OF_LEAFS,
-    TLS_OF_HUBS, /* this server is the leaf */
+    TLS_OF_HUBS, /* outbound leaf connections */
 };
 
 struct ocsp_config {
     struct server_info *info;
-    /* [the first loop] The server's certificate was revoked, and the configuration wants it to end then. */
+    /* [first loop, or the control thread] Called when the server's certificate is not in good standing and
+     * the configuration requires a shutdown. */
     void (*revoked)(void *ctx);
     void *ctx;
 };
 
+/* Returns NULL on allocation failure. config->info must outlive the result. */
 struct ocsp *ocsp_new(const struct ocsp_config *config);
-void ocsp_free(struct ocsp *o); /* when no context of it is left; NULL is fine */
+/* Saves the cache and frees `o`, after all its TLS contexts are gone. NULL is allowed. */
+void ocsp_free(struct ocsp *o);
 
-/* [the control thread] What contexts are made by from here on; those of clients that were made before are
- * replaced when the new ones are in force, or the new ones are given up. */
+/* Copies the settings with which ocsp_equip builds contexts from now on. */
 void ocsp_take(struct ocsp *o, const struct options *options);
-void ocsp_settle(struct ocsp *o, const struct options *in_force); /* NULL: given up */
+/* Ends a start or reload. With the options now in force, it stops renewing the staples of the previous client
+ * contexts and configures the cache, which may block. With NULL, the reload has failed, and it drops the new
+ * staples. */
+void ocsp_settle(struct ocsp *o, const struct options *in_force);
 
-/* All contexts of this purpose have been made anew by this reload. */
+/* Stops renewing the previous staples of this purpose, after a reload has replaced all its contexts. */
 void ocsp_replaced(struct ocsp *o, enum tls_purpose purpose);
-const char *ocsp_kind(enum tls_purpose p); /* "Client" */
+/* Returns the static name of the purpose in the log, such as "Client". */
+const char *ocsp_kind(enum tls_purpose p);
 
-/* What a context of this purpose needs beside its files: config->staple (to be dropped) and ->judge. May ask
- * the authority, and then takes its time. false: it may not be used without an answer and there is none. `o`
- * NULL: nothing. */
+/* Adds stapling and peer verification to `config`, as the options and `t` require. The caller drops the
+ * reference in config->staple, and `judge` is storage that must live as long as `config`. It may block for a
+ * responder. Returns false with a message in `err` on allocation failure, or if a required staple is
+ * unavailable at startup. Does nothing if `o` is NULL. */
 bool ocsp_equip(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t,
                 struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size);
 
-/* [the first loop] */
+/* [first loop] Start and stop the timers that renew staples and save the cache. */
 void ocsp_start(struct ocsp *o, struct net_loop *loop);
 void ocsp_stop(struct ocsp *o);
 
-/* [any] About the answers that are kept; false: none are, or no certificate is asked about. */
+/* [any] Stores the cache's statistics. Returns false if the cache is off. */
 bool ocsp_counts(struct ocsp *o, struct ocsp_cache_counts *counts);
 
 #endif

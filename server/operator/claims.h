@@ -1,8 +1,9 @@
-/* claims.h: tokens of accounts over the system account: brought, asked for, listed, deleted, and kept alike
- * on all servers (docs/spec/accounts-auth.md, 14.4, 14.6 and 15).
+/* claims.h: serves the system account's requests that update, look up, list and delete account JWTs
+ * (docs/spec/accounts-auth.md, 14.4, 14.6 and 15). It also fetches unknown accounts from other servers or an
+ * account server, and keeps full resolvers in sync.
  *
- * Everything here runs on the first loop; what touches the resolver is a task of tenants.h. A lookup that
- * nobody answers ends after the resolver's timeout. Limits: the letterbox's. */
+ * The module runs on the first loop, and uses the resolver only in tasks of tenants.h. A lookup without a
+ * reply ends after the resolver's timeout. At most 4,096 requests or 64 MiB are queued. */
 #ifndef SERVER_CLAIMS_H
 #define SERVER_CLAIMS_H
 
@@ -12,14 +13,16 @@
 
 struct claims;
 
-/* NULL when out of memory. */
+/* [control thread] Returns NULL on allocation failure. The arguments must outlive the result. */
 struct claims *claims_new(struct client_host *host, struct server_info *info, struct tenants *tenants);
-/* [first loop] Subscribes, in operator mode with a system account. */
+/* [first loop] Starts serving. It subscribes only in operator mode with a system account. */
 void claims_start(struct claims *c);
 /* [any thread] Applies the resolver of the current settings on the first loop. If its kind has changed, the
  * lookups in progress fail. */
 void claims_reloaded(struct claims *c);
+/* [first loop] Unsubscribes, and fails the pending lookups. */
 void claims_stop(struct claims *c);
-void claims_free(struct claims *c); /* when the loops have ended; NULL is fine */
+/* Frees `c` after the loops have ended. NULL is allowed. */
+void claims_free(struct claims *c);
 
 #endif

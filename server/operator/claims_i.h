@@ -1,19 +1,23 @@
-/* claims_i.h: what claims.c (requests), claims_update.c (what they do, in a job) and claims_lookup.c (asking
- * others) share. */
+/* claims_i.h: the state of claims.h. Private to this directory.
+ *
+ *    claims.c         receives requests and sends replies, on the first loop
+ *    claims_update.c  executes a request, in a job
+ *    claims_lookup.c  fetches JWTs from other servers or an account server */
 #ifndef SERVER_CLAIMS_I_H
 #define SERVER_CLAIMS_I_H
 
 #include "server/operator/claims.h"
 #include "server/operator/tenant_set.h"
 
+/* The kind of a message, and the tag of the subscription that receives it. */
 enum claims_tag {
-    CLAIMS_UPDATE,     /* of the account that the subject names */
-    CLAIMS_UPDATE_ANY, /* of any */
+    CLAIMS_UPDATE,     /* for the account in the subject */
+    CLAIMS_UPDATE_ANY, /* for any account */
     CLAIMS_DELETE,
     CLAIMS_LIST,
     CLAIMS_LOOKUP,
     CLAIMS_PACK,
-    CLAIMS_ANSWER, /* to a question of this server */
+    CLAIMS_ANSWER, /* a reply to a request of this server */
     CLAIMS_SUBS,
 };
 enum { CLAIMS_INBOX_MAX = 48 };
@@ -28,13 +32,13 @@ struct claims {
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: not started */
     struct sub *subs[CLAIMS_SUBS + 1];
-    struct opt_resolver resolver; /* numbers and kind only */
+    struct opt_resolver resolver; /* a copy of only the kind and the durations */
     bool running;                 /* in operator mode, between claims_start and claims_stop */
     struct net_task reload;
     _Atomic bool reload_posted;
     struct net_timer sync, expiry;
     struct claims_lookup *lookups;
-    /* Requests to an account server, by account_wish.background: how many are under way, and which wait. */
+    /* Requests to an account server, by account_wish.background: how many are in flight, and which wait. */
     struct claims_queue {
         unsigned fetching;
         struct account_wish *first, **last;
@@ -43,35 +47,42 @@ struct claims {
     char inbox[CLAIMS_INBOX_MAX]; /* "$SYS._INBOX.XXXXXXXX." */
 };
 
-/* A request on its way through a job. */
+/* A request that a job executes. It frees itself after the first loop has sent the reply. */
 struct claims_call {
     struct tenant_task task; /* first */
     struct claims *claims;
     enum claims_tag tag;
-    enum opt_resolver_kind resolver; /* the kind for which an answer was requested */
+    enum opt_resolver_kind resolver; /* the kind for which the JWT was requested */
     slice account, data, reply;      /* in `bytes` */
-    /* What came of it: a sentence and perhaps why it failed ... */
+    /* The result is either a status, if this flag is set, with an error if the request failed ... */
     bool told;
     char about[CODEC_NKEY_PUBLIC + 1];
     char message[256], error[TOKEN_ERROR_MAX];
-    /* ... or texts, each behind its length. */
+    /* ... or a list of texts, each preceded by its length. */
     struct codec_out texts;
-    struct account_wish *wish; /* whose account it is; NULL: nobody waits */
+    struct account_wish *wish; /* the load request that waits for this JWT, or NULL */
     uint8_t bytes[];
 };
 
-/* NULL when out of memory. */
+/* Returns a call with copies of the slices, for tenants_ask, or NULL on allocation failure. If it is not
+ * accepted there, the caller frees it. */
 struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice account, slice data,
                                     slice reply);
-/* [job] */
+/* [job] Executes the claims_call that begins with `task`. */
 void claims_run(struct tenant_task *task, struct tenant_work *w);
+/* [job] Appends a text to the result. */
 void claims_put_text(struct claims_call *call, slice text);
 
-/* [first loop] */
+/* [first loop, like the rest] Publishes in the system account. *taken, unless NULL, gets the number of
+ * receivers. */
 void claims_send(struct claims *c, slice subject, slice reply, slice data, uint32_t *taken);
-void claims_look(struct tenant_source *s, struct account_wish *w);  /* asks other servers */
-void claims_fetch(struct tenant_source *s, struct account_wish *w); /* asks an account server */
+/* The tenant_source callback that requests an account's JWT from other servers. */
+void claims_look(struct tenant_source *s, struct account_wish *w);
+/* The tenant_source callback that fetches it from an account server. */
+void claims_fetch(struct tenant_source *s, struct account_wish *w);
+/* Handles the reply to a lookup, or the JWTs that another full resolver sends to synchronize. */
 void claims_answered(struct claims *c, const struct letter *l);
+/* Fails all lookups, and the fetches that have not started. */
 void claims_drop_lookups(struct claims *c);
 
 #endif

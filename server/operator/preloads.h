@@ -1,4 +1,4 @@
-/* preloads.h: accounts that are loaded before anybody logs in to them.
+/* preloads.h: loads preloaded accounts before their first login.
  *
  * A clustered JetStream server starts loading the accounts of `resolver_preload` at once, so that monitoring
  * lists them and their first requests do not wait. */
@@ -8,7 +8,7 @@
 #include "client/host.h"
 #include "server/config/options.h"
 
-/* [first loop] The options need not live on. */
+/* [first loop] Starts those loads, and does nothing on other servers. It keeps no pointer into `o`. */
 void preloads_begin(struct client_host *h, const struct options *o);
 
 #endif

@@ -1,10 +1,12 @@
-/* resolver.h: where the tokens of accounts are kept: in memory, or in a folder of the Go server's form (one
- * file KEY.jwt for each account, mode 0600).
+/* resolver.h: stores account JWTs, in memory or in a directory with the Go server's layout (one file KEY.jwt
+ * for each account, mode 0600).
  *
- * One caller at a time (tenants.c sees to that), never a connection loop: a folder blocks. What is kept is
- * only known to be a token of that account, signed by the key that it names; whether that key is trusted is
- * for who uses it. Limits: TOKEN_MAX bytes a token, `limit` accounts. Facts: docs/spec/accounts-auth.md, 14.2
- * and 14.5. */
+ * A stored JWT is only known to be signed by the key that it names. The caller decides whether that key is
+ * trusted. `account` is always a public key, and `now` is in Unix seconds.
+ *
+ * Threads: one caller at a time, which tenants.c ensures, and never a connection loop, because a directory
+ * blocks. Limits: TOKEN_MAX bytes for a JWT, and the configured `limit` of accounts. See
+ * docs/spec/accounts-auth.md, 14.2 and 14.5. */
 #ifndef SERVER_RESOLVER_H
 #define SERVER_RESOLVER_H
 
@@ -15,31 +17,38 @@ enum { RESOLVER_ERROR_MAX = TOKEN_ERROR_MAX };
 
 struct resolver;
 
-/* `now` is in Unix seconds everywhere. Returns NULL with a reason in err. */
+/* Opens the configured resolver, creating its directory if necessary, and stores the preloaded JWTs. Returns
+ * NULL with a message in `err` on failure. */
 struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
                                char err[RESOLVER_ERROR_MAX]);
-void resolver_close(struct resolver *r); /* NULL is fine */
+/* Frees the resolver. NULL is allowed. */
+void resolver_close(struct resolver *r);
 
 enum opt_resolver_kind resolver_kind(const struct resolver *r);
 
-/* The token of an account, a reference of the caller's; NULL: it is not here, or can not be read (err). */
+/* Returns a reference to the account's parsed JWT, or NULL with a message in `err` if it is missing or
+ * unreadable. */
 struct token *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX]);
-/* Its text, to be freed; NULL: it is not here. Of a folder. */
+/* Returns the contents of the account's file, which the caller frees. Returns NULL if there is none, or if
+ * the resolver has no directory. */
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
 
-/* Keep a token. With `merge` only one that is newer than what is there, or of the same second with the
- * greater hash. NULL, or the Go server's words for why not. */
+/* Stores `text`, whose parsed form is `t`; a file is fsynced. With `merge` it keeps a stored JWT that is
+ * newer, or of the same second with a greater hash. A full cache evicts its least recently used account.
+ * Returns NULL or a static error text. */
 const char *resolver_save(struct resolver *r, slice text, const struct token *t, bool merge, int64_t now);
-/* Is it this one that is kept of its account? */
+/* Returns whether `t` is the JWT that is stored for its account. */
 bool resolver_keeps(const struct resolver *r, const struct token *t);
-/* false: it could not be removed. Nothing to remove is fine. */
+/* Removes the account's JWT, if there is one. Returns false if its file could not be removed. */
 bool resolver_remove(struct resolver *r, slice account);
-/* Forget what has run out. */
+/* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */
 void resolver_expire(struct resolver *r, int64_t now);
 
+/* Returns the number of stored JWTs. */
 size_t resolver_count(const struct resolver *r);
-slice resolver_at(const struct resolver *r, size_t i); /* in the order of the keys */
-/* All hashes of texts, by exclusive or. */
+/* Returns the i-th account in key order. The slice is valid until the next change. */
+slice resolver_at(const struct resolver *r, size_t i);
+/* Writes the XOR of the hashes of all stored JWTs, by which servers compare their resolvers. */
 void resolver_hash(const struct resolver *r, uint8_t hash[TOKEN_HASH]);
 
 #endif

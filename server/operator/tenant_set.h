@@ -1,6 +1,9 @@
-/* tenant_set.h: the tokens of accounts that are loaded. Private to tenants.c and its neighbours.
+/* tenant_set.h: the JWTs of the accounts that are loaded. Private to this directory; tenants.h declares
+ * tenant_set_free.
  *
- * Sorted by account; each token is trusted and was valid when it came in. One thread at a time. */
+ * The set is sorted by account, and holds a reference to each JWT. Each was trusted and valid when it was
+ * added. One thread may use a set at a time, and the functions that take a resolver may block. `account` is a
+ * public key, and `now` is in Unix seconds. */
 #ifndef SERVER_TENANT_SET_H
 #define SERVER_TENANT_SET_H
 
@@ -11,41 +14,48 @@ struct tenant_set {
     struct trust *trust;
     struct token **list;
     size_t count, room;
-    char system[CODEC_NKEY_PUBLIC + 1]; /* empty: there is none */
-    bool bootstrapping;                 /* the system account's token is still to be found */
-    int64_t next;                       /* Unix seconds at which something in it runs out; 0: nothing does */
+    char system[CODEC_NKEY_PUBLIC + 1]; /* the system account; empty: none */
+    bool bootstrapping;                 /* a placeholder stands in for the system account's JWT */
+    int64_t next;                       /* Unix seconds of the next expiry in the set; 0: none */
     struct log *log;
 };
 
+/* Returns an empty set that trusts the configured operators, or NULL with a message in `err`. */
 struct tenant_set *tenant_set_new(const struct options *o, struct log *log, char err[SETTINGS_ERROR_MAX]);
-/* The same tokens in a set of its own; NULL when out of memory. */
+/* Returns a new set with the same JWTs, or NULL on allocation failure. */
 struct tenant_set *tenant_set_copy(const struct tenant_set *s);
 
+/* Returns the account's JWT, borrowed from the set, or NULL. */
 struct token *tenant_set_find(const struct tenant_set *s, slice account);
 
-/* Takes it in if it may be (a reference of its own), in place of the one before. NULL, or why not. */
+/* Adds `t` with a reference of its own, replacing the account's previous JWT. Returns NULL, or a static text
+ * if `t` is untrusted or invalid, or on allocation failure. */
 const char *tenant_set_put(struct tenant_set *s, struct token *t, int64_t now);
+/* Removes the account, and returns whether it was in the set. */
 bool tenant_set_remove(struct tenant_set *s, slice account);
 
-/* Does an account of the set import from this one? */
+/* Returns whether an account of the set imports from this one. */
 bool tenant_set_wants(const struct tenant_set *s, slice account);
-/* After a put: load all from which it imports. */
+/* Loads all accounts from which `account` imports, directly or indirectly, as far as they resolve. Call it
+ * after tenant_set_put. */
 void tenant_set_complete(struct tenant_set *s, struct resolver *r, slice account, int64_t now);
 
-/* Load an account, and all from which it imports. NULL, or why the first one is not to be had. */
+/* Loads an account from the resolver, and then those from which it imports. Returns NULL, or why the first
+ * one failed, which may be `err`. */
 const char *tenant_set_load(struct tenant_set *s, struct resolver *r, slice account, int64_t now,
                             char err[RESOLVER_ERROR_MAX]);
 
-/* The same of an account that was in use until now: a token that did not change is not read again. */
+/* Like tenant_set_load, for the account of `was`. It reuses `was` if the resolver still has that JWT. */
 const char *tenant_set_load_again(struct tenant_set *s, struct resolver *r, struct token *was, int64_t now,
                                   char err[RESOLVER_ERROR_MAX]);
 
-/* With so many accounts in use others are loaded before anybody wants them. */
+/* The number of loaded accounts from which on others are loaded ahead of their first use. */
 #define TENANT_SET_FEW 64
 
-/* After `wanted` accounts were loaded. The table of all accounts is made anew for each wave of logins, which
- * would take thousands of large tables until ten thousand accounts are in use: the more there are, the more
- * come along. Accounts that can not be had are passed over. */
+/* Loads further accounts after `wanted` ones were loaded on demand: that many for every TENANT_SET_FEW in the
+ * set. Each wave of logins rebuilds the accounts table, so without this, reaching ten thousand accounts would
+ * build thousands of large tables. It skips accounts that fail to load, and applies only to memory and full
+ * resolvers. */
 void tenant_set_load_ahead(struct tenant_set *s, struct resolver *r, size_t wanted, int64_t now);
 
 #endif

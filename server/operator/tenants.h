@@ -1,17 +1,17 @@
-/* tenants.h: the accounts of operator mode.
+/* tenants.h: loads the accounts of operator mode from their JWTs.
  *
  * Accounts are loaded on demand (account/loader.h): for a login, for an account that imports from them, and
- * when a route, a gateway, a leaf remote or a JetStream request or assignment names them. What is loaded
- * is a set of tokens, and each set becomes a table of accounts (account/accounts.h) that replaces the one
- * before as a whole, as a reload does; connections whose account has not changed notice nothing.
+ * when a route, gateway, leaf remote, JetStream request or assignment names them. Each set of loaded JWTs
+ * becomes an accounts table (account/accounts.h) that replaces the previous one as a whole, as in a reload.
+ * Connections whose account is unchanged are not affected.
  *
- * Threads. Wishes come to the first loop. It hands them, as many as have gathered, to one job at a time,
- * which reads tokens, makes the table and publishes it. A reload does the same on the control thread; both
- * hold the lock meanwhile. No loop ever waits for it.
+ * Threads: load requests arrive on the first loop. It passes all that have gathered to one job at a time,
+ * which reads the JWTs, builds the table and publishes it. A reload does the same on the control thread. Both
+ * hold the lock meanwhile, and no loop ever waits for it. "[locked]" means that the caller holds that lock.
  *
- * Limits: TENANTS_WISHES logins that wait for an account, TENANTS_TASKS requests; more are refused.
- * Background loads are counted apart, and at most TENANTS_REMOTE of them wait for a remote resolver, so that
- * accounts that never resolve cannot crowd out logins or accounts that are stored here. Facts:
+ * Limits: TENANTS_WISHES logins may wait for an account, and TENANTS_TASKS tasks may be queued; more are
+ * refused. Background loads are counted separately, and at most TENANTS_REMOTE of them wait for a remote
+ * resolver, so that accounts that never resolve cannot crowd out logins or locally stored accounts. See
  * docs/spec/accounts-auth.md, 13.4, 14 and 16. */
 #ifndef SERVER_TENANTS_H
 #define SERVER_TENANTS_H
@@ -30,76 +30,85 @@ struct tenants_config {
     struct client_host *host;
     struct imports *imports;
     struct epoch_domain *epochs;
-    unsigned slots;            /* of accounts: the number of loops */
+    unsigned slots;            /* the number of loops, for the accounts' counters */
     uint64_t *last_account_id; /* under the lock */
-    /* [any thread, online] A new table counts: every loop must look at its connections. */
+    /* [any thread, online] Called after a new table was published. Every loop must recheck its
+     * connections. */
     void (*changed)(void *ctx);
     void *ctx;
 };
 
-/* NULL when out of memory. */
+/* [control thread] Creates the loader and installs it in cfg->host. Returns NULL on allocation failure. */
 struct tenants *tenants_new(const struct tenants_config *cfg);
-void tenants_free(struct tenants *t); /* when the loops have ended; NULL is fine */
+/* Frees the loader after the loops have ended. NULL is allowed. */
+void tenants_free(struct tenants *t);
 
-/* [first loop] */
+/* [first loop] Starts serving load requests and tasks. */
 void tenants_start(struct tenants *t, struct net_loop *first);
+/* [first loop] Fails the queued load requests and tasks, and refuses further ones. */
 void tenants_stop(struct tenants *t);
 
 /* [any] Returns a reference to the URL resolver of the current configuration, or NULL if it has none. */
 struct url_resolver *tenants_url_resolver(struct tenants *t);
 
-/* ---- changes, by requests ---- */
+/* ---- tasks that change the accounts ---- */
 
 struct resolver;
 struct tenant_demands;
 
-/* What a task may look at and change. */
+/* The state that a task may read and change. */
 struct tenant_work {
     struct tenant_set *set;
     struct resolver *resolver;
     struct tenant_demands *demands;
     int64_t now;  /* Unix seconds */
-    bool changed; /* out: the set is another one, and a table must be made of it */
+    bool changed; /* output: the task changed the set, so the table must be rebuilt */
 };
 
 struct tenant_task {
     struct tenant_task *next;                                     /* private */
     void (*run)(struct tenant_task *task, struct tenant_work *w); /* [job, locked] */
-    void (*done)(struct tenant_task *task); /* [first loop] the table counts, if there is a new one */
+    void (*done)(struct tenant_task *task); /* [first loop] after a new table, if any, is published */
 };
 
-/* [first loop] Both functions are called, the first one not when the server ends. false: too many are
- * waiting, and neither is. */
+/* [first loop] Queues a task, which must live until its `done` is called. `run` is skipped if the server is
+ * stopping or the job cannot run. Returns false, and calls neither, if the queue is full or the loader has
+ * stopped. */
 bool tenants_ask(struct tenants *t, struct tenant_task *task);
 
-/* Somebody who may know accounts that are not here. [first loop] He takes the wish and gives it back by
- * tenants_grant when he has asked tenants_ask to take the account in, or knows none. */
+/* A remote source of the accounts that the local resolver lacks. `look` runs on the first loop and takes over
+ * the load request. It must pass that to tenants_grant, after a task has added the JWT or the search has
+ * failed. */
 struct tenant_source {
     void (*look)(struct tenant_source *s, struct account_wish *w);
 };
+/* [first loop] Sets the remote source; NULL removes it. */
 void tenants_set_source(struct tenants *t, struct tenant_source *s);
+/* [first loop] Completes a load request with the result in w->found. Logs a failure. */
 void tenants_grant(struct tenants *t, struct account_wish *w);
 
-/* Who the trusted operators are, and which preloaded accounts are no good, at the start; `now` in Unix
- * seconds. */
+/* Logs the trusted operators and the invalid preloaded accounts at startup. `now` is in Unix seconds. */
 void tenants_log_operators(const struct options *o, struct log *log, int64_t now);
 
-/* ---- for who makes tables: a start or a reload ---- */
+/* ---- building a table at startup or in a reload, on the control thread ---- */
 
-/* Nobody else makes one until tenants_unlock. */
+/* Keeps the job from building a table until tenants_unlock. Blocks while the job runs. */
 void tenants_lock(struct tenants *t);
 void tenants_unlock(struct tenants *t);
 
-/* [locked] What is loaded, as these options want it. *set is NULL without operators. false with a sentence in
- * err. */
+/* [locked] Opens the resolver of `o`, and loads the accounts that are in use or needed at once into a new
+ * *set, which the caller owns. *set is NULL outside operator mode. It may block on the disk or an account
+ * server. Returns false with a message in `err` on failure. */
 bool tenants_prepare(struct tenants *t, const struct options *o, struct tenant_set **set,
                      char err[SETTINGS_ERROR_MAX]);
-/* [locked] It has been published, or (free) not. */
+/* [locked] Makes the prepared set and resolver current, after their table was published. Takes ownership of
+ * `set`. */
 void tenants_commit(struct tenants *t, struct tenant_set *set);
-void tenant_set_free(struct tenant_set *set); /* NULL is fine */
+/* Frees a set that was not committed. NULL is allowed. */
+void tenant_set_free(struct tenant_set *set);
 
-/* Puts the accounts of the set into the configuration of a table. What it points to lies in the arena and in
- * the set. false when out of memory. */
+/* Sets the accounts, the trust and the system account of `cfg` from the set. They point into the arena and
+ * the set. Returns false on allocation failure. */
 bool tenant_set_describe(struct tenant_set *set, int64_t now, struct arena *arena,
                          struct accounts_config *cfg);
 

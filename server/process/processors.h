@@ -1,14 +1,15 @@
-/* processors.h: how many processors and how much memory this process may use. Any thread. */
+/* processors.h: finds how many processors and how much memory this process may use. Any thread may call the
+ * functions. */
 #ifndef SERVER_PROCESSORS_H
 #define SERVER_PROCESSORS_H
 
 #include <stdint.h>
 
-/* The processors that its affinity leaves it; at least 1. */
+/* Returns the number of processors in the affinity mask; at least 1. */
 unsigned processors_allowed(void);
 
-/* The same, or what the quotas of its control groups grant when that is
- * less, rounded up; at least 1. `root` is "" (a test has a folder with files of its own). Reads files. */
+/* Like processors_allowed, but limited by the CPU quotas of the process's control groups, rounded up. It
+ * reads files below `root`, which is "" except in tests. */
 unsigned processors_usable(const char *root);
 
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */

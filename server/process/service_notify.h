@@ -1,21 +1,22 @@
-/* service_notify.h: telling the service manager how the server does.
+/* service_notify.h: reports the server's state to a service manager, in the protocol of sd_notify(3) but
+ * without libsystemd.
  *
- * A manager that wants to know (systemd with Type=notify) names a datagram socket in $NOTIFY_SOCKET: a path,
- * or '@' and an abstract name. Without one, or when nobody reads it, nothing happens and nothing waits: the
- * server never depends on its manager. The protocol is that of sd_notify(3); libsystemd is not needed for it.
- * [any thread] */
+ * A manager such as systemd with Type=notify names a datagram socket in $NOTIFY_SOCKET: a path, or '@' and an
+ * abstract name. The functions never block, and ignore a missing socket and all errors, so the server does
+ * not depend on its manager. Any thread may call them. */
 #ifndef SERVER_SERVICE_NOTIFY_H
 #define SERVER_SERVICE_NOTIFY_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Clients are served from now on. */
+/* Reports that the server accepts clients. */
 void service_ready(void);
-/* Around a reload; `worked` says how it went. */
+/* Report the start and the end of a reload. `worked` says whether the new configuration is in force. */
 void service_reloading(void);
 void service_reloaded(bool worked);
-/* The end has begun and takes at most this long; the manager waits that long and a little more. */
+/* Reports that a shutdown of at most this length has begun, and extends the manager's timeout to 30 s more
+ * than that. */
 void service_stopping(int64_t at_most_ns);
 
 #endif

@@ -1,14 +1,16 @@
-/* spread.h: a long list of short pieces of work, done on all processors.
+/* spread.h: a parallel for loop over many short, independent items, such as the JWTs that a start or reload
+ * verifies.
  *
- * For a start or a reload that reads thousands of things which have nothing to do with each other. Not for
- * loops: the caller works, too, and waits for the others. */
+ * The caller takes part in the work and waits for the threads that it has started, so it must not be an event
+ * loop. */
 #ifndef SERVER_SPREAD_H
 #define SERVER_SPREAD_H
 
 #include <stddef.h>
 
-/* Calls `work` for each number below `count`, in no order, on several threads at a time; what it writes may
- * be read when this returns. Few pieces, or no thread to be had: the caller does all of it. */
+/* Calls `work` once for each index below `count`, concurrently and in no order. All its writes are visible
+ * when the function returns. With fewer than 512 items, or if no thread can be started, the caller does all
+ * the work. */
 void spread(size_t count, void (*work)(void *ctx, size_t i), void *ctx);
 
 #endif

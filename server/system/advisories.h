@@ -1,14 +1,16 @@
-/* advisories.h: events about clients: that they come, go, and are refused.
+/* advisories.h: publishes the events about clients that connect, disconnect or fail to authenticate.
  *
- * On `$SYS.ACCOUNT.<account>.CONNECT` and `.DISCONNECT` and `$SYS.SERVER.<id>.CLIENT.AUTH.ERR` of the system
- * account; who is refused is told of inside its account, too (docs/spec/accounts-auth.md, section 25). Each
- * is made on the client's loop, and only when somebody listens. */
+ * The subjects are `$SYS.ACCOUNT.<account>.CONNECT`, `.DISCONNECT` and `$SYS.SERVER.<id>.CLIENT.AUTH.ERR` in
+ * the system account. An authentication failure is also published in the client's account
+ * (docs/spec/accounts-auth.md, section 25). An event is built on the client's loop, and only if it may have
+ * subscribers. */
 #ifndef SERVER_ADVISORIES_H
 #define SERVER_ADVISORIES_H
 
 #include "server/system/server_info.h"
 
-/* Before the loops start: from here on the host's clients report. */
+/* Installs the reporting callback in server->host. Call it before the loops start; `server` must outlive
+ * them. */
 void advisories_open(struct server_info *server);
 
 #endif

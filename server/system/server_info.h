@@ -1,5 +1,6 @@
-/* server_info.h: which server speaks. The first member of what it answers and tells in the system account
- * (docs/spec/monitoring-events.md, 18.2). */
+/* server_info.h: writes the `server` object that identifies this server in its responses and events in the
+ * system account (docs/spec/monitoring-events.md, 18.2). The server owns one struct, which outlives the
+ * loops. */
 #ifndef SERVER_SERVER_INFO_H
 #define SERVER_SERVER_INFO_H
 
@@ -10,12 +11,12 @@
 struct server_info {
     struct client_host *host;
     const struct server_identity *identity;
-    _Atomic uint64_t seq; /* of the last message that had it */
+    _Atomic uint64_t seq; /* the sequence number that was written last */
 };
 
-/* [any, online] The object alone, with the next sequence number. */
+/* [any, online] Writes the object, with the next sequence number and the current time. */
 void server_info_write(struct server_info *s, struct codec_json_writer *w);
-/* The same as the member `server`. */
+/* [any, online] Writes it as the member `server` of an open object. */
 void server_info_put(struct server_info *s, struct codec_json_writer *w);
 
 #endif

@@ -1,10 +1,9 @@
-/* system.h: what the server says and answers in the system account (docs/spec/monitoring-events.md 18 to 23).
+/* system.h: the server's services and events in the system account (docs/spec/monitoring-events.md, sections
+ * 18 to 23).
  *
- * Requests come to one loop (the first): those about the server and its accounts are answered from the views
- * of monitoring, control requests by the functions of control.c. Events are written only when somebody
- * subscribes; those about clients are advisories.h's.
- *
- * A server without a system account has none of this. */
+ * The first loop receives all requests. Monitoring views (monitor/monitor.h) serve those about the server and
+ * its accounts, and control.c serves RELOAD, KICK and LDM. At most 4,096 requests or 64 MiB are queued.
+ * advisories.h publishes the events about clients. Without a system account, the functions do nothing. */
 #ifndef SERVER_SYSTEM_SYSTEM_H
 #define SERVER_SYSTEM_SYSTEM_H
 
@@ -18,27 +17,28 @@ struct system_config {
     struct client_host *host;
     struct server_info *info;
     struct monitor *monitor;
-    bool others; /* this server has, or may get, others beside it */
-    /* [any] Load the configuration anew, then call done with Go's text of what is wrong, or NULL, on any
-     * thread. NULL: this server has none to load. */
+    bool others; /* routes or gateways are configured */
+    /* [first loop] Reloads the configuration, and then calls `done` on any thread, with NULL or the Go
+     * server's error text. NULL if the server has no configuration to reload. */
     void (*reload)(void *ctx, void (*done)(void *arg, const char *error), void *arg);
     void *ctx;
 };
 
-/* Before the loops run; NULL without memory. */
+/* Creates the service before the loops run. Returns NULL on allocation failure. */
 struct system *system_new(const struct system_config *);
-/* [first loop] Subscribe, and begin to tell how the server is doing. */
+/* [first loop] Subscribes to the requests, and starts the periodic STATSZ and connection events. */
 void system_start(struct system *);
-/* [first loop] */
+/* [first loop] Unsubscribes and stops the timers. */
 void system_stop(struct system *);
-void system_free(struct system *); /* when the loops are gone; NULL is allowed */
+/* Frees the service after the loops have ended. NULL is allowed. */
+void system_free(struct system *);
 
-/* [any loop] The number of its connections has changed: told on two subjects, never of $G. */
+/* [any loop] Publishes the account's connection counts after they have changed. Does nothing for $G. */
 void system_tell_connections(struct server_info *, struct delivery *, struct account *);
-/* [first loop] Asks the other servers for their connections in newly loaded accounts that have a limit, so
- * that the first login here is already judged by the total. */
+/* [first loop] Requests the other servers' connection counts for newly loaded accounts that have a limit, so
+ * that the first login here is already checked against the total. */
 void system_accounts_changed(struct system *);
-/* [first loop] `$SYS.SERVER.ID.LAMEDUCK` and `.SHUTDOWN`. */
+/* [first loop] Publish `$SYS.SERVER.<id>.LAMEDUCK` and `.SHUTDOWN`. */
 void system_tell_lame_duck(struct system *);
 void system_tell_shutdown(struct system *);
 

@@ -1,7 +1,8 @@
-/* user_info.h: `$SYS.REQ.USER.INFO`, by which a user learns who it is and what it may do.
+/* user_info.h: serves `$SYS.REQ.USER.INFO`, which returns the requesting user's name, account and
+ * permissions.
  *
- * Every account has it as a service of the system account (account/share.h). It is answered on the spot, on
- * the loop of the connection that asks; so by the server that holds it, and by no other. */
+ * Every account imports it as a service of the system account (account/share.h). The reply is sent at once,
+ * on the requestor's loop, so only the server that holds the connection replies. */
 #ifndef SERVER_USER_INFO_H
 #define SERVER_USER_INFO_H
 
@@ -13,7 +14,8 @@ struct user_info {
     struct server_info *server;
 };
 
-/* [control thread] Begin to answer in the system account, if there is one. false when out of memory. */
+/* [control thread] Initializes `u`, which must outlive the loops, and subscribes in the system account if
+ * there is one. Returns false on allocation failure. */
 bool user_info_open(struct user_info *u, struct server_info *server, struct epoch_reader *r);
 
 #endif

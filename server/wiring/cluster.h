@@ -1,4 +1,5 @@
-/* cluster.h: the connections to other servers, as the options want them. */
+/* cluster.h: builds the fabric and its routes (fabric/fabric.h) from the options, and applies reloads to
+ * them. The control thread calls the functions that are not marked. */
 #ifndef SERVER_CLUSTER_H
 #define SERVER_CLUSTER_H
 
@@ -9,26 +10,28 @@
 struct client_host;
 struct js_node;
 
-/* Is there anything to listen for or to connect to? */
+/* Returns whether a cluster port is configured. As in the Go server, routes without one do not count. */
 bool server_cluster_wanted(const struct options *o);
-/* The options must outlive it. `js`, if there is one, hears of servers that come and go. NULL: err says why.
- */
+/* Creates the fabric, which the caller starts and frees. The options must outlive it. `js`, unless NULL, is
+ * notified of servers that connect and disconnect. Returns NULL on failure, with a message in `err`, or an
+ * empty one if it was logged. */
 struct fabric *server_cluster_open(const struct options *o, struct client_host *h,
                                    const struct server_identity *id, struct js_node *js,
                                    char err[SETTINGS_ERROR_MAX]);
 
-/* [first loop] What a reload may change, as options_diff.c lets it. `tls`: for routes that had none until
- * now, with a reference that is taken over; or NULL. */
+/* [first loop] Applies the cluster options that a reload may change, and logs failures. `tls` is the context
+ * for routes that had none until now, or NULL; its reference is taken over. */
 void server_cluster_reload(struct fabric *f, const struct options *o, struct net_tls_context *tls,
                            struct log *log);
 
-/* [first loop] Where clients find this server that listens on `port`: in the arena. */
+/* Returns the "host:port" addresses at which clients reach this server, which listens on `port`. They live in
+ * the arena, which the calling thread must own. The list is empty if `port` is 0. */
 struct codec_json_strings server_client_urls(const struct options *o, uint16_t port, struct arena *a);
-/* The same for WebSocket; port 0: there are none. */
+/* Like server_client_urls, for WebSocket clients. The result lives in the arena of the options. */
 struct codec_json_strings server_websocket_urls(const struct options *o, uint16_t port);
 
-/* The host itself, or of 0.0.0.0 and :: the first address of this machine that others can reach; empty: none.
- */
+/* Returns `host` or, for 0.0.0.0 and ::, this machine's first address that is neither loopback nor
+ * link-local, copied to the arena. The result is empty if there is none. */
 slice server_reachable_host(slice host, struct arena *a);
 
 #endif

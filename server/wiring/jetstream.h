@@ -1,4 +1,6 @@
-/* jetstream.h: JetStream as the options want it. */
+/* jetstream.h: builds JetStream from the options, and applies reloads to it. The control thread calls
+ * jetstream_open and jetstream_reload; the other functions may run on any thread that may use their arena or
+ * options. */
 #ifndef SERVER_JETSTREAM_H
 #define SERVER_JETSTREAM_H
 
@@ -9,23 +11,27 @@
 
 enum { JETSTREAM_ERROR_MAX = 512 };
 
-/* The options' texts must outlive the node. `connected` tells whether there is a way to another server. NULL
- * with a sentence in err. JetStream runs on the workers of the host's loops. Blocks on the disk. */
+/* Creates JetStream on the worker loops of the host; the caller starts and frees it. The strings of the
+ * options must outlive it. `connected` must return whether another server is connected. Blocks on the disk.
+ * Returns NULL with a message in `err` on failure. */
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
                                void *ctx, char err[JETSTREAM_ERROR_MAX]);
 
-/* Does a remote bind the system account, over which this server may become one of its hub's cluster? */
+/* Returns whether a leaf remote binds the system account and lets Raft traffic pass, so that this server may
+ * extend its hub's JetStream cluster. */
 bool jetstream_has_hub(const struct options *o);
-/* Streams of accounts may live on other servers, too. */
+/* Returns whether JetStream is clustered, so that an account's streams may be on other servers. */
 bool jetstream_is_shared(const struct options *o);
 
-/* What a reload has made of the options. */
+/* Applies the reloaded limits, and turns JetStream on or off. Logs what it cannot apply. */
 void jetstream_reload(struct js_node *n, const struct options *o, struct log *log);
 
-/* With a domain D, accounts that have JetStream reach it under $JS.D.API, too: mappings behind those that the
- * file has. What is made lives in the arena. false when out of memory. */
+/* Appends the subject mappings of JetStream domains to the accounts in `config`: from $JS.<domain>.API for
+ * this server's domain, and to it for default_js_domain. Configured mappings take precedence. The additions
+ * live in the arena. Returns false on allocation failure. */
 bool jetstream_map_domain(const struct options *o, struct accounts_config *config, struct arena *arena);
-/* NULL, or what the Go server finds wrong with default_js_domain at the start. */
+/* Validates default_js_domain. Returns NULL, or the Go server's error text, which lives as long as the
+ * options. */
 const char *opt_check_default_domains(const struct options *o);
 
 #endif

@@ -1,4 +1,4 @@
-/* leafnodes.h: the connections to leaf nodes and to hubs, as the options want them. */
+/* leafnodes.h: builds the leaf nodes (fabric/leaf/leaf_nodes.h) from the options, on the control thread. */
 #ifndef SERVER_LEAFNODES_H
 #define SERVER_LEAFNODES_H
 
@@ -9,14 +9,18 @@
 struct client_host;
 struct js_node;
 
-/* Is there anything to listen for or to connect to? */
+/* Returns whether a leaf node port or a remote is configured. */
 bool server_leafnodes_wanted(const struct options *o);
-/* `js`: NULL without JetStream. The options must outlive it. NULL with a sentence in err. */
+/* Creates the leaf nodes and attaches them to the fabric. The caller starts and frees them, and the options
+ * must outlive them. `js` is NULL without JetStream. Returns NULL on failure, with a message in `err`, or an
+ * empty one if it was logged. */
 struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_host *h,
                                          const struct server_identity *id, struct fabric *fabric,
                                          struct js_node *js, char err[SETTINGS_ERROR_MAX]);
 
-/* A reload: make what the remotes need for leaf_nodes_set, and the door. false with a sentence in err. */
+/* Prepares a reload: fills the third argument for leaf_nodes_set_door, and stores TLS contexts and
+ * compression settings in the remotes of `o` for leaf_nodes_set. Those two take over the contexts. Returns
+ * false with a message in `err`, and keeps no context, on failure. */
 bool server_leafnodes_ready(const struct options *o, struct ocsp *ocsp, struct leaf_door *door,
                             char err[SETTINGS_ERROR_MAX]);
 

@@ -1,4 +1,5 @@
-/* mqtt.h: the port of the mqtt block. Everything but new and free happens on the first loop. */
+/* mqtt.h: the listener of the mqtt block, and the owner of the MQTT host (mqtt/mqtt.h). The control thread
+ * calls the functions that are not marked. */
 #ifndef SERVER_MQTT_H
 #define SERVER_MQTT_H
 
@@ -7,16 +8,20 @@
 
 struct mqtt_server;
 
-/* NULL when out of memory, or when there is no mqtt block. */
+/* Creates the host from the mqtt block, without listening yet. Returns NULL on allocation failure. */
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o);
-/* The port that was bound, or -1: it could not, and has said so. */
+/* [first loop] Starts listening. Returns the bound port, or -1 after logging a fatal error. */
 int mqtt_server_listen(struct mqtt_server *s, const struct options *o);
-/* Lame duck mode: who connects now gets no answer. */
+/* [first loop] Stops accepting for lame duck mode. The port stays open, so a new client gets no reply. `s`
+ * may be NULL, here and in the next three. */
 void mqtt_server_rest(struct mqtt_server *s);
+/* [first loop] Closes the listener. Open connections stay. */
 void mqtt_server_close(struct mqtt_server *s);
+/* Applies reloaded options, which must stay valid until the next reload. */
 void mqtt_server_reloaded(struct mqtt_server *s, const struct options *o);
-/* When the loops are joined. */
+/* Frees the listener and the host after the loops have ended. */
 void mqtt_server_free(struct mqtt_server *s, struct epoch_reader *r);
+/* [any] Returns the host, which lives as long as `s`. */
 struct mqtt_host *mqtt_server_host(struct mqtt_server *s);
 
 #endif

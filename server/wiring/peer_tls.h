@@ -1,7 +1,5 @@
-/* peer_tls.h: a reload renews the certificates by which servers know each other.
- *
- * What is connected stays as it is; who connects from then on sees the new ones. Leaf nodes have
- * leaf_nodes_set_door. */
+/* peer_tls.h: renews the TLS certificates of routes and gateways in a reload. Open connections stay, and new
+ * ones use the new certificates. For leaf nodes see leaf_nodes_set_door. */
 #ifndef SERVER_PEER_TLS_H
 #define SERVER_PEER_TLS_H
 
@@ -11,11 +9,12 @@
 struct peer_tls {
     struct ocsp *ocsp;
     struct log *log;
-    struct fabric *fabric; /* either may be NULL */
+    struct fabric *fabric; /* this and the gateways may be NULL */
     struct gateways *gateways;
 };
 
-/* [the control thread] Where the options differ. What cannot be made is logged, and the old one stays. */
+/* [control thread] Renews the contexts whose options differ between `was` and `is`. A failure is logged and
+ * keeps the old context. */
 void peer_tls_renew(const struct peer_tls *p, const struct options *was, const struct options *is);
 
 #endif

@@ -1,14 +1,15 @@
-/* peer_watch.h: how the connections to other servers are watched, as the options want it. Control thread. */
+/* peer_watch.h: builds the keepalive, write deadline and certificate pins (struct link_watch) of routes,
+ * gateways and leaf nodes from the options. The control thread calls both functions. */
 #ifndef SERVER_PEER_WATCH_H
 #define SERVER_PEER_WATCH_H
 
 #include "client/host.h"
 #include "server/config/options.h"
 
-/* Routes, gateways and leaf nodes follow these options: PINGs at once, deadlines of writes when they connect.
- * false without memory: all is as before. */
+/* Replaces the host's settings, and retires the old ones through `r`. Ping settings apply to open connections
+ * too, and write deadlines to new ones. Returns false on allocation failure, with nothing changed. */
 bool peer_watch_take(struct client_host *h, const struct options *o, struct epoch_reader *r);
-/* When the loops are gone. */
+/* Frees the host's settings after the loops have ended. */
 void peer_watch_free(struct client_host *h);
 
 #endif

@@ -1,6 +1,6 @@
-/* websocket.h: the port of the websocket block: its listener, and who comes out of a handshake.
- *
- * Everything but new and free happens on the first loop; connections live on all. */
+/* websocket.h: the listener of the websocket block. After the upgrade it hands each connection to the client,
+ * MQTT or leaf node module, on the connection's own loop. The control thread calls the functions that are not
+ * marked. */
 #ifndef SERVER_WEBSOCKET_H
 #define SERVER_WEBSOCKET_H
 
@@ -11,20 +11,23 @@ struct websocket_server;
 struct mqtt_host;
 struct leaf_nodes;
 
-/* NULL when out of memory. It looks at the host's settings for what holds; mqtt is NULL without an mqtt
- * block. */
+/* Creates the server, without listening yet. Each upgrade uses the host's current settings. `mqtt` is NULL
+ * without an mqtt block. Returns NULL on allocation failure. */
 struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt_host *mqtt);
-/* Listen where the block says; does nothing without a port. The port that was bound, 0 for none, or -1: it
- * could not, and has said so. */
+/* [first loop] Starts listening. Returns the bound port, 0 if none is configured, or -1 after logging a fatal
+ * error. */
 int websocket_server_listen(struct websocket_server *s, const struct options *o);
-/* Who takes leaf nodes; NULL: nobody. It lives until the loops are joined. */
+/* [first loop] Sets the module that accepts leaf nodes, which must outlive the loops. NULL refuses them. */
 void websocket_server_leafs(struct websocket_server *s, struct leaf_nodes *leafs);
+/* [first loop] Closes the listener. Open connections stay. */
 void websocket_server_close(struct websocket_server *s);
-/* When the loops are joined. */
+/* Frees the server after the loops have ended. NULL is allowed. */
 void websocket_server_free(struct websocket_server *s);
 
-/* What the door is told, made of options that outlive it; NULL: out of memory. */
+/* Builds the configuration of the upgrade, which borrows strings from `o`, and takes over the reference to
+ * `tls` (NULL: no TLS). Returns NULL on allocation failure; the caller then keeps that reference. */
 struct websocket_door_config *websocket_config_new(const struct options *o, struct net_tls_context *tls);
-void websocket_config_free(struct websocket_door_config *c); /* NULL is allowed */
+/* Frees the configuration and drops its TLS context. NULL is allowed. */
+void websocket_config_free(struct websocket_door_config *c);
 
 #endif
