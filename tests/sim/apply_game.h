@@ -1,15 +1,14 @@
-/* apply_game.h: streams whose configuration, consumers and contents keep changing, on three servers that
- * fail, and lose their disks one at a time.
+/* apply_game.h: simulates streams whose configuration, consumers and contents keep changing, on three servers
+ * that fail and lose their disks one at a time.
  *
- *     M   one client changes it step by step, and each step is checked against the reference model
- * (js_model.h) C   clients use everything at once and wait for nothing: limits, TTLs, markers, rollups,
- * transforms, batches, expected ids, purges, deletes, and consumers that come, acknowledge and go Q   a work
- * queue that is filled from the stream O: each message of O must come to it exactly once
+ *    M  one client changes it step by step, and each step is checked against the reference model (js_model.h)
+ *    C  clients use everything at once and wait for nothing: limits, TTLs, markers, rollups, transforms,
+ *       batches, expected ids, purges, deletes, and consumers that are created, acknowledge and are deleted
+ *    Q  a work queue that sources the stream O: each message of O must reach it exactly once
  *
  * The replicas of all four must be equal at every applied index (replica_watch.h), and a sequence, once
- * acknowledged or seen, must always mean the same message.
- *
- * One seed is one history. Single-threaded. */
+ * acknowledged or seen, must always mean the same message. A seed determines the whole run.
+ * Single-threaded. */
 #ifndef SIM_APPLY_GAME_H
 #define SIM_APPLY_GAME_H
 
@@ -28,7 +27,7 @@ struct apply_result {
     unsigned wipes; /* restarts with an empty disk */
 };
 
-/* `log` may be NULL: else it gets what happens, and the servers' logs. */
+/* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void apply_game(uint64_t seed, struct apply_result *out, FILE *log);
 
 #endif

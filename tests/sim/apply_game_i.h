@@ -1,8 +1,9 @@
-/* apply_game_i.h: the inside of apply_game.h.
+/* apply_game_i.h: the state of the simulation in apply_game.h, which describes the streams. Private to these
+ * files.
  *
- *     apply_game.c    time, faults, requests, and what sequences mean
- *     apply_model.c   the client of M
- *     apply_load.c    the clients of C, O and Q */
+ *    apply_game.c    time, faults, requests, and the message at each sequence
+ *    apply_model.c  the client of M
+ *    apply_load.c   the clients of C, O and Q */
 #ifndef SIM_APPLY_GAME_I_H
 #define SIM_APPLY_GAME_I_H
 
@@ -20,7 +21,7 @@ struct game_message {
 };
 
 struct apply_game {
-    struct cluster_world w; /* first: its callbacks come back with it */
+    struct cluster_world w; /* first, so that its callbacks can find the simulation */
     struct apply_result *result;
     bool faulty; /* faults and load go on while time passes */
 
@@ -36,6 +37,7 @@ struct apply_game {
     bool model_transforms;
 };
 
+/* Returns a seeded random number below `n`. */
 static inline unsigned game_below(struct apply_game *g, unsigned n)
 {
     return (unsigned)sched_below(g->w.sched, n);
@@ -43,7 +45,7 @@ static inline unsigned game_below(struct apply_game *g, unsigned n)
 
 /* ---- apply_game.c ---- */
 
-/* Passes time, with faults and load while the game is `faulty`. */
+/* Advances virtual time by roughly `ns`, with faults and load while `faulty` is set. */
 void game_pass_time(struct apply_game *, int64_t ns);
 /* Call in each round of a wait that began at `since`. After a while it ends all faults for the rest of the
  * wait; much later it records a violation and returns false. */
@@ -51,23 +53,30 @@ bool game_keep_waiting(struct apply_game *, int64_t since, const char *what);
 /* Sends a request, from any server that is up, and ignores the reply. */
 __attribute__((format(printf, 3, 4))) void game_send(struct apply_game *, const char *subject,
                                                      const char *body, ...);
-/* Repeats an API request until it has a reply that is no server error, and returns that reply. */
+/* Repeats an API request until it has a reply that is no server error. Returns that reply, valid until the
+ * next request. */
 const char *game_request(struct apply_game *, const char *subject, const char *body);
+/* Returns the number of a new message for the stream. Aborts at GAME_MESSAGES. */
 unsigned game_new_message(struct apply_game *, enum game_stream);
-/* `headers`: lines with their ends. `from` NULL: any client. */
+/* Publishes the message with that number. `headers` are further lines that end in CR LF. A NULL `from` means
+ * any client. */
 void game_publish(struct apply_game *, struct sim_client *from, unsigned message, const char *subject,
                   const char *headers);
 
 /* ---- apply_model.c ---- */
 
+/* Creates M. */
 void modelled_create(struct apply_game *);
+/* Performs one random operation on M and on the model, and compares them. */
 void modelled_step(struct apply_game *);
-/* Waits until M is what the model says. */
+/* Waits until M agrees with the model. */
 void modelled_check(struct apply_game *);
 
 /* ---- apply_load.c ---- */
 
+/* Creates C, O and Q. */
 void load_create(struct apply_game *);
+/* Sends one random operation, without waiting for its reply. */
 void load_step(struct apply_game *);
 /* Waits until Q has had every message that O acknowledged. */
 void load_finish(struct apply_game *);

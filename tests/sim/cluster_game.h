@@ -1,14 +1,16 @@
-/* cluster_game.h: three or four whole servers with JetStream, in one cluster, while links and servers fail.
+/* cluster_game.h: simulates a JetStream cluster of three or four whole servers whose links and servers fail.
  *
- * Clients of all servers publish to replicated streams, repeat what they had no good answer for, read by
- * durable consumers and acknowledge. They judge what they are told: an acknowledged message stays at its
- * place, once, in the order of the acknowledgements; what a consumer has confirmed does not come again. After
- * calm everything works again, and in the end the disks are compared: the same messages on each, and among
- * them all that were acknowledged.
+ * Clients of all servers publish to replicated streams, retry what was not acknowledged, and read and
+ * acknowledge through durable consumers. With four servers, an operator also keeps moving streams between
+ * them. The simulation checks that:
  *
- * Where there are four, an operator moves streams from one server to another all the while.
+ *   1. An acknowledged message keeps its sequence, is stored once, and is in the order of the
+ * acknowledgements.
+ *   2. A message whose ack was confirmed is not delivered again.
+ *   3. Everything works again after the faults have ended.
+ *   4. In the end all replicas have the same messages on disk, including every acknowledged one.
  *
- * One seed is one game, of more than ten virtual minutes. Single-threaded. */
+ * A seed determines the whole run, of more than ten virtual minutes. Single-threaded. */
 #ifndef SIM_CLUSTER_GAME_H
 #define SIM_CLUSTER_GAME_H
 
@@ -17,14 +19,14 @@
 struct cluster_result {
     bool failed;
     char violation[1024];
-    unsigned published, acked, duplicates, refused, delivered, confirmed; /* what was seen */
+    unsigned published, acked, duplicates, refused, delivered, confirmed; /* what the clients observed */
     struct cluster_faults faults;
     unsigned moves;
-    int64_t span; /* virtual time */
+    int64_t span; /* virtual ns */
     uint64_t digest;
 };
 
-/* `log` may be NULL: else it gets what happens, and the servers' logs. */
+/* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void cluster_game(uint64_t seed, struct cluster_result *out, FILE *log);
 
 #endif

@@ -27,7 +27,9 @@ struct cluster_rig {
 /* Starts `count` servers and waits until all are members. With LOG in the environment their logs are printed.
  */
 void rig_open(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream);
+/* Frees the servers and their clients. */
 void rig_close(struct cluster_rig *);
+/* Advances virtual time by `ns`. */
 void rig_run(struct cluster_rig *, int64_t ns);
 /* Starts one more server. */
 void rig_grow(struct cluster_rig *);
@@ -35,6 +37,7 @@ void rig_grow(struct cluster_rig *);
 void rig_stop(struct cluster_rig *, unsigned server);
 /* Kills a server, and lets its peers see their connections end. */
 void rig_kill(struct cluster_rig *, unsigned server);
+/* Starts a server that was stopped or killed, with its disk. */
 void rig_start(struct cluster_rig *, unsigned server);
 /* Reloads a server's configuration, after a change of `jetstream`. */
 bool rig_reload(struct cluster_rig *, unsigned server);

@@ -1,5 +1,5 @@
-/* cluster_world.h: what the simulations of a JetStream cluster share: three or four whole servers with one
- * client each, the faults that befall them, and the record of the first violation.
+/* cluster_world.h: the common base of the JetStream cluster simulations. It runs three or four whole servers
+ * with one client each, injects faults, and records the first violation.
  *
  * A simulation embeds the struct as its first member. Each client subscribes to _P.N.* (PubAcks), _R.N
  * (deliveries, sid 2), _C.N.* (replies to acks) and _A.N.* (API replies), where N is the index of its server.
@@ -20,7 +20,7 @@ struct cluster_faults {
 };
 
 struct cluster_world {
-    /* Set before world_open. */
+    /* The caller sets the first four fields before world_open, and zeroes the rest. */
     unsigned size;
     FILE *log; /* NULL: none */
     /* A server that ends may lose its disk. No other one does until its health check has passed. */
@@ -40,21 +40,25 @@ struct cluster_world {
     char violation[1024];
 };
 
+/* Creates and starts `size` servers and their clients. The seed determines all that follows. */
 void world_open(struct cluster_world *, uint64_t seed);
-/* Starts the servers that are down, then stops all in order. Their disks remain until sim_server_free. */
+/* Starts the servers that are down, then stops all cleanly. Their disks remain until sim_server_free. */
 void world_stop(struct cluster_world *);
 
+/* Writes a line to the log, if there is one. */
 __attribute__((format(printf, 2, 3))) void world_say(struct cluster_world *, const char *fmt, ...);
+/* Records a violation and sets `failed`. Only the first one is kept. */
 __attribute__((format(printf, 2, 3))) void world_violation(struct cluster_world *, const char *fmt, ...);
 
 /* Runs the servers, and hands what the clients receive to `take`. Returns early after a violation. */
 void world_pass_time(struct cluster_world *, int64_t ns);
+/* Returns the index of the client's server. The client must be one of `clients`. */
 unsigned world_index_of(const struct cluster_world *, const struct sim_client *);
-/* A random client whose server is up. At least one must be. */
+/* Returns a random client whose server is up. At least one must be. */
 struct sim_client *world_any_client(struct cluster_world *);
 
-/* One random fault, or the end of one: a link is cut, reset or restored, a clock jumps, a server ends,
- * perhaps with the loss of its disk, or starts. */
+/* Injects or ends one random fault: it cuts, resets or restores a link, makes a clock jump, ends a server,
+ * perhaps with the loss of its disk, or starts one. */
 void world_disturb(struct cluster_world *);
 /* Restores all links and starts all servers. */
 void world_restore(struct cluster_world *);

@@ -1,13 +1,13 @@
-/* fabric_game.h: systems of whole servers, joined by routes, gateways and leaf links, while everything fails:
- * links are cut, one way or both, slow or closed, servers stop, die and come again, clocks jump; and clients
- * come, go, subscribe and leave.
+/* fabric_game.h: simulates whole servers that are joined by routes, gateways and leaf nodes. Links are cut in
+ * one or both directions, delayed or reset; servers stop, crash and restart; clocks jump; and clients
+ * connect, subscribe and leave.
  *
- * Meanwhile no subscription may get a message twice, or one that it did not ask for, and no queue group more
- * than one. When calm has returned, each message is where it was asked for, on whichever server, and nowhere
- * else; who asks is told when there is nobody, so that no server may remember interest that is gone; and
- * answers come back.
+ * During the faults, no subscription may get a message twice or one that does not match, and a queue group
+ * may get only one copy. After the faults have ended, each message must reach exactly the matching
+ * subscriptions on all servers, replies must come back, and a request without subscribers must get "no
+ * responders", which shows that no server keeps stale interest.
  *
- * One seed is one game. Single-threaded. */
+ * A seed determines the whole run. Single-threaded. */
 #ifndef SIM_FABRIC_GAME_H
 #define SIM_FABRIC_GAME_H
 
@@ -18,12 +18,13 @@
 struct fabric_result {
     bool failed;
     char violation[1024];
-    unsigned messages, deliveries, answers, refusals; /* what was seen: a game without them proves nothing */
-    unsigned cuts, delays, resets, lives, jumps;      /* what went wrong */
+    /* Counts of what the clients observed. A run in which they are 0 proves nothing. */
+    unsigned messages, deliveries, answers, refusals;
+    unsigned cuts, delays, resets, lives, jumps; /* counts of the injected faults */
     uint64_t digest;
 };
 
-/* `log` may be NULL: else it gets what happens, and the servers' logs. */
+/* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void fabric_game(uint64_t seed, enum fabric_shape shape, struct fabric_result *out, FILE *log);
 
 #endif

@@ -1,4 +1,5 @@
-/* fabric_plan.h: random systems of servers: clusters, gateways between them, and leaf nodes. */
+/* fabric_plan.h: generates random topologies of clusters, gateways and leaf nodes, with a configuration for
+ * each server. Single-threaded. */
 #ifndef SIM_FABRIC_PLAN_H
 #define SIM_FABRIC_PLAN_H
 
@@ -11,8 +12,9 @@ enum {
     FABRIC_SERVERS = 7,
 };
 
+/* One server. */
 struct fabric_site {
-    unsigned cluster; /* of a spoke: the one with its hubs */
+    unsigned cluster; /* for a spoke, the cluster of its hubs */
     bool spoke;
     unsigned loops;
     char config[2048];
@@ -21,12 +23,13 @@ struct fabric_site {
 struct fabric_plan {
     struct fabric_site sites[FABRIC_SERVERS]; /* server N has the address 10.0.0.(N+1) */
     unsigned count, clusters, spokes;
-    int pool; /* routes between two servers; -1: one, as before there were pools */
+    int pool; /* routes between two servers; -1: one, without pooling */
 };
 
-/* What the shape of a system is drawn from. */
+/* The kinds of links that a topology has besides routes. */
 enum fabric_shape { FABRIC_ROUTES, FABRIC_GATEWAYS, FABRIC_LEAVES, FABRIC_ALL };
 
+/* Fills *p, with random numbers from `s`. */
 void fabric_plan_make(struct fabric_plan *p, struct sched *s, enum fabric_shape shape);
 
 #endif

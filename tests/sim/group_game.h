@@ -1,13 +1,16 @@
-/* group_game.h: a stream with three replicas, and everything that goes wrong between them.
+/* group_game.h: simulates one stream with three replicas, without the rest of the server.
  *
- * Three servers of real parts: a raft member, a stream on files and the group that joins them, over simulated
- * disks and a network that loses, delays and cuts. Clients publish (alone and in batches), remove and purge,
- * and ask again when nobody answers. Judged from outside: what was acknowledged is there once, where its
- * publisher was told, in the order of each client; a batch is there whole or not at all; what was removed is
- * gone; in the end all replicas are equal. A seed is one exact history.
+ * Each server has a real Raft member, file store and stream group, on a simulated disk and a network that
+ * loses, delays and cuts. Clients publish single messages and batches, delete and purge, and retry after a
+ * timeout. The simulation checks that:
  *
- * Of three seeds one is a work queue with a consumer, and one has two consumers and interest retention: what
- * they have acknowledged, and nothing else, has to go (group_readers.h). */
+ *   1. An acknowledged message is stored once, at the sequence of its PubAck, in the order of its client.
+ *   2. A batch is stored completely or not at all, and a deleted message is gone.
+ *   3. In the end all replicas are equal.
+ *
+ * One in three seeds has a work queue with a consumer, and another has interest retention with two. Exactly
+ * the messages that those have acknowledged must be removed (group_readers.h). A seed determines the whole
+ * run. Single-threaded. */
 #ifndef SIM_GROUP_GAME_H
 #define SIM_GROUP_GAME_H
 
@@ -21,7 +24,7 @@ struct group_result {
     char violation[300];
 };
 
-/* `trace` (may be NULL) gets a line for everything of note. */
+/* Runs one seed and fills the result. `trace`, unless NULL, gets a line for each event. */
 void group_game(uint64_t seed, struct group_result *, FILE *trace);
 
 #endif

@@ -1,8 +1,8 @@
-/* group_readers.h: who uses the consumers of the game (group_game.h): they ask whoever leads a consumer for
- * messages, acknowledge most of them, and ask again when nobody answers.
+/* group_readers.h: the clients of the consumers in the simulation of group_game.h. They pull messages from a
+ * consumer's leader, acknowledge most of them, and retry after a timeout.
  *
- * Judged while it goes on: what was answered to be acknowledged does not come again, and no delivery has the
- * number of another one, whoever led the consumer. */
+ * They check that a message whose ack was confirmed is not delivered again, and that no two deliveries have
+ * the same consumer sequence, whichever server leads. Single-threaded. */
 #ifndef SIM_GROUP_READERS_H
 #define SIM_GROUP_READERS_H
 
@@ -10,19 +10,21 @@
 
 struct group_readers;
 
+/* Starts the readers. Aborts on allocation failure. */
 struct group_readers *group_readers_new(struct group_world *);
 void group_readers_free(struct group_readers *);
-/* Ask for nothing new. */
+/* Makes the readers stop requesting new messages. */
 void group_readers_calm(struct group_readers *);
-/* Nobody waits for an answer. */
+/* Returns whether no reader holds a message whose ack is unconfirmed. */
 bool group_readers_idle(const struct group_readers *);
 
-/* From the consumers. */
+/* Report a consumer's delivery, and its confirmation of an ack. */
 void group_readers_told(struct group_readers *, unsigned consumer, const struct consumer_message *);
 void group_readers_acked(struct group_readers *, slice reply);
 
-/* All of them are done with that message: for certain; or may be. */
+/* Returns whether all consumers have confirmed an ack of the message. */
 bool group_readers_done(const struct group_readers *, uint64_t seq);
+/* Returns whether an ack of the message was sent to all consumers, so that it may have been removed. */
 bool group_readers_asked(const struct group_readers *, uint64_t seq);
 
 #endif

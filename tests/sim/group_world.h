@@ -1,9 +1,10 @@
-/* group_world.h: the inside of the game of a replicated stream (group_game.h).
+/* group_world.h: the servers and the network of the simulation in group_game.h. Private to these files.
+ * Single-threaded; the functions abort if they cannot set something up.
  *
- *     group_world.c       servers, their lives, messages between them
- *     group_consumers.c   the stream's consumers on each of them
- *     group_game.c        publishers, faults, the judgement
- *     group_readers.c     who uses the consumers */
+ *    group_world.c      servers, their restarts, and the messages between them
+ *    group_consumers.c  the stream's consumers on each server
+ *    group_game.c        publishers, faults and checks
+ *    group_readers.c    the clients of the consumers */
 #ifndef SIM_GROUP_WORLD_H
 #define SIM_GROUP_WORLD_H
 
@@ -22,7 +23,7 @@
 
 struct group_world;
 
-/* What somebody subscribes to. */
+/* The subjects that a stream's or consumer's replica subscribes to. */
 struct group_ear {
     char heard[GROUP_SUBJECTS][CATCHUP_SUBJECT_MAX];
     size_t hears;
@@ -57,7 +58,7 @@ struct group_server {
     struct group_ear ear;
     struct group_consumer consumers[GROUP_CONSUMERS];
     bool turn_set, sync_set;
-    int64_t last_to[GROUP_SERVERS]; /* when the last message to each comes */
+    int64_t last_to[GROUP_SERVERS]; /* when the last message to each server arrives */
 };
 
 struct group_world {
@@ -65,49 +66,59 @@ struct group_world {
     struct stream_config config;
     struct consumer_config consumers[GROUP_CONSUMERS];
     unsigned consumer_count;
-    unsigned
-        deciders; /* so many servers write their decisions into the log; the others lead as Go servers do */
+    /* This many servers write their decisions into the log; the others lead as Go servers do. */
+    unsigned deciders;
     struct group_server servers[GROUP_SERVERS];
     struct group_result *result;
     FILE *trace;
     bool over;
     double loss;
-    int64_t delay;               /* at most, between servers */
+    int64_t delay;               /* the longest delay between servers, in ns */
     unsigned cut[GROUP_SERVERS]; /* bit b of cut[a]: nothing goes from a to b */
-    /* To the clients. */
+    /* Callbacks that pass replies, deliveries and ack confirmations to the clients. */
     void (*answer)(struct group_world *, slice reply, slice body);
     void (*done)(struct group_world *, slice reply, bool good);
     void (*told)(struct group_world *, unsigned consumer, const struct consumer_message *);
     void (*acked)(struct group_world *, unsigned consumer, slice reply);
 };
 
-/* With `consumers` of them, on all messages. */
+/* Starts the servers of a stream with the JSON configuration `config`, and that many unfiltered consumers.
+ * The caller has set `result`, `trace`, `deciders` and the callbacks, and zeroed the rest. */
 void group_world_open(struct group_world *, uint64_t seed, const char *config, unsigned consumers);
+/* Kills the servers, and frees what the world owns. */
 void group_world_close(struct group_world *);
+/* Returns the virtual Unix time in ns. */
 int64_t group_now(const struct group_world *);
-/* A server's clock since it was switched on. */
+/* Returns the server's monotonic clock in ns. Each server has another offset. */
 int64_t group_clock(const struct group_server *);
+/* Writes a line to the trace, if there is one. The server may be NULL. */
 void group_say(struct group_world *, const struct group_server *, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Records a violation in the result. Only the first one is kept. */
 void group_violation(struct group_world *, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 enum group_end { GROUP_POWER_CUT, GROUP_KILL, GROUP_STOP };
+/* Start a server from its disk, and end it in the given way. Each does nothing if it is in that state. */
 void group_server_start(struct group_server *);
 void group_server_end(struct group_server *, enum group_end);
-/* Something was done with it: its turn comes. */
+/* Schedules a turn of the server. Call it after giving the server input. */
 void group_touch(struct group_server *);
+/* Returns whether the server is up and leads the stream. */
 bool group_leads(const struct group_server *);
+/* Returns the Raft status of a server that is up. */
 struct raft_status group_raft(const struct group_server *);
 
 /* ---- between servers ---- */
 
+/* Adds or removes a subject. Aborts beyond GROUP_SUBJECTS. */
 void group_ear_on(struct group_ear *, slice subject, bool on);
+/* Sends a message to each other server that subscribes to it, subject to loss, delay and cuts. */
 void group_tell_others(struct group_server *from, slice subject, slice reply, slice body);
 
-/* ---- group_consumers.c: with their server ---- */
+/* ---- group_consumers.c: these start, end, run and tick all consumers of a server ---- */
 
 void group_consumers_start(struct group_server *);
-void group_consumers_end(struct group_server *, bool rest); /* `rest`: in order */
+void group_consumers_end(struct group_server *, bool rest); /* `rest`: a clean shutdown */
 void group_consumers_turn(struct group_server *);
 void group_consumers_tick(struct group_server *);
 

@@ -1,10 +1,12 @@
-/* js_game.h: JetStream on one server that loses its power, is killed, and whose disk fails and fills up.
+/* js_game.h: simulates JetStream on one server that loses power, is killed, and has a disk that fails and
+ * fills up.
  *
- * Clients publish with ids, repeat what they had no good answer for, read and acknowledge. Each answer and
- * each delivery is a promise: what a server has told of is there in its next life, at its place, once, and no
- * publisher is told "duplicate" of a message that is nowhere. When the disk is well again, so is the server.
+ * Clients publish with message ids, retry what was not acknowledged, read and acknowledge. Whatever the
+ * server has acknowledged or delivered must be stored once, at the same sequence, after its next restart. No
+ * publisher may get "duplicate" for a message that is not stored. After the disk has recovered, the server
+ * must work again.
  *
- * One seed is one game of several lives, on a server with 1 to 4 loops. Single-threaded. */
+ * A seed determines the whole run, with several restarts of a server with 1 to 4 loops. Single-threaded. */
 #ifndef SIM_JS_GAME_H
 #define SIM_JS_GAME_H
 
@@ -14,10 +16,11 @@
 struct js_game_result {
     bool failed;
     char violation[1024];
-    /* What was seen: a game without them proves nothing. */
+    /* Counts of what happened. A run in which they are 0 proves nothing. */
     unsigned published, acked, duplicates, refused, delivered, cuts, kills, stops, faults;
 };
 
+/* Runs one seed and fills *out. */
 void js_game(uint64_t seed, struct js_game_result *out);
 
 #endif

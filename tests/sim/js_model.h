@@ -121,19 +121,26 @@ struct model_stream {
 
 enum model_outcome { MODEL_STORED, MODEL_DUPLICATE, MODEL_REFUSED };
 
-/* *seq gets the sequence of the PubAck. */
+/* Publishes a message, and applies the limits. *seq gets the sequence of the PubAck, or 0 if it is
+ * refused. */
 enum model_outcome model_publish(struct model_stream *, struct model_msg, unsigned *seq);
 /* Removes the oldest matches: those below `below`, or all but `keep`. Returns how many. */
 unsigned model_purge(struct model_stream *, unsigned filter, unsigned below, unsigned keep);
+/* Removes a message. Returns false if it is not stored. */
 bool model_delete(struct model_stream *, unsigned seq);
+/* Replaces the configuration, and applies its limits and retention. */
 void model_update(struct model_stream *, struct model_stream_config);
+/* Advances the time by one tick, which may expire messages and ack waits. */
 void model_tick(struct model_stream *);
+/* Sets whether some stream accepts dead letters. */
 void model_take_dead_letters(struct model_stream *, bool takes);
 /* Copies what a consumer of the origin delivers, which has ack policy none. A mirror keeps sequences and
  * timestamps. */
 void model_copy(struct model_stream *, struct model_stream *origin, struct model_consumer *, bool mirror);
 
-bool model_matches(const struct model_stream *, unsigned seq, unsigned filter); /* and is stored */
+/* Returns whether the message is stored and matches the filter. */
+bool model_matches(const struct model_stream *, unsigned seq, unsigned filter);
+/* These return the number of matches, the stream's bytes, and the first and last matching sequence. */
 unsigned model_count(const struct model_stream *, unsigned filter);
 unsigned model_bytes(const struct model_stream *);
 unsigned model_first(const struct model_stream *, unsigned filter); /* 0: none */
@@ -141,28 +148,34 @@ unsigned model_last(const struct model_stream *, unsigned filter);
 
 /* ---- its consumers ---- */
 
+/* These create, update and delete a consumer, which is one of the stream's `consumers`. */
 void model_create(struct model_stream *, struct model_consumer *, struct model_consumer_config);
 void model_change(struct model_stream *, struct model_consumer *, struct model_consumer_config);
 void model_destroy(struct model_stream *, struct model_consumer *);
+/* Forgets all deliveries, and restarts the consumer at `seq`. */
 void model_reset(struct model_stream *, struct model_consumer *, unsigned seq);
 
-/* May this message be the next delivery? Messages that are due may come in any order. */
+/* Returns whether this message may be the next delivery. Messages that are due may come in any order. */
 bool model_may_deliver(const struct model_stream *, const struct model_consumer *, unsigned seq);
-/* The lowest such message; 0: none. */
+/* Returns the lowest such message, or 0 if there is none. */
 unsigned model_next(const struct model_stream *, const struct model_consumer *);
+/* These apply a delivery, an ack, a +TERM, a -NAK with a delay in ticks, and a +WPI. */
 void model_deliver(struct model_stream *, struct model_consumer *, unsigned seq);
 void model_ack(struct model_stream *, struct model_consumer *, unsigned seq);
 void model_term(struct model_stream *, struct model_consumer *, unsigned seq);
 void model_nak(struct model_stream *, struct model_consumer *, unsigned seq, unsigned delay);
 void model_progress(const struct model_stream *, struct model_consumer *, unsigned seq);
 
-/* The message is still to get its first delivery. */
+/* Returns whether the message is still to get its first delivery. */
 bool model_awaits(const struct model_stream *, const struct model_consumer *, unsigned seq);
-/* The message is awaited, pending or exhausted. */
+/* Returns whether the message is awaited, pending or exhausted. */
 bool model_needs(const struct model_stream *, const struct model_consumer *, unsigned seq);
+/* Returns the key by which the consumer orders the message. */
 unsigned model_key(const struct model_stream *, const struct model_consumer *, unsigned seq);
-/* The message is awaited, and its key has all the unacknowledged messages that it may have. */
+/* Returns whether the message is awaited, and its key has all the unacknowledged messages that it may
+ * have. */
 bool model_is_blocked(const struct model_stream *, const struct model_consumer *, unsigned seq);
+/* These count the records in a state, and return the numbers of the consumer's info. */
 unsigned model_in_state(const struct model_consumer *, enum model_state);
 unsigned model_num_pending(const struct model_stream *, const struct model_consumer *);
 unsigned model_num_ack_pending(const struct model_consumer *);

@@ -1,8 +1,9 @@
-/* keys_game.h: ordering by key and dead letters in a cluster of three or four whole servers, under the faults
- * of cluster_world.h, changes of leader, moves, and a dead-letter stream that is missing or refuses at times.
+/* keys_game.h: simulates ordering by key and dead letters in a cluster of three or four whole servers, under
+ * the faults of cluster_world.h, changes of leader, moves, and a dead-letter stream that is missing or
+ * refuses at times.
  *
  * Workers on all servers acknowledge, reject, terminate or ignore what one replicated consumer delivers.
- * After the faults end, they drain it. The game then checks:
+ * After the faults end, they drain it. The simulation then checks:
  *
  *   1. When a message was first delivered, fewer earlier ones of its key were unanswered than the key may
  * have.
@@ -11,7 +12,7 @@
  *   3. Every stored message was acknowledged by a worker, or is in the dead-letter stream.
  *   4. No message is in that stream twice, or without a cause.
  *
- * One seed is one game. Single-threaded. */
+ * A seed determines the whole run. Single-threaded. */
 #ifndef SIM_KEYS_GAME_H
 #define SIM_KEYS_GAME_H
 
@@ -24,7 +25,7 @@ struct keys_result {
     struct cluster_faults faults;
 };
 
-/* `log` may be NULL: else it gets what happens, and the servers' logs. */
+/* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void keys_game(uint64_t seed, struct keys_result *out, FILE *log);
 
 #endif

@@ -1,4 +1,4 @@
-/* repair_game.h: a replicated stream whose message files are damaged, played from a seed.
+/* repair_game.h: simulates a replicated stream whose message files are damaged.
  *
  * Three servers hold a stream with several blocks, deleted messages and perhaps a limit for each subject. In
  * each of a few rounds, one to three of them stop or are killed, and lose a page, the end of a file, a file
@@ -19,7 +19,7 @@ bool repair_damage(struct cluster_rig *, unsigned server, enum block_damage, uns
  * message n must come, for n in 1..last. Returns NULL, or what was wrong. */
 const char *repair_check_messages(struct cluster_rig *, unsigned server, const bool *present, uint64_t last);
 
-/* Returns NULL, or what was violated. `log` is ignored; set LOG in the environment instead. */
+/* Runs one seed. Returns NULL, or the violation. `log` is ignored; set LOG in the environment instead. */
 const char *repair_game_play(uint64_t seed, FILE *log);
 
 #endif

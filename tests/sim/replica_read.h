@@ -1,4 +1,5 @@
-/* replica_read.h: what a server that has stopped has on its disk of a stream. */
+/* replica_read.h: reads a stream's messages from the simulated disk of a server that has stopped.
+ * Single-threaded. */
 #ifndef SIM_REPLICA_READ_H
 #define SIM_REPLICA_READ_H
 
@@ -8,11 +9,12 @@ struct replica_message {
     uint64_t seq;
     int64_t ts;
     uint64_t hash;  /* of subject, headers and data */
-    char start[16]; /* of the data */
+    char start[16]; /* the first bytes of the data */
 };
 
-/* The messages of the stream in $G, in order; `first` and `last` are those of its state. The number, -1 when
- * it is not there or can not be opened. Aborts beyond `max`. */
+/* Stores the messages of the stream in $G in `out`, in order, and the first and last sequence of its state.
+ * Returns their number, or -1 if the stream is missing or cannot be opened. Aborts if there are more than
+ * `max`. */
 long replica_read(struct sim_disk *d, struct sched *s, const char *stream, struct replica_message *out,
                   size_t max, uint64_t *first, uint64_t *last);
 

@@ -15,16 +15,16 @@
 #include "sim/cluster_world.h"
 #include "store/store.h"
 
-/* Violations go to the world. `seen` is called for each message of each digest. */
+/* Starts watching, and reports violations to the world. `seen` is called for each message of each digest. */
 void replica_watch_begin(struct cluster_world *,
                          void (*seen)(struct cluster_world *, slice stream, const struct store_msg *));
-/* Returns how many digests were compared with an earlier one. */
+/* Stops watching. Returns how many digests were compared with an earlier one. */
 unsigned replica_watch_end(void);
-/* Are three replicas of the stream at its highest applied index, each with a digest that was checked there?
- */
+/* Returns whether three replicas of the stream are at its highest applied index, each with a digest that was
+ * checked there. */
 bool replica_watch_agrees(const char *stream);
-/* Does the replica that was the first at the highest applied index have the message? `last` gets its last
- * sequence. */
+/* Returns whether the replica that first reached the highest applied index has the message. *last gets its
+ * last sequence. */
 bool replica_watch_has(const char *stream, uint64_t seq, uint64_t *last);
 
 #endif

@@ -1,8 +1,9 @@
-/* share_game.h: accounts that share, while everything changes: clients come and go, subscribe and leave, read
- * slowly, and the configuration is replaced. Each message must be where the configuration says, and nowhere
- * else (share_model.h); each request is answered as often as its service may.
+/* share_game.h: simulates exports, imports and mappings between accounts, while clients connect, subscribe,
+ * read slowly and leave, and the configuration is reloaded.
  *
- * One seed is one game, on a server with 1 to 4 loops. Single-threaded. */
+ * Each message must reach exactly the subscriptions that the configuration implies (share_model.h), and each
+ * request must get as many responses as its service allows. A seed determines the whole run, on a server with
+ * 1 to 4 loops. Single-threaded. */
 #ifndef SIM_SHARE_GAME_H
 #define SIM_SHARE_GAME_H
 
@@ -12,9 +13,11 @@
 struct share_result {
     bool failed;
     char violation[1024];
-    unsigned messages, deliveries, answers, refusals; /* what was seen: a game without them proves nothing */
+    /* Counts of what the clients observed. A run in which they are 0 proves nothing. */
+    unsigned messages, deliveries, answers, refusals;
 };
 
+/* Runs one seed and fills *out. */
 void share_game(uint64_t seed, struct share_result *out);
 
 #endif

@@ -1,9 +1,8 @@
-/* share_model.h: who may have got a message, by the configuration.
+/* share_model.h: a reference model of which subscribers may receive a message across accounts.
  *
- * The configuration says it in terms of accounts.h and docs/spec/accounts-auth.md 18 to 21; this is a second,
- * naive reading of the same rules. While things change there are two configurations, and subscriptions that
- * were there for only some of the time: what hangs on them may come or not, everything else must be as one of
- * the configurations has it. Single-threaded. */
+ * It is a second, naive implementation of the rules in docs/spec/accounts-auth.md, sections 18 to 21. During
+ * a reload there are two configurations, and the outcome must match one of them. A subscription that existed
+ * for only part of the time may get the message or not. The functions are pure. */
 #ifndef SIM_SHARE_MODEL_H
 #define SIM_SHARE_MODEL_H
 
@@ -17,16 +16,17 @@ struct model_sub {
     unsigned account;
     char pattern[PLAN_SUBJECT];
     char queue[4]; /* empty: none */
-    bool steady;   /* was there, and its client, all the time */
-    bool lossy;    /* its client has gone: nobody knows what it got */
+    bool steady;   /* it and its client existed all the time */
+    bool lossy;    /* its client has left, so its deliveries are unknown */
 };
 
-/* A message that a subscriber got. */
+/* One observed delivery; `sub` is an index into the case's `subs`. */
 struct model_seen {
     unsigned sub;
     char subject[PLAN_SUBJECT];
 };
 
+/* One published message, with its circumstances and its observed outcome. */
 struct model_case {
     const struct plan *plans[2]; /* before and after; the same when nothing changed */
     const struct model_sub *subs;
@@ -35,14 +35,14 @@ struct model_case {
     char subject[PLAN_SUBJECT];
     struct model_seen seen[MODEL_SEEN];
     unsigned seen_count;
-    bool refused; /* the publisher was told that there is nobody */
-    bool asked;   /* it would have been told */
-    bool lossy;   /* the publisher has gone */
+    bool refused; /* the publisher got "no responders" */
+    bool asked;   /* the publisher was able to get that status */
+    bool lossy;   /* the publisher has left */
 };
 
-/* Is that what may come of it? `why` has what was seen and one of the things expected, when not. */
+/* Returns whether the observed outcome is allowed. If not, `why` describes it and one expected outcome. */
 bool model_allows(const struct model_case *c, char why[MODEL_WHY]);
-/* Accounts, as bits, that the message may have been in. */
+/* Returns the accounts that the message may have entered, as a bit set. */
 unsigned model_reach(const struct model_case *c);
 
 #endif

@@ -1,7 +1,9 @@
-/* share_plan.h: random accounts that share, as a table for the model and as a configuration for the server.
+/* share_plan.h: generates random accounts with exports, imports and mappings, as a table for the model and as
+ * a configuration for the server.
  *
- * Subjects are short, of few letters, so that patterns meet often. Requests and streams only go to accounts
- * further on in an order drawn for each plan, so that few plans are refused for a cycle. Single-threaded. */
+ * Subjects are short and use few letters, so that patterns often overlap. Messages cross accounts only in one
+ * direction of an order that is drawn for each plan, so that few plans are refused for a cycle.
+ * Single-threaded. */
 #ifndef SIM_SHARE_PLAN_H
 #define SIM_SHARE_PLAN_H
 
@@ -46,19 +48,21 @@ struct plan_account {
 
 struct plan {
     struct plan_account accounts[PLAN_ACCOUNTS];
-    bool many_answers; /* services answer as often as they like; else once */
+    bool many_answers; /* services may respond many times; otherwise once */
     char text[8192];   /* the configuration */
 };
 
-/* `head` stands before the accounts. */
+/* Fills *p, with random numbers from `s`. `head` is configuration text that precedes the accounts. */
 void plan_make(struct plan *p, struct sched *s, bool many_answers, const char *head);
 
 /* ---- subjects ---- */
 
+/* Returns whether the pattern matches the subject. */
 bool plan_matches(const char *pattern, const char *subject);
-/* What `subject`, which matches `from`, is called as one of `to`. */
+/* Transforms `subject`, which matches the pattern `from`, by putting its wildcard tokens into the pattern
+ * `to`. */
 void plan_convert(const char *from, const char *to, const char *subject, char out[PLAN_SUBJECT]);
-/* A subject, or a pattern, of the letters that all use. */
+/* Write a random subject, and a random pattern. */
 void plan_subject(struct sched *s, char out[PLAN_SUBJECT]);
 void plan_pattern(struct sched *s, char out[PLAN_SUBJECT]);
 

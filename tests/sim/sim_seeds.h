@@ -1,24 +1,24 @@
-/* sim_seeds.h: games played with many seeds: by tests, by proofs that a game finds mistakes, by programs.
- *
- * Single-threaded. */
+/* sim_seeds.h: runs a simulation over a range of seeds, for tests, planted-bug tests and command-line
+ * programs. Single-threaded. */
 #ifndef SIM_SEEDS_H
 #define SIM_SEEDS_H
 
 #include <stdint.h>
 #include <stdio.h>
 
-/* Plays one game. Returns what was violated, good until the next one, or NULL when nothing was. `log` may be
- * NULL: else it gets what happens. */
+/* Runs one seed. Returns the violation, valid until the next run, or NULL if there was none. `log`, unless
+ * NULL, gets a trace. */
 typedef const char *sim_play(uint64_t seed, FILE *log);
 
-/* Plays the seeds from 1 to `usual`, or what the environment asks for: SEEDS=1000 the first thousand, SEED=17
- * only that one. Prints what was violated, and returns the number of games in which something was. */
+/* Runs the seeds from 1 to `usual`. In the environment, SEEDS=1000 selects the first thousand and SEED=17
+ * only that one. Prints the violations, and returns the number of seeds that failed. */
 unsigned sim_seeds_play(uint64_t usual, sim_play *play);
 
-/* The first seed up to `most` whose game finds something, which is printed; 0: none does. */
+/* Returns the first seed up to `most` that fails, and prints its violation. Returns 0 if all pass. */
 uint64_t sim_seeds_find(uint64_t most, sim_play *play);
 
-/* The main function of a program: FIRST [LAST]; one seed alone is told line by line. */
+/* The main function of a program with the arguments FIRST [LAST]. A single seed is traced to stdout. Returns
+ * 1 if a seed failed, and otherwise 0. */
 int sim_seeds_main(int argc, char **argv, sim_play *play);
 
 #endif

@@ -1,5 +1,5 @@
-/* sim_town.h: what sim_server.c (whole servers) and sim_client.c (their clients) know of each other.
- * Internal. */
+/* sim_town.h: the state that sim_server.c (whole servers) and sim_client.c (their clients) share. Private to
+ * them; sim_server.h is the interface. Single-threaded. */
 #ifndef SIM_TOWN_H
 #define SIM_TOWN_H
 
@@ -9,7 +9,7 @@
 
 enum { TOWN_SERVERS = 16, TOWN_CLIENTS = 600 };
 
-/* One world with all that is in it. */
+/* One simulated world with all its servers and clients. */
 struct town {
     struct sched *sched;
     struct sim_world *world;
@@ -20,27 +20,31 @@ struct town {
     unsigned server_count;
     struct sim_client *clients[TOWN_CLIENTS];
     unsigned client_count;
-    FILE *log; /* NULL: nobody reads it */
+    FILE *log; /* NULL: no log */
 };
 
 struct sim_server {
     struct town *town;
     unsigned number; /* from 0 */
     struct sim_host *host;
-    struct sim_env *env;   /* NULL: between two lives */
+    struct sim_env *env;   /* NULL while the server is down */
     struct sim_disk *disk; /* NULL: none */
-    enum sim_end end;      /* that comes in some calls of the disk: */
-    uint64_t end_in;       /* 0: none does */
+    enum sim_end end;      /* how the server will end, after `end_in` more disk calls */
+    uint64_t end_in;       /* 0: no end is planned */
     unsigned loops;
     struct log *log;
-    struct server *server; /* NULL: between two lives */
+    struct server *server; /* NULL while the server is down */
     bool done;
 };
 
+/* Prints the message and ends the test program. */
 __attribute__((format(printf, 1, 2), noreturn)) void sim_die(const char *fmt, ...);
 
-void town_open_clients(struct town *t);  /* their loop */
-void town_close_clients(struct town *t); /* the connections and the loop */
-void town_free_clients(struct town *t);  /* the rest, when the world has gone */
+/* Creates the clients' loop. */
+void town_open_clients(struct town *t);
+/* Stops and frees that loop, with its connections. */
+void town_close_clients(struct town *t);
+/* Frees the clients, after the world has ended. */
+void town_free_clients(struct town *t);
 
 #endif

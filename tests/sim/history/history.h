@@ -1,4 +1,4 @@
-/* history.h: seeded histories of JetStream operations, played against a server and compared with js_model.h.
+/* history.h: seeded histories of JetStream operations, run against a server and compared with js_model.h.
  *
  * A seed gives a stream configuration and a list of steps. A step draws its details from a seed of its own
  * and does nothing where it does not apply, so any part of a history is a history. That is what shrinking
@@ -36,12 +36,12 @@ struct history_target {
     int64_t (*now)(void *ctx);
 };
 
-/* Plays the history of a seed. Returns the first disagreement, valid until the next call, or NULL. `log` may
+/* Runs the history of a seed. Returns the first disagreement, valid until the next call, or NULL. `log` may
  * be NULL; it gets each request and delivery. */
 const char *history_play(const struct history_target *, uint64_t seed, FILE *log);
 
-/* Drops steps from a failing history for as long as it still fails, and plays the rest into `log`. Returns
- * the number of steps left. */
+/* Drops steps from a failing history for as long as it still fails, and runs the rest into `log`. Returns the
+ * number of steps left. */
 unsigned history_shrink(const struct history_target *, uint64_t seed, FILE *log);
 
 /* Simulated servers for a seed: one in seven of eight seeds, else three. */

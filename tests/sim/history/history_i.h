@@ -1,13 +1,16 @@
-/* history_i.h: what the files of history.h share.
+/* history_i.h: the state of one run of a history (history.h). Private to this directory. Single-threaded.
  *
- *     history.c     making, playing and shrinking a history
- *     client.c      the client protocol
- *     check.c       comparisons with the model
- *     stream.c      steps on streams, restarts and time
- *     consumer.c    steps on consumers
- *     settings.c    ordering by key and dead letters
- *     reference.c   what is left out on the Go server
- *     simulated.c   simulated servers as a target */
+ *    history.c    generating, running and shrinking a history
+ *    client.c     the client protocol
+ *    check.c      comparisons with the model
+ *    stream.c     steps on streams, restarts and time
+ *    consumer.c   steps on consumers
+ *    settings.c   ordering by key and dead letters
+ *    reference.c  what is left out on the Go server
+ *    simulated.c  simulated servers as a target
+ *
+ * A step_ function performs one operation on the server and on the model, with details drawn from the step's
+ * seed. It does nothing where it does not apply. A disagreement is recorded with `fail`. */
 #ifndef SIM_HISTORY_I_H
 #define SIM_HISTORY_I_H
 
@@ -85,6 +88,7 @@ struct filter {
 };
 
 /* ---- history.c */
+/* Returns a number below `below` from the seed of the current step. */
 unsigned draw(struct play *, unsigned below);
 static inline bool one_in(struct play *p, unsigned n)
 {
@@ -96,13 +100,14 @@ static inline bool failed(const struct play *p)
 }
 /* Keeps the first failure. After one, requests and waits return at once. */
 __attribute__((format(printf, 2, 3))) void fail(struct play *, const char *fmt, ...);
+/* Writes a line to the log, if there is one. */
 __attribute__((format(printf, 2, 3))) void note(const struct play *, const char *fmt, ...);
 /* Appends to a text of at most TEXT_MAX bytes. */
 __attribute__((format(printf, 2, 3))) void add(char text[TEXT_MAX], const char *fmt, ...);
 const char *subject_name(unsigned subject);
 const struct filter *draw_filter(struct play *, bool single);
 const struct filter *filter_by_set(unsigned set);
-/* Nanoseconds that run out during the n-th tick from now. */
+/* Returns a duration in ns that ends during the n-th tick from now. */
 long long ticks(const struct play *, unsigned n);
 
 /* ---- client.c */
@@ -113,10 +118,10 @@ void conn_publish(struct play *, const char *subject, const char *reply, const c
                   const char *body);
 /* Returns the reply, valid until the next request, or NULL after no responders or a timeout. */
 const char *conn_request(struct play *, const char *subject, const char *headers, const char *body);
-/* An API request about the stream S or, with `consumer` >= 0, one of its consumers. Fails the play and
- * returns NULL when there is no reply. The caller frees the result. */
+/* Sends an API request about the stream S or, with `consumer` >= 0, one of its consumers. Fails the run and
+ * returns NULL if there is no reply. The caller frees the result. */
 struct json *conn_api(struct play *, const char *verb, int consumer, const char *body);
-/* The same, and an error reply fails the play. */
+/* Like conn_api, but an error reply fails the run too. */
 void conn_must(struct play *, const char *verb, int consumer, const char *body);
 void conn_sleep(struct play *, int64_t ns);
 /* Waits for the reader's next delivery or status. */
@@ -145,7 +150,7 @@ bool dead_stream_agrees(struct play *, char why[TEXT_MAX]);
 /* Reads every dead letter. */
 void check_dead_letters(struct play *);
 
-/* ---- reference.c */
+/* ---- reference.c: each returns whether a known fault of the Go server would affect the step */
 bool go_mishandles_purge(const struct play *, bool filtered);
 bool go_miscounts_purge(const struct play *, unsigned filter, unsigned below, unsigned keep);
 bool go_mishandles_removal(const struct play *);
