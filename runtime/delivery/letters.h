@@ -1,17 +1,17 @@
 /* letters.h: internal subscriptions, through which streams, consumers and services receive messages.
  *
- * A letterbox is a bounded queue (net/mailbox.h) owned by one loop. Publishers on any loop copy matching
- * messages into it; a queued message is a letter. A full letterbox refuses a message as a closed client
- * does: the publisher sees no receiver, or another member of the queue group is tried. */
+ * An internal subscription is a bounded queue (net/mailbox.h) owned by one loop, and may subscribe to several
+ * subjects. Publishers on any loop copy matching messages into it. A full queue refuses a message as a closed
+ * client does: the publisher sees no receiver, or another member of the queue group is tried. */
 #ifndef DELIVERY_LETTERS_H
 #define DELIVERY_LETTERS_H
 
 #include "delivery/import_stream.h"
 #include "net/mailbox.h"
 
-enum { LETTERS_A_TURN = 256 }; /* letters read before the loop does other work */
+enum { LETTERS_A_TURN = 256 }; /* messages read before the loop does other work */
 
-/* A queued message. It is valid until the next letter is taken. */
+/* A queued message. It is valid until the next one is taken. */
 struct letter {
     uint32_t tag; /* of the subscription that matched */
     enum delivery_from from;
@@ -29,28 +29,28 @@ struct letterbox {
     void (*gone)(struct letterbox *box);
     /* [any loop] An optional filter that returns whether to queue the message. It must be pure. */
     bool (*wants)(const struct message *m);
-    struct letter *held;    /* the letter that `read` deferred; it is offered first */
+    struct letter *held;    /* the message that `read` deferred; it is offered first */
     struct shadows shadows; /* of subscriptions that follow imported streams */
 };
 
-/* Initializes a letterbox that holds up to `max_count` letters and `max_bytes` bytes. `read` is called on
- * the owner's loop for each letter, in arrival order. If it returns false, the letter is offered again in
- * the next turn. */
+/* Initializes a queue that holds up to `max_count` messages and `max_bytes` bytes. `read` is called on the
+ * owner's loop for each message, in arrival order. If it returns false, the message is offered again in the
+ * next turn. */
 void letterbox_init(struct letterbox *box, struct delivery *owner, size_t max_count, size_t max_bytes,
                     bool (*read)(struct letterbox *box, const struct letter *l));
 
-/* [owner] Subscribes in account `a`; the resulting letters carry `tag`. Returns the subscription, to be
+/* [owner] Subscribes in account `a`; the resulting messages carry `tag`. Returns the subscription, to be
  * ended with letterbox_unsubscribe, or NULL on allocation failure. */
 struct sub *letterbox_subscribe(struct letterbox *box, struct account *a, slice subject, slice queue,
                                 uint32_t tag);
 /* [owner] Extends `sub` to the account's stream imports. Call it again after a reload. Returns false on
  * allocation failure. */
 bool letterbox_follow(struct letterbox *box, struct account *a, struct sub *sub);
-/* [owner] Removes the subscription. Letters that are already queued are still read. */
+/* [owner] Removes the subscription. Messages that are already queued are still read. */
 void letterbox_unsubscribe(struct letterbox *box, struct account *a, struct sub *sub);
 
-/* [owner] Closes the letterbox after all its subscriptions were removed, and drops unread letters. `gone`
- * must retire the memory by epoch, because a concurrent match may still see the letterbox. */
+/* [owner] Closes the queue after all its subscriptions were removed, and drops unread messages. `gone` must
+ * retire the memory by epoch, because a concurrent match may still see the queue. */
 void letterbox_close(struct letterbox *box, void (*gone)(struct letterbox *box));
 
 extern const struct delivery_ops letterbox_ops; /* the delivery operations for DELIVERY_MAILBOX */

@@ -26,7 +26,7 @@ struct message {
     /* The imports and exports under which the subject was mapped; NULL: the account's current ones. */
     const struct share *share;
     struct body *body; /* shared buffer of a large payload, created on demand */
-    /* For letters.h: the trace part that the letter's reader ends; NULL: none. */
+    /* For letters.h: the trace part that the reader of the queued message ends; NULL: none. */
     struct msg_trace_part *traced;
 };
 

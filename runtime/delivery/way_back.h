@@ -1,9 +1,9 @@
 /* way_back.h: gateway reply mapping, which routes a response to the cluster that sent the request.
  *
- * A request may cross a gateway before the interest in its reply subject does. The sender therefore maps
- * the reply to "_GR_.<cluster hash>.<server hash>.<reply>", called the way back. The local subscriber sees
- * the plain reply subject. If it publishes there within two seconds, the prefix is restored and the
- * response is routed by it. See docs/spec/fabric.md 4.10.
+ * A request may cross a gateway before the interest in its reply subject does. The sender therefore maps the
+ * reply to "_GR_.<cluster hash>.<server hash>.<reply>", called the mapped reply. The local subscriber sees
+ * the plain reply subject. If it publishes there within two seconds, the prefix is restored and the response
+ * is routed by it. See docs/spec/fabric.md 4.10.
  *
  * Any loop may call these functions with its own `d`. */
 #ifndef DELIVERY_WAY_BACK_H

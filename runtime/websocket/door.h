@@ -1,8 +1,8 @@
-/* door.h: a connection to the WebSocket port before its upgrade, called a door. It performs the TLS
- * handshake and reads one or more HTTP requests.
+/* door.h: a connection to the WebSocket port before its upgrade. It performs the TLS handshake and reads one
+ * or more HTTP requests.
  *
- * A door belongs to its loop and frees itself. For a valid upgrade request it calls `open`, which creates
- * a client, leaf node or MQTT connection that takes over the socket with websocket_enter. An invalid
+ * The connection belongs to its loop and frees itself. For a valid upgrade request it calls `open`, which
+ * creates a client, leaf node or MQTT connection that takes over the socket with websocket_enter. An invalid
  * request is logged and gets an HTTP error; with keep-alive another request may follow.
  *
  * Limits: a request head has at most 64 KiB, and the upgrade must complete within the configured timeout. */
@@ -23,20 +23,20 @@ struct websocket_door_config {
     int64_t timeout;             /* ns from accept to upgrade; 0: WEBSOCKET_DOOR_NS */
 };
 
-/* The server's callbacks and state. The struct must outlive all doors. */
+/* The server's callbacks and state. The struct must outlive all its connections. */
 struct websocket_door_host {
     struct log *log;
-    /* [the door's loop] Returns the current configuration, which must stay valid for this turn of the
+    /* [the connection's loop] Returns the current configuration, which must stay valid for this turn of the
      * loop. */
     const struct websocket_door_config *(*config)(void *ctx);
-    /* [the door's loop] Handles a valid upgrade request. The connection is closed unless the callback
+    /* [the connection's loop] Handles a valid upgrade request. The connection is closed unless the callback
      * calls websocket_enter successfully. `d` and `r` are valid only during the call. */
     void (*open)(void *ctx, struct websocket_door *d, const struct websocket_request *r);
     void *ctx;
     struct websocket_loop **loops; /* one slot per loop index, filled on first use; the host frees them */
 };
 
-/* [loop l] Creates a door that takes ownership of an accepted pipe. A failure is logged and closes the
+/* [loop l] Creates a connection that takes ownership of an accepted pipe. A failure is logged and closes the
  * pipe. */
 void websocket_accept(const struct websocket_door_host *h, struct net_loop *l, struct env_pipe *pipe);
 

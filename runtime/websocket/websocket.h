@@ -17,7 +17,7 @@ struct websocket_loop;
 struct websocket_loop *websocket_loop_new(void); /* returns NULL on allocation failure */
 void websocket_loop_free(struct websocket_loop *l);
 
-/* The options negotiated in the handshake. */
+/* The parameters negotiated in the handshake. */
 struct websocket_terms {
     bool compress; /* permessage-deflate */
     bool unmasked; /* Nats-No-Masking */

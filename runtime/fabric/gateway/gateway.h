@@ -1,13 +1,13 @@
 /* gateway.h: one connection to or from another cluster. gateways.h defines the terms and the threading
  * rules. Private to this directory.
  *
- *     gateways.c          the listener, the set of connections, new accounts
- *     gateway_clusters.c  which clusters are dialled, and where
- *     gateway.c           the lifecycle of a connection
- *     gateway_hello.c     INFO, CONNECT and commands
- *     gateway_tell.c      inbound: advertises this cluster's interest
- *     gateway_hear.c      outbound: stores the remote cluster's interest
- *     gateway_carry.c     messages, and gateway reply mapping */
+ *     gateways.c           the listener, the set of connections, new accounts
+ *     gateway_clusters.c   which clusters are dialled, and where
+ *     gateway.c            the lifecycle of a connection
+ *     gateway_hello.c  INFO, CONNECT and commands
+ *     gateway_tell.c  inbound: advertises this cluster's interest
+ *     gateway_hear.c   outbound: stores the remote cluster's interest
+ *     gateway_carry.c    messages, and gateway reply mapping */
 #ifndef FABRIC_GATEWAY_H
 #define FABRIC_GATEWAY_H
 
@@ -57,7 +57,7 @@ struct gateway {
     struct sid_map subs;      /* the other side's interest; keys are "account subject queue" */
     struct table heard;       /* by account, under the lock */
     struct held_total held;
-    _Atomic size_t again; /* the number of accounts with heard.again set */
+    _Atomic size_t again; /* the number of accounts whose `again` is set */
     /* Inbound. */
     struct told told; /* under the lock; also holds each account's stage (gateway_tell.c) */
     size_t strangers; /* under the lock: unknown accounts for which A- was sent */
@@ -112,7 +112,7 @@ struct gateway_tls {
 
 struct gateways {
     struct gateways_options options; /* its TLS contexts have moved to `tls` */
-    struct link_terms secured;       /* the terms with TLS */
+    struct link_terms secured;       /* the link parameters with TLS */
     struct fabric *fabric;
     struct net_listener *listener;
     atomic_int port;
@@ -147,7 +147,7 @@ void gateways_weigh(struct gateways *gs);
 /* Returns the hash of a cluster name or server id that is used in mapped replies. */
 struct gateway_hash gateway_hash_of(slice name);
 
-/* [any] Returns the link options for a new inbound connection. */
+/* [any] Returns the link parameters for a new inbound connection. */
 const struct link_terms *gateways_terms(struct gateways *gs);
 /* [any] Returns the borrowed TLS context for dialling that cluster, or NULL for no TLS. */
 struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster);

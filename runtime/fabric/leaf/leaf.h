@@ -1,19 +1,19 @@
 /* leaf.h: one connection to a leaf node, or to this server's hub. leaf_nodes.h defines the terms.
  * Functions that take a connection run on its loop unless marked otherwise. Private to this directory.
  *
- *     leaf_nodes.c     the listener
- *     leaf_remotes.c   which hubs are dialled
- *     leaf.c           the lifecycle of a connection
- *     leaf_door.c      HTTP proxy tunnels and the WebSocket upgrade
- *     leaf_hello.c     INFO and CONNECT
- *     leaf_auth.c      authentication
- *     leaf_principal.c its expiry and limits, and what changes of the accounts mean for it
- *     leaf_key.c       the credentials of a remote
- *     leaf_urls.c      URL discovery
- *     leaf_interest.c  interest in both directions
- *     leaf_carry.c     messages
- *     leaf_alias.c     the hub's account name in Nats-Request-Info
- *     leaf_view.c      monitoring and system events */
+ *     leaf_nodes.c      the listener
+ *     leaf_remotes.c    which hubs are dialled
+ *     leaf.c            the lifecycle of a connection
+ *     leaf_door.c  HTTP proxy tunnels and the WebSocket upgrade
+ *     leaf_hello.c  INFO and CONNECT
+ *     leaf_auth.c       authentication
+ *     leaf_principal.c  its expiry and limits, and what changes of the accounts mean for it
+ *     leaf_key.c        the credentials of a remote
+ *     leaf_urls.c       URL discovery
+ *     leaf_interest.c   interest in both directions
+ *     leaf_carry.c    messages
+ *     leaf_alias.c      the hub's account name in Nats-Request-Info
+ *     leaf_view.c       monitoring and system events */
 #ifndef FABRIC_LEAF_H
 #define FABRIC_LEAF_H
 
@@ -108,11 +108,11 @@ struct leaf_dial {
     char creds_error[400];
 };
 
-/* The options of inbound connections, kept while a connection uses them. */
+/* The reference-counted settings of inbound connections, kept while a connection uses them. */
 struct leaf_entry {
     struct link_terms terms; /* first */
     struct leaf_door door;   /* holds a reference to its TLS context */
-    atomic_size_t users;     /* references; the leaf_nodes hold one to the current entry */
+    atomic_size_t users;     /* references; the leaf_nodes hold one to the current state */
 };
 
 struct leaf_nodes {
@@ -159,7 +159,8 @@ void leaf_enter(struct leaf *f);
 
 /* ---- leaf_nodes.c ---- */
 
-/* [any] Returns a reference to the current entry. Release it with leaf_entry_drop, which allows NULL. */
+/* [any] Returns a reference to the current inbound state. Release it with leaf_entry_drop, which allows
+ * NULL. */
 struct leaf_entry *leaf_entry_use(struct leaf_nodes *n);
 void leaf_entry_drop(struct leaf_entry *e);
 
@@ -307,7 +308,7 @@ static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
 {
     return f->link.owner;
 }
-/* Returns the entry of an accepted connection. */
+/* Returns the inbound state of an accepted connection. */
 static inline struct leaf_entry *leaf_entry_of(const struct leaf *f)
 {
     return (struct leaf_entry *)(uintptr_t)f->link.terms;

@@ -36,7 +36,7 @@ struct link_watch {
     slice pins[]; /* if there are any, the peer's key must match one; the strings follow the array */
 };
 
-/* The options of one kind of link. They must outlive the links. */
+/* The parameters of one kind of link. They must outlive the links. */
 struct link_terms {
     struct env *env;
     struct log *log;

@@ -1,15 +1,15 @@
 /* route.h: the state of a route (a connection to another server of the cluster) and of the fabric, shared
  * by the files below. fabric.h defines the terms and the threading rules. Gateways and leaf nodes use it too.
  *
- *     fabric.c    the set of routes; the accounts' interest hooks
- *     servers.c   which servers are dialled
- *     pool.c      several connections to one server: which accounts each serves
- *     route.c     the lifecycle of a route
- *     hello.c     the handshake: INFO and CONNECT
+ *     fabric.c       the set of routes; the accounts' interest hooks
+ *     servers.c      which servers are dialled
+ *     pool.c         several connections to one server: which accounts each serves
+ *     route.c        the lifecycle of a route
+ *     hello.c    the handshake: INFO and CONNECT
  *     route_login.c  authentication
- *     interest.c  this server's interest
- *     route_subs.c  the peer's interest
- *     carry.c     messages */
+ *     interest.c     this server's interest
+ *     route_subs.c   the peer's interest
+ *     carry.c      messages */
 #ifndef FABRIC_ROUTE_H
 #define FABRIC_ROUTE_H
 
@@ -123,7 +123,7 @@ struct known_server {
     uint8_t text[];      /* of the URL */
 };
 
-/* The route options after a reload. They are kept, because links refer to them while they live. */
+/* The route parameters after a reload. They are kept, because links refer to them while they live. */
 struct route_terms {
     struct link_terms terms;
     struct route_terms *before;
