@@ -154,11 +154,6 @@ static inline struct delivery *client_delivery(const struct client *c)
     return delivery_on(c->host->delivery, c->conn.loop);
 }
 
-static inline struct log *client_logger(const struct client *c)
-{
-    return c->host->log;
-}
-
 /* Add to a counter that only this loop writes. */
 static inline void counter_add(_Atomic uint64_t *n, uint64_t by)
 {

@@ -351,11 +351,6 @@ bool transform_check(slice source, slice destination, char *err, size_t err_size
     return t != NULL;
 }
 
-slice transform_source(const struct transform *t)
-{
-    return t->source;
-}
-
 slice transform_destination(const struct transform *t)
 {
     return t->destination;

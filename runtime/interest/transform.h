@@ -44,7 +44,6 @@ void transform_free(struct transform *t); /* NULL is fine */
  * texts are those of the Go server's ValidateMapping. */
 bool transform_check(slice source, slice destination, char *err, size_t err_size);
 
-slice transform_source(const struct transform *t);
 slice transform_destination(const struct transform *t);
 
 /* Does it apply to that subject, which must be a literal? */

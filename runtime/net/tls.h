@@ -23,7 +23,6 @@ struct net_staple *net_staple_new(void); /* empty: nothing is shown. NULL: out o
 struct net_staple *net_staple_ref(struct net_staple *s);
 void net_staple_drop(struct net_staple *s); /* NULL is allowed */
 bool net_staple_set(struct net_staple *s, slice der);
-bool net_staple_is_used(struct net_staple *s); /* by others than the caller */
 
 /* Looks further into peers whose certificate is valid and whose authority is trusted. */
 struct stack_st_X509;

@@ -36,11 +36,6 @@ void net_staple_drop(struct net_staple *s)
     free(s);
 }
 
-bool net_staple_is_used(struct net_staple *s)
-{
-    return atomic_load(&s->refs) > 1;
-}
-
 bool net_staple_set(struct net_staple *s, slice der)
 {
     uint8_t *own = malloc(der.len + 1);

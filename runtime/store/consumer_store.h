@@ -67,7 +67,6 @@ enum store_rc consumer_store_update(struct consumer_store *, struct consumer_sta
 /* Start (over) behind a stream sequence: written at once. */
 enum store_rc consumer_store_reset(struct consumer_store *, uint64_t start, int64_t now);
 void consumer_store_raise(struct consumer_store *, uint64_t start);
-void consumer_store_drop_redelivered_below(struct consumer_store *, uint64_t sseq);
 /* true when the state was ahead of the stream and had to change. */
 bool consumer_store_reconcile(struct consumer_store *, uint64_t last);
 

@@ -273,11 +273,3 @@ void sim_content_crash(struct sim_content *c, struct sched *s)
     c->has_lost = false;
     c->stuck_count = 0;
 }
-
-size_t sim_content_unsynced(const struct sim_content *c)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < c->log_count; i++)
-        n += c->log[i].state != CHANGE_SAFE;
-    return n;
-}

@@ -54,7 +54,4 @@ void sim_content_sync_failed(struct sim_content *c, struct sched *s);
 /* The power is cut: what is left is what readers see from now on. */
 void sim_content_crash(struct sim_content *c, struct sched *s);
 
-/* Changes that a power cut could still take back. */
-size_t sim_content_unsynced(const struct sim_content *c);
-
 #endif

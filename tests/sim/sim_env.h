@@ -71,9 +71,8 @@ void sim_name(struct sim_world *w, const char *name, const char *ip);
 void sim_cut(struct sim_host *from, struct sim_host *to, bool cut);
 /* What leaves one for the other takes so much longer from now on. */
 void sim_delay(struct sim_host *from, struct sim_host *to, int64_t ns);
-/* Both ways, and between any of a set (bits of sim_host_id) and all others. */
+/* Both ways, and between any of a set (bit n is the n-th host created) and all others. */
 void sim_partition(struct sim_world *w, uint64_t side, bool cut);
-unsigned sim_host_id(const struct sim_host *h); /* 0, 1 .. in order of creation */
 /* Reset every pipe between the two (b NULL: and any host). */
 void sim_reset(struct sim_host *a, struct sim_host *b);
 

@@ -152,11 +152,6 @@ void sim_host_add_addr(struct sim_host *h, const char *text)
     h->addr[h->addr_count++] = ip;
 }
 
-unsigned sim_host_id(const struct sim_host *h)
-{
-    return h->id;
-}
-
 void sim_cut(struct sim_host *from, struct sim_host *to, bool cut)
 {
     uint64_t bit = UINT64_C(1) << to->id;

@@ -430,12 +430,6 @@ void consumer_store_raise(struct consumer_store *c, uint64_t start)
     c->dirty = true;
 }
 
-void consumer_store_drop_redelivered_below(struct consumer_store *c, uint64_t sseq)
-{
-    consumer_state_drop_redelivered_below(&c->state, sseq);
-    c->dirty = true;
-}
-
 bool consumer_store_reconcile(struct consumer_store *c, uint64_t last)
 {
     bool changed = consumer_state_reconcile(&c->state, last);

@@ -13,12 +13,11 @@
 #include "store/file_store.h"
 #include "store/format/bytes.h"
 
-#define CRYPT_SEED_SIZE     32
-#define CRYPT_NONCE_MAX     24
-#define CRYPT_TAG_SIZE      16
-#define CRYPT_KEY_FILE_MIN  64
-#define CRYPT_KEY_FILE_MAX  72
-#define CRYPT_SEAL_OVERHEAD (CRYPT_NONCE_MAX + CRYPT_TAG_SIZE) /* at most */
+#define CRYPT_SEED_SIZE    32
+#define CRYPT_NONCE_MAX    24
+#define CRYPT_TAG_SIZE     16
+#define CRYPT_KEY_FILE_MIN 64
+#define CRYPT_KEY_FILE_MAX 72
 
 /* What a key file holds once it is open. */
 struct crypt_key {

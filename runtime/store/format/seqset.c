@@ -304,16 +304,6 @@ bool seqset_union(struct seqset *s, const struct seqset *from)
     return true;
 }
 
-size_t seqset_memory(const struct seqset *s)
-{
-    return s->node_cap * sizeof s->nodes[0] + s->node_count * sizeof(struct seqset_node);
-}
-
-size_t seqset_encoded_size(const struct seqset *s)
-{
-    return HEADER_FORM + s->node_count * NODE_FORM;
-}
-
 static unsigned tree_height(size_t nodes)
 {
     unsigned h = 0;

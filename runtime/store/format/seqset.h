@@ -38,10 +38,8 @@ bool seqset_next_run(const struct seqset *, uint64_t from, uint64_t *first, uint
 uint64_t seqset_next_gap(const struct seqset *, uint64_t from);
 /* Add all members of `from`: false when out of memory (a part may have been added). */
 bool seqset_union(struct seqset *, const struct seqset *from);
-size_t seqset_memory(const struct seqset *);
 
-/* Bytes of the encoded form, and the form itself at the end of a buffer. */
-size_t seqset_encoded_size(const struct seqset *);
+/* Appends the encoded form to the buffer. */
 void seqset_encode(const struct seqset *, struct byte_buf *);
 /* Versions 1 and 2 into an empty set. false: malformed (bad encoding) or out of memory; the set is empty
  * then. */
