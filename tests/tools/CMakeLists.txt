@@ -30,7 +30,10 @@ set_tests_properties(identity PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
 
 # The installed library is that of a build without sanitizers: a program without them cannot link one with.
 if(NOT MIDGE_SANITIZE)
-    add_test(NAME layers COMMAND tests/tools/test_layers.py WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    foreach(test layers recipes) # they read only the sources
+        add_test(NAME ${test} COMMAND tests/tools/test_${test}.py WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    endforeach()
+    set_property(TEST recipes APPEND PROPERTY LABELS quick)
     add_test(NAME dist COMMAND tests/tools/test_dist.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(dist PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77)
     add_test(NAME deb COMMAND tests/tools/test_deb.sh ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

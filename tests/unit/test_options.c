@@ -492,6 +492,30 @@ static void test_users(void)
     done(&l);
 }
 
+static void test_rare_keys(void)
+{
+    struct loaded l =
+        load_text("https_port: 8443, max_closed_clients: 7, prof_block_rate: 0\n"
+                  "jetstream {max_outstanding_catchup: 1mb}\n"
+                  "tls {cert_file: certs/server.pem, key_file: certs/server-key.pem, verify: true\n"
+                  "     ocsp_peer {verify: true, cache_ttl_when_next_update_unset: 90}}\n"
+                  "websocket {port: 8080, no_tls: true, token_cookie: t}\n"
+                  "leafnodes {dial_timeout: \"3s\"\n"
+                  "    remotes: [{url: \"nats://h:1\", no_randomize: true, request_isolation: true, "
+                  "dial_timeout: \"4s\"}]}");
+    const struct options *o = l.o;
+    CU_ASSERT_PTR_NOT_NULL_FATAL(o);
+    CU_ASSERT_EQUAL(o->https_port, 8443);
+    CU_ASSERT_EQUAL(o->max_closed_clients, 7);
+    CU_ASSERT_EQUAL(o->jetstream.max_catchup, 1 << 20);
+    CU_ASSERT_DOUBLE_EQUAL(o->tls->ocsp_peer.ttl_s, 90, 0);
+    EQ(o->websocket.token_cookie, "t");
+    CU_ASSERT_EQUAL(o->leafnodes.dial_timeout_ns, OPT_SECONDS(3));
+    CU_ASSERT_EQUAL(o->leafnodes.remotes[0].dial_timeout, OPT_SECONDS(4));
+    CU_ASSERT_TRUE(o->leafnodes.remotes[0].no_randomize && o->leafnodes.remotes[0].request_isolation);
+    done(&l);
+}
+
 static void test_tls_values(void)
 {
     struct loaded l = load_text(
@@ -698,7 +722,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_server_values), UNIT_TEST(test_digest),    UNIT_TEST(test_users),
     UNIT_TEST(test_tls_values),    UNIT_TEST(test_flags_win), UNIT_TEST(test_checks),
     UNIT_TEST(test_routes),        UNIT_TEST(test_plaintext), UNIT_TEST(test_prefix_and_to),
-    UNIT_TEST(test_identity),      UNIT_TEST(test_tokens),
+    UNIT_TEST(test_identity),      UNIT_TEST(test_tokens),    UNIT_TEST(test_rare_keys),
 };
 
 int main(int argc, char **argv)

@@ -208,6 +208,9 @@ static struct options *load(const char *text)
     return o;
 }
 
+/* The changes that the last call of `reload` found. */
+static size_t changes;
+
 /* Returns the error of a reload from one configuration to the other: "" if there is none, and NULL if one of
  * them is not valid. */
 static const char *reload(const char *before, const char *after, bool jetstream_started)
@@ -221,6 +224,7 @@ static const char *reload(const char *before, const char *after, bool jetstream_
         options_compare(a, b, (struct options_bound){.port = 4222, .jetstream = jetstream_started}, arena,
                         &diff);
         snprintf(error, sizeof error, "%s", diff.error == NULL ? "" : diff.error);
+        changes = diff.count;
     }
     arena_free(arena);
     options_free(a);
@@ -243,6 +247,27 @@ static void configure(char text[TEXT_MAX], const struct opt_block *block, slice 
     n += snprintf(text + n, (size_t)(TEXT_MAX - n), "%.*s: %s\n", S(name), value);
     while (depth-- > 0)
         n += snprintf(text + n, (size_t)(TEXT_MAX - n), "%s\n", remote && depth == 1 ? "}]" : "}");
+}
+
+/* Returns whether options_diff.c finds more changes between the two than a reload of the same file does. */
+static bool is_noticed(const char *before, const char *after)
+{
+    (void)reload(before, before, true);
+    size_t always = changes;
+    (void)reload(before, after, true);
+    return changes > always;
+}
+
+/* A reload applies these keys without a line in the log. */
+static bool is_silent(const struct opt_key *key)
+{
+    static const char *const names[] = {"resolver_pinned_accounts", "stale_reads",       "meta_compact",
+                                        "meta_compact_size",        "meta_compact_sync", "max_filters"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (slice_eq_str(opt_key_name(key, 0), names[i]))
+            return true;
+    }
+    return false;
 }
 
 /* Changes the key between two values of its type. Returns false if it accepts none of the samples. */
@@ -279,6 +304,9 @@ static bool try_policy(const struct opt_block *block, const struct opt_key *key)
             expect(error[0] == '\0' || strstr(error, "account missing") != NULL, block, key, error);
         else
             expect(strstr(error, "config reload not supported for") != NULL, block, key, "not refused");
+        if (key->reload == OPT_RELOAD_LIVE && error[0] == '\0')
+            expect(is_noticed(before, after) != is_silent(key), block, key,
+                   "it needs either a line in options_diff.c or an entry in is_silent");
     }
     return tried;
 }

@@ -98,22 +98,24 @@ static enum verdict admit_limits(struct draft *d)
     return rc == STORE_OK ? VERDICT_PASS : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
+/* The counterpart of the table in apply.c. A row that is not in that table says what corresponds to it, and
+ * tests/tools/test_recipes.py checks that no rule is in only one of the two files. */
 static const struct rule rules[] = {
     {rule_record_size, 0},
-    {rule_header_size, RULE_HEADERS},
+    {rule_header_size, RULE_HEADERS}, /* part of rule_size */
     {rule_increment, RULE_HEADERS},
     {rule_expected_stream, RULE_HEADERS},
-    {admit_ttl, RULE_HEADERS | RULE_CLIENTS},
-    {admit_id, RULE_HEADERS},
+    {admit_ttl, RULE_HEADERS | RULE_CLIENTS}, /* rule_ttl_allowed */
+    {admit_id, RULE_HEADERS},                 /* rule_duplicate */
     {rule_no_source, RULE_HEADERS | RULE_CLIENTS},
     {rule_counter, 0},
-    {admit_last_seq, RULE_HEADERS},
-    {admit_subject_seq, RULE_HEADERS},
+    {admit_last_seq, RULE_HEADERS},    /* rule_expected_last_seq */
+    {admit_subject_seq, RULE_HEADERS}, /* rule_expected_subject_seq */
     {rule_schedule, RULE_HEADERS | RULE_CLIENTS},
     {rule_scheduler, RULE_HEADERS | RULE_CLIENTS},
-    {admit_rollup, RULE_HEADERS},
-    {admit_limits, 0},
-    {admit_last_id, RULE_HEADERS},
+    {admit_rollup, RULE_HEADERS},  /* rule_rollup */
+    {admit_limits, 0},             /* the store checks this in a single append */
+    {admit_last_id, RULE_HEADERS}, /* rule_expected_last_id */
 };
 
 static enum verdict admit_behind(struct draft *d, const struct inflight *batch)
