@@ -569,10 +569,25 @@ static bool change_consumer(struct work *w, struct hosted_consumer *c)
     case JS_CONSUMER_INFO:
     case JS_STEP_DOWN:
         return true; /* they change nothing here */
-    default:
-        return js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "task %d is not one for a consumer",
-                            (int)t->kind);
+    case JS_STREAM_CREATE:
+    case JS_STREAM_UPDATE:
+    case JS_STREAM_DELETE:
+    case JS_STREAM_INFO:
+    case JS_STREAM_PURGE:
+    case JS_STREAM_SNAPSHOT:
+    case JS_STREAM_RESTORE:
+    case JS_MSG_GET:
+    case JS_MSG_DELETE:
+    case JS_CONSUMER_CREATE:
+    case JS_ACCOUNT_PURGE:
+    case JS_REPLACE_PEER:
+    case JS_CANCEL_MOVE:
+    case JS_MOVE:
+    case JS_SERVER_REMOVE:
+        break;
     }
+    return js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "task %d is not one for a consumer",
+                        (int)t->kind);
 }
 
 static void ask_consumer(struct work *w)
@@ -676,7 +691,16 @@ static void carry_out(struct work *w)
     case JS_CONSUMER_CREATE:
         create_consumer(w);
         return;
-    default:
+    case JS_STREAM_RESTORE:
+    case JS_CONSUMER_UPDATE:
+    case JS_CONSUMER_DELETE:
+    case JS_CONSUMER_PAUSE:
+    case JS_CONSUMER_UNPIN:
+    case JS_ACCOUNT_PURGE:
+    case JS_REPLACE_PEER:
+    case JS_CANCEL_MOVE:
+    case JS_MOVE:
+    case JS_SERVER_REMOVE:
         ask_consumer(w);
     }
 }

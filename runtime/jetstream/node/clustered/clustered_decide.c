@@ -59,9 +59,21 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
             &(struct meta_move){t->move.server, t->move.cluster, t->move.domain, t->move.tags}, f);
     case JS_STREAM_RESTORE: /* what the backup says of itself counts, not what the request does */
         return meta_lead_create_stream(l, ask, &t->stream_config, SLICE_LIT(NO_STATE), f);
-    default:
+    case JS_CANCEL_MOVE:
         return meta_lead_cancel_move(l, ask, t->stream, f);
+    case JS_STREAM_INFO:
+    case JS_STREAM_PURGE:
+    case JS_STREAM_SNAPSHOT:
+    case JS_MSG_GET:
+    case JS_MSG_DELETE:
+    case JS_CONSUMER_INFO:
+    case JS_CONSUMER_UNPIN:
+    case JS_ACCOUNT_PURGE:
+    case JS_STEP_DOWN:
+    case JS_SERVER_REMOVE:
+        break;
     }
+    return js_fail_text(f, JS_ERR_STREAM_GENERAL, "task %d is not one for the meta leader", (int)t->kind);
 }
 
 /* An operator asks for another account: it is as if that did, in its own way, for the stream answers it. */
@@ -202,7 +214,12 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_STREAM_SNAPSHOT:
         js_clustered_backup(c, t);
         return;
-    default:
+    case JS_STREAM_INFO:
+    case JS_STREAM_PURGE:
+    case JS_MSG_GET:
+    case JS_MSG_DELETE:
+    case JS_CONSUMER_INFO:
+    case JS_CONSUMER_UNPIN:
         if (is_here(c, t))
             js_task_run(n, t);
         else
