@@ -2,6 +2,7 @@
 """test_manual.py BUILD: checks the manual against the tree and against the server in BUILD.
 
 - Every link, and every path of the repository in backquotes, leads somewhere.
+- The architecture page names every directory of runtime/ and server/.
 - Every `conf` block passes `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 - The `sh` blocks of README.md and docs/getting-started.md run, in order, and print the `text` blocks that follow them.
@@ -158,11 +159,19 @@ def check_commands(name: str, work: Path) -> None:
         check(got == want, f"{name}:\n{commands}printed:\n{got}instead of:\n{want}{errors}")
 
 
+def check_tree() -> None:
+    page = (ROOT / "docs/internals/architecture.md").read_text()
+    for directory in sorted({path.parent for top in ("runtime", "server") for path in (ROOT / top).rglob("*.[ch]")}):
+        name = directory.relative_to(ROOT)
+        check(f"`{name}/`" in page, f"docs/internals/architecture.md does not say what belongs in {name}/")
+
+
 def main() -> int:
     for page in pages():
         check_references(page)
     check_comments()
     check_chart()
+    check_tree()
     with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
         check_configurations(Path(work))
         if (MODULES / "@nats-io/kv").is_dir():
