@@ -5,7 +5,7 @@
 #ifndef CLIENT_CLIENT_PRINCIPAL_H
 #define CLIENT_CLIENT_PRINCIPAL_H
 
-#include "client/client_internal.h"
+#include "client/client_protocol.h"
 
 /* The account that the client is bound to; NULL after it has closed. */
 static inline struct account *client_account(const struct client *c)

@@ -60,7 +60,7 @@ struct sublist_scratch {
         uint64_t hash;
     } * chains;
     uint32_t chain_cap;
-    uint32_t *index; /* hash table of groups, index + 1 */
+    uint32_t *index; /* hash table of groups, index + 1; a base/table.h would allocate for each message */
     uint32_t index_cap;
     struct sublist_result own; /* of sublist_has_interest */
     struct cache_set cache[SUBLIST_CACHE_ENTRIES / WAYS];

@@ -2,7 +2,7 @@
 #include "server/config/options_listener.h"
 
 #define ACK_PENDING_MAX    65535
-#define MQTT_REFERENCE_MAX 1024 /* as in mqtt_i.h */
+#define MQTT_REFERENCE_MAX 1024 /* as in mqtt/mqtt_i.h */
 
 static struct opt_mqtt *of(void *into)
 {

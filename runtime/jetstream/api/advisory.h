@@ -5,7 +5,7 @@
 #ifndef JETSTREAM_ADVISORY_H
 #define JETSTREAM_ADVISORY_H
 
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api.h"
 
 /* Publishes the audit advisory with a request and its response. */
 void advise_audit(struct js_call *, slice response);

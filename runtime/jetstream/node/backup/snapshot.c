@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "jetstream/api/advisory.h"
+#include "jetstream/config/document.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/node_state.h"
