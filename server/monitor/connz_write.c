@@ -4,7 +4,8 @@
 
 /* ---- order ---- */
 
-int64_t connz_rank(enum connz_sort order, const struct client_view *v)
+/* Each loop measures the spans of its open connections at another moment, so those cannot be compared. */
+int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now)
 {
     switch (order) {
     case CONNZ_BY_SUBS:
@@ -22,9 +23,9 @@ int64_t connz_rank(enum connz_sort order, const struct client_view *v)
     case CONNZ_BY_LAST:
         return -v->last_active;
     case CONNZ_BY_IDLE:
-        return -v->idle;
+        return v->stop != 0 ? -v->idle : v->last_active - now;
     case CONNZ_BY_UPTIME:
-        return v->uptime;
+        return v->stop != 0 ? v->uptime : now - v->start;
     case CONNZ_BY_RTT:
         return -v->rtt;
     case CONNZ_BY_STOP:
@@ -39,13 +40,14 @@ int64_t connz_rank(enum connz_sort order, const struct client_view *v)
 static int by_rank(const void *x, const void *y, void *ctx)
 {
     const struct client_view *a = *(struct client_view *const *)x, *b = *(struct client_view *const *)y;
-    enum connz_sort order = *(const enum connz_sort *)ctx;
+    const struct connz *z = ctx;
+    enum connz_sort order = z->options.order;
     if (order == CONNZ_BY_REASON) {
         int c = strcmp(close_reason_text(a->reason), close_reason_text(b->reason));
         if (c != 0)
             return c;
     }
-    int64_t i = connz_rank(order, a), k = connz_rank(order, b);
+    int64_t i = connz_rank(order, a, z->now), k = connz_rank(order, b, z->now);
     return i != k ? (i > k) - (i < k) : (a->cid > b->cid) - (a->cid < b->cid);
 }
 
@@ -167,7 +169,7 @@ void connz_write(struct connz *z)
     const struct connz_options *o = &z->options;
     struct codec_json_writer *w = &z->ask->json;
     if (z->count > 1)
-        qsort_r(z->views, z->count, sizeof(struct client_view *), by_rank, (void *)(uintptr_t)&o->order);
+        qsort_r(z->views, z->count, sizeof(struct client_view *), by_rank, z);
     uint64_t first = (uint64_t)o->offset < z->count ? (uint64_t)o->offset : z->count;
     uint64_t shown = (uint64_t)o->limit < z->count - first ? (uint64_t)o->limit : z->count - first;
     codec_json_object(w);
