@@ -2,14 +2,15 @@
 # soak.sh [MINUTES]: the campaigns that are too long for CI (default: 60 minutes, after the builds).
 #
 # The tests of the static binaries under qemu, of the image and of an installation ("platforms") come first, outside of MINUTES.
-# The whole topology matrix runs next, on midge and on the Go server; its time counts, but it always runs to its end. What
+# The whole topology matrix runs next, on midge and on the Go server, and then the tests of real processes with random
+# delays ("jitter"). Their time counts, but they always run to their end. What
 # remains, and at least a quarter of MINUTES, goes to simulations with fresh seeds (half), real processes under faults
-# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "platforms matrix simulations faults fuzzers".
+# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "platforms matrix jitter simulations faults fuzzers".
 # SOAK_SEED sets the first seed. A failing seed is appended to tests/sim/failed_seeds.txt, where it is a test from then on.
 # The logs are in build/soak. The last line is "N passed, N failed", counted in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-minutes=${1:-60} parts=" ${SOAK_PARTS:-platforms matrix simulations faults fuzzers} "
+minutes=${1:-60} parts=" ${SOAK_PARTS:-platforms matrix jitter simulations faults fuzzers} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
@@ -53,6 +54,10 @@ SECONDS=0
 if [[ $parts == *" matrix "* ]]; then
     campaign matrix-midge matrix "$build/midge"
     campaign matrix-go matrix "$NATS_SERVER"
+fi
+if [[ $parts == *" jitter "* ]]; then
+    campaign jitter env LD_PRELOAD="$PWD/$build/tests/jitter.so" JITTER_MS=200 SCENARIO_TIMEOUT_SCALE=2 \
+        tools/test.sh "$build" -R '^(scenarios_|fabric_|client_)'
 fi
 left=$((minutes * 60 - SECONDS))
 [ "$left" -ge $((minutes * 15)) ] || left=$((minutes * 15))

@@ -29,6 +29,13 @@ set_property(SOURCE verb_server.c PROPERTY COMPILE_DEFINITIONS TOPOLOGY_PYTHON="
 set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS SCENARIO_SANITIZED=$<BOOL:${MIDGE_SANITIZE}>)
 set_target_properties(scenario PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
+# `./build.sh soak` preloads this into the tests to find those that depend on timing.
+if(NOT MIDGE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+    add_library(jitter MODULE jitter/jitter.c)
+    midge_warnings_for(jitter/jitter.c)
+    set_target_properties(jitter PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+endif()
+
 add_test(NAME certs COMMAND ${CMAKE_SOURCE_DIR}/tests/certs.sh ${CMAKE_BINARY_DIR}/certs)
 set_tests_properties(certs PROPERTIES FIXTURES_SETUP certs)
 
