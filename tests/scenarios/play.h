@@ -153,6 +153,9 @@ bool conn_answer_pings(struct io_conn *conn); /* those at the front of what was 
 /* verb_reach.c: NAME reaches OTHER */
 bool conn_reaches(struct play *p, struct io_conn *from);
 
+/* verb_tcp.c: NAME unacked SIZE */
+bool conn_unacked(struct play *p, struct io_conn *conn);
+
 /* verb_publish.c: NAME publishes SUBJECT, NAME published */
 bool conn_publishes(struct play *p, struct io_conn *conn);
 bool conn_published(struct play *p, struct io_conn *conn);

@@ -10,7 +10,7 @@ struct question {
     struct io_conn *conn;
     slice subject, body;
     regex_t regex;
-    unsigned number;
+    unsigned first;    /* the number of this step's first request */
     bool in_flight;    /* the last request has had no reply */
     struct bytes last; /* answer, for the report */
 };
@@ -19,7 +19,7 @@ static void ask(struct question *q)
 {
     char text[300];
     int len = snprintf(text, sizeof text, "PUB %.*s _ask.%u %zu\r\n", (int)q->subject.len,
-                       (const char *)q->subject.ptr, ++q->number, q->body.len);
+                       (const char *)q->subject.ptr, ++q->conn->requests, q->body.len);
     io_send(q->conn, slice_make(text, (size_t)len));
     q->in_flight = true;
     io_send(q->conn, q->body);
@@ -33,6 +33,14 @@ static bool is_stale_info(slice m)
     return slice_starts(m, SLICE_LIT("HMSG _ask.")) && memmem(m.ptr, m.len, mark, sizeof mark - 1) != NULL;
 }
 
+/* A reply to a request of an earlier step can arrive late, and says nothing about this one. */
+static bool is_reply(const struct question *q, slice m)
+{
+    const char *start = slice_starts(m, SLICE_LIT("HMSG")) ? "HMSG _ask." : "MSG _ask.";
+    return slice_starts(m, slice_str(start)) &&
+           strtoul((const char *)m.ptr + strlen(start), NULL, 10) >= q->first;
+}
+
 /* Takes what has come; true: that was it. */
 static bool has_come(struct question *q)
 {
@@ -40,9 +48,9 @@ static bool has_come(struct question *q)
     for (slice m = conn_message(q->conn); m.len > 0 && !right; m = conn_message(q->conn)) {
         if (slice_starts(m, SLICE_LIT("PING")))
             io_send(q->conn, SLICE_LIT("PONG\r\n"));
-        if (slice_starts(m, SLICE_LIT("MSG _ask.")) || slice_starts(m, SLICE_LIT("HMSG _ask.")))
+        if (is_reply(q, m))
             q->in_flight = false;
-        if (slice_starts(m, SLICE_LIT("MSG _ask.")) || is_stale_info(m)) {
+        if (is_reply(q, m) && (slice_starts(m, SLICE_LIT("MSG")) || is_stale_info(m))) {
             q->last.len = 0;
             bytes_add_slice(&q->last, m);
             right = regexec(&q->regex, bytes_str(&q->last), 0, NULL, 0) == 0;
@@ -104,7 +112,7 @@ static bool end_subscription(struct play *p, struct question *q)
 
 bool conn_asks(struct play *p, struct io_conn *conn)
 {
-    struct question q = {.conn = conn};
+    struct question q = {.conn = conn, .first = conn->requests + 1};
     struct bytes subject = {0}, body = {0};
     size_t words = p->step->word_count;
     if (words < 3 || words > 4 || p->step->op != OP_MATCH)

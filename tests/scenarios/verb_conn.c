@@ -648,12 +648,13 @@ static bool conn_quiet(struct play *p, struct io_conn *conn)
     unsigned ms;
     if (p->step->word_count != 3 || !play_duration(p, p->step->words[2], &ms))
         return play_fail(p, "write: NAME quiet 100ms");
+    conn_answer_pings(conn);
     for (uint64_t until = io_now_ms() + ms; io_now_ms() < until && io_pending(conn).len == 0;) {
-        conn_answer_pings(conn);
         if (conn->end != IO_OPEN)
             return fail_expected(p, conn, SLICE_LIT("silence"), "it closed");
         if (!play_wait(p, until + 1000, "silence"))
             return false;
+        conn_answer_pings(conn);
     }
     return io_pending(conn).len == 0 || fail_expected(p, conn, SLICE_LIT("silence"), "got");
 }
@@ -703,6 +704,8 @@ static bool conn_word(struct play *p, struct io_conn *conn)
         return conn_published(p, conn);
     if (play_is(p, 1, "drain"))
         return conn_drain(p, conn);
+    if (play_is(p, 1, "unacked"))
+        return conn_unacked(p, conn);
     if (play_is(p, 1, "rest"))
         return conn_rest(p, conn);
     if (play_is(p, 1, "closed") || play_is(p, 1, "eof"))
