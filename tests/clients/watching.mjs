@@ -160,7 +160,10 @@ async function aClusterNeedsALeader() {
     assert.equal(first.type, 'io.nats.jetstream.advisory.v1.domain_leader_elected');
     assert.match(first.leader, /^[0-9A-Za-z]{8}$/);
     assert.equal(first.cluster, 'c');
-    assert.deepEqual(first.replicas.map(({ name }) => name).sort(), ['a', 'b']);
+    // The election can end before the leader has learned the other server's name.
+    const isNamed = ({ name, peer }) => ['a', 'b', `Server name unknown at this time (peerID: ${peer})`].includes(name);
+    assert.equal(new Set(first.replicas.filter(isNamed).map(({ name }) => name)).size, 2, JSON.stringify(first));
+    assert.equal(first.replicas.length, 2);
     await healthy(0, 200, /^$/);
     await healthy(1, 200, /^$/);
     const leader = (await ask(0, '/varz'))[1].jetstream.meta.leader;

@@ -15,15 +15,13 @@ static const struct story pull_requests[] = {
          "fetch in.2  {\"batch\":2} \ninfo"},
     {"round robin", "", "", PULL, "fetch in.1 3\nfetch in.2 2\n" SIX "puth a.x h\ninfo"},
     {"expiry", "", "", PULL,
-     "fetch in.1 {\"batch\":5,\"expires\":300000000}\nfetch in.2 "
-     "{\"batch\":5,\"max_bytes\":1000,\"expires\":400000000}\n"
-     "put a.x 1\ninfo\nwait 500\ninfo"},
-    {"expiry without a batch", "", "", PULL, "fetch in.1 {\"expires\":100000000}\nwait 400"},
+     "fetch in.1 {\"batch\":5,\"expires\":1200000000}\nfetch in.2 "
+     "{\"batch\":5,\"max_bytes\":1000,\"expires\":1600000000}\nput a.x 1\ninfo\nwait 2000\ninfo"},
+    {"expiry without a batch", "", "", PULL, "fetch in.1 {\"expires\":400000000}\nwait 1600"},
     {"no wait", "", "", PULL,
      "fetch in.1 {\"batch\":3,\"no_wait\":true}\nfetch in.1 "
-     "{\"batch\":3,\"no_wait\":true,\"expires\":300000000}\n"
-     "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 {\"batch\":1,\"no_wait\":true}\n"
-     "fetch in.1 {\"batch\":3,\"no_wait\":true}\nwait 300\ninfo"},
+     "{\"batch\":3,\"no_wait\":true,\"expires\":1200000000}\nput a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 "
+     "{\"batch\":1,\"no_wait\":true}\nfetch in.1 {\"batch\":3,\"no_wait\":true}\nwait 1200\ninfo"},
     {"requests pending", "", "", OPEN ",\"max_ack_pending\":1}",
      "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 {\"batch\":5,\"expires\":5000000000}\n"
      "fetch in.2 {\"batch\":1,\"no_wait\":true}\ninfo"},
@@ -44,7 +42,7 @@ static const struct story pull_requests[] = {
      "fetch in.1 1\nfetch in.1 1\ninfo\n"
      "fetch in.1 {\"expires\":5000000000,\"idle_heartbeat\":1000000000}\ninfo"},
     {"heartbeat", "", "", PULL,
-     "put a.x 1\nfetch in.1 {\"batch\":2,\"expires\":1000000000,\"idle_heartbeat\":400000000}\nwait 1300"},
+     "put a.x 1\nfetch in.1 {\"batch\":2,\"expires\":4000000000,\"idle_heartbeat\":1600000000}\nwait 5200"},
 };
 
 /* covers: JS-162 JS-163 JS-165 JS-166 JS-167 JS-168 JS-169 JS-170 JS-200 JA-192 JA-193 JA-194 JA-197 JA-235
@@ -56,10 +54,9 @@ static const struct story acks[] = {
      "ack 4 4 in.2\ninfo\nack 4 4 in.2\nack 9 9 in.2\nack x 1 in.2\nack 4 4 in.2 junk\ninfo"},
     {"nak", "", "", PULL,
      "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 2\nack 2 2 in.2 -NAK\nack 1 1 in.2 -NAK\nfetch in.1 "
-     "3\ninfo\n"
-     "ack 2 2 in.2 -NAK 400ms\nfetch in.1 1\nwait 700\nack 1 1 in.2 -NAK {\"delay\":400000000}\nfetch in.1 "
-     "1\nwait 700\n"
-     "ack 3 3 in.2 -NAK soon\nfetch in.1 1\nack 7 7 in.2 -NAK\nack 1 1 -\nack 2 2 -\nack 3 3 -\ninfo"},
+     "3\ninfo\nack 2 2 in.2 -NAK 1600ms\nfetch in.1 1\nwait 2800\nack 1 1 in.2 -NAK "
+     "{\"delay\":1600000000}\nfetch in.1 1\nwait 2800\nack 3 3 in.2 -NAK soon\nfetch in.1 1\nack 7 7 in.2 "
+     "-NAK\nack 1 1 -\nack 2 2 -\nack 3 3 -\ninfo"},
     {"term and next", "", "", PULL,
      "put a.x 1\nput a.x 2\nput a.x 3\nput a.x 4\nfetch in.1 1\nack 1 1 in.1 +NXT\nack 2 2 in.1 +NXT 2\n"
      "ack 3 3 in.2 +TERM no good\nack 3 3 in.2 +TERM\nack 4 4 in.1 +NXT "
@@ -72,9 +69,9 @@ static const struct story acks[] = {
      SIX "fetch in.1 4\nack 2 2 in.2\ninfo"},
     {"sampled", "", "", OPEN ",\"sample_freq\":\"100%\"}",
      "put a.x 1\nput a.x 2\nfetch in.1 2\nack 1 1 in.2\nack 1 1 in.2\nack 2 2 in.2 +TERM\ninfo"},
-    {"progress", "", "", OPEN ",\"ack_wait\":800000000}",
-     "put a.x 1\nfetch in.1 3\nwait 500\nack 1 1 in.2 +WPI\nwait 500\nack 1 1 in.2 +WPI\nwait "
-     "500\ninfo\nwait 700\ninfo"},
+    {"progress", "", "", OPEN ",\"ack_wait\":3200000000}",
+     "put a.x 1\nfetch in.1 3\nwait 2000\nack 1 1 in.2 +WPI\nwait 2000\nack 1 1 in.2 +WPI\nwait "
+     "2000\ninfo\nwait 2800\ninfo"},
 };
 
 /* covers: JS-123 JS-124 JS-125 JS-126 JS-127 JS-182 */
@@ -127,17 +124,15 @@ static const struct story limits[] = {
 
 /* covers: JS-173 JS-174 JS-175 JS-176 JS-177 JS-178 JA-198 */
 static const struct story redelivery[] = {
-    {"in order", "", "", OPEN ",\"ack_wait\":500000000}",
-     "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 2\nwait 800\ninfo\nfetch in.1 3\ninfo\nack 1 1 -\nack 2 2 "
-     "-\nack 3 5 "
-     "-\ninfo"},
-    {"backoff", "", "", OPEN ",\"max_deliver\":5,\"backoff\":[400000000,900000000]}",
-     "put a.x 1\nfetch in.1 9\nwait 600\ninfo\nwait 300\ninfo\nwait 700\ninfo"},
-    {"once", "", "", OPEN ",\"max_deliver\":1,\"ack_wait\":400000000}",
-     "put a.x 1\nput a.x 2\nfetch in.1 1\nwait 700\ninfo\nack 1 1 in.2\ninfo\nfetch in.1 1\ninfo"},
-    {"twice", "", "", OPEN ",\"max_deliver\":2,\"ack_wait\":400000000,\"max_ack_pending\":1}",
-     "put a.x 1\nput a.x 2\nfetch in.1 3\nwait 600\ninfo\nwait 600\ninfo\nack 1 1 "
-     "in.2\ninfo"},
+    {"in order", "", "", OPEN ",\"ack_wait\":2000000000}",
+     "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 2\nwait 3200\ninfo\nfetch in.1 3\ninfo\nack 1 1 -\nack 2 2 "
+     "-\nack 3 5 -\ninfo"},
+    {"backoff", "", "", OPEN ",\"max_deliver\":5,\"backoff\":[1600000000,3600000000]}",
+     "put a.x 1\nfetch in.1 9\nwait 2400\ninfo\nwait 1200\ninfo\nwait 2800\ninfo"},
+    {"once", "", "", OPEN ",\"max_deliver\":1,\"ack_wait\":1600000000}",
+     "put a.x 1\nput a.x 2\nfetch in.1 1\nwait 2800\ninfo\nack 1 1 in.2\ninfo\nfetch in.1 1\ninfo"},
+    {"twice", "", "", OPEN ",\"max_deliver\":2,\"ack_wait\":1600000000,\"max_ack_pending\":1}",
+     "put a.x 1\nput a.x 2\nfetch in.1 3\nwait 2400\ninfo\nwait 2400\ninfo\nack 1 1 in.2\ninfo"},
 };
 
 /* covers: JS-119 JS-120 JS-179 JS-183 JS-184 JS-185 JS-186 JS-187 JA-199 */
@@ -163,17 +158,16 @@ static const struct story pushes[] = {
     {"no acks", "", "", "{\"durable_name\":\"c\",\"ack_policy\":\"none\",\"deliver_subject\":\"push\"}",
      "sub push\n" SIX "info"},
     {"flow control", "", "",
-     OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":500000000,\"flow_control\":true,\"max_ack_"
+     OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":2000000000,\"flow_control\":true,\"max_ack_"
           "pending\":-1}",
-     "sub push\n" BIG10 BIG10 BIG10 "wait 700\nflow\nwait 100\nflow Nats-Last-Stream: 5\ninfo"},
+     "sub push\n" BIG10 BIG10 BIG10 "wait 2800\nflow\nwait 400\nflow Nats-Last-Stream: 5\ninfo"},
     {"flow control acks", "", "",
      "{\"durable_name\":\"c\",\"ack_policy\":\"flow_control\",\"deliver_subject\":\"push\",\"idle_"
-     "heartbeat\":1000000000,"
-     "\"flow_control\":true,\"max_ack_pending\":3}",
-     "sub push\n" SIX "info\nflow Nats-Last-Consumer: 2|Nats-Last-Stream: 2\ninfo\n"
-     "flow Nats-Last-Consumer: 4|Nats-Last-Stream: 4\ninfo\nwait 1300\ninfo"},
-    {"heartbeat", "", "", OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":500000000}",
-     "sub push\nput a.x 1\nwait 1250\npause\nput a.x 2\nwait 400\ninfo"},
+     "heartbeat\":4000000000,\"flow_control\":true,\"max_ack_pending\":3}",
+     "sub push\n" SIX "info\nflow Nats-Last-Consumer: 2|Nats-Last-Stream: 2\ninfo\nflow Nats-Last-Consumer: "
+                      "4|Nats-Last-Stream: 4\ninfo\nwait 5200\ninfo"},
+    {"heartbeat", "", "", OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":2000000000}",
+     "sub push\nput a.x 1\nwait 5000\npause\nput a.x 2\nwait 1600\ninfo"},
 };
 
 /* covers: JS-153 JS-154 JS-155 JS-156 JS-157 JS-158 JS-159 JA-234 */
@@ -198,10 +192,9 @@ static const struct story priorities[] = {
      "{\"batch\":1,\"group\":\"g\",\"id\":\"$PIN\"}\ninfo"},
     {"pinned for a while", "", "",
      OPEN
-     ",\"priority_groups\":[\"g\"],\"priority_policy\":\"pinned_client\",\"priority_timeout\":500000000}",
+     ",\"priority_groups\":[\"g\"],\"priority_policy\":\"pinned_client\",\"priority_timeout\":2000000000}",
      "put a.x 1\nput a.x 2\nput a.x 3\nfetch in.1 {\"batch\":1,\"group\":\"g\"}\nfetch in.2 "
-     "{\"batch\":1,\"group\":\"g\"}\n"
-     "wait 800\ninfo"},
+     "{\"batch\":1,\"group\":\"g\"}\nwait 3200\ninfo"},
     {"no group", "", "", OPEN ",\"priority_groups\":[\"g\"],\"priority_policy\":\"pinned_client\"}",
      "put a.x 1\nput a.x 2\nfetch in.1 1\ninfo"},
 };

@@ -14,7 +14,8 @@
  *     wait MS
  *
  * Ours is played first; then the Go server has some seconds for the same number of lines, and a moment for
- * more. */
+ * more. Our clock moves only in `wait`, and the Go server's moves all the time. Keep every timer of a story
+ * about a second away from the steps around it, so that a busy machine cannot change their order. */
 #include "consumer_rig.h"
 #include "go_server.h"
 
