@@ -56,7 +56,8 @@ struct connz {
 /* Returns whether a connection passes the cid, user and MQTT client filters. The caller checks the
  * account. */
 bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client);
-/* Returns the sort key of a connection; smaller keys come first. For CONNZ_BY_REASON it is only the cid. */
+/* Returns the sort key of a connection; smaller keys come first. For CONNZ_BY_REASON it is only the cid.
+ * `now` is the wall time at which the spans of open connections end. */
 int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now);
 
 /* [the request's home loop] Collects the open clients into z->views and z->total, and then calls `done` on

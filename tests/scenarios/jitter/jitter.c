@@ -52,6 +52,7 @@ static void maybe_sleep(void)
 }
 
 /* Defines `name` as a function that calls the C library's, with one statement before and one after. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): types and parameter lists take no parentheses */
 #define WRAP(type, name, parameters, arguments, before, after) \
     type name parameters                                       \
     {                                                          \
@@ -67,6 +68,7 @@ static void maybe_sleep(void)
         after;                                                 \
         return result;                                         \
     }
+/* NOLINTEND(bugprone-macro-parentheses) */
 #define DELAY_BEFORE(type, name, parameters, arguments) \
     WRAP(type, name, parameters, arguments, maybe_sleep(), (void)0)
 #define DELAY_AFTER(type, name, parameters, arguments) \
