@@ -164,8 +164,8 @@ static const struct story pushes[] = {
     {"flow control acks", "", "",
      "{\"durable_name\":\"c\",\"ack_policy\":\"flow_control\",\"deliver_subject\":\"push\",\"idle_"
      "heartbeat\":4000000000,\"flow_control\":true,\"max_ack_pending\":3}",
-     "sub push\n" SIX "info\nflow Nats-Last-Consumer: 2|Nats-Last-Stream: 2\ninfo\nflow Nats-Last-Consumer: "
-                      "4|Nats-Last-Stream: 4\ninfo\nwait 5200\ninfo"},
+     "sub push\n" SIX "info\nflow Nats-Last-Consumer: 2|Nats-Last-Stream: 2\ninfo\n"
+     "flow Nats-Last-Consumer: 4|Nats-Last-Stream: 4\ninfo\nwait 5200\ninfo"},
     {"heartbeat", "", "", OPEN ",\"deliver_subject\":\"push\",\"idle_heartbeat\":2000000000}",
      "sub push\nput a.x 1\nwait 5000\npause\nput a.x 2\nwait 1600\ninfo"},
 };
