@@ -206,9 +206,15 @@ static bool has_empty_token(slice s)
 {
     if (s.len == 0 || s.ptr[0] == '.' || s.ptr[s.len - 1] == '.')
         return true;
-    const uint8_t *p = s.ptr, *end = s.ptr + s.len;
-    while ((p = memchr(p, '.', (size_t)(end - p))) != NULL) {
-        if (*++p == '.')
+    const uint64_t ones = 0x0101010101010101U, dots = ones * '.';
+    size_t at = 0;
+    for (; at + 8 < s.len; at += 8) { /* a byte of `x` is zero where one dot follows another */
+        uint64_t x = (hash_load64(s.ptr + at) ^ dots) | (hash_load64(s.ptr + at + 1) ^ dots);
+        if (((x - ones) & ~x & ones << 7) != 0)
+            return true;
+    }
+    for (; at + 1 < s.len; at++) {
+        if (s.ptr[at] == '.' && s.ptr[at + 1] == '.')
             return true;
     }
     return false;

@@ -61,8 +61,10 @@ static uint64_t edge_hash(const struct tree *t, const struct tree_node *parent, 
 }
 
 /* Searches the edges; *pos stands on what was found. */
-static struct tree_node *edge_find(const struct tree *t, const struct tree_node *parent, slice token,
-                                   uint64_t hash, struct dirhash_pos *pos)
+static inline __attribute__((always_inline)) struct tree_node *edge_find(const struct tree *t,
+                                                                         const struct tree_node *parent,
+                                                                         slice token, uint64_t hash,
+                                                                         struct dirhash_pos *pos)
 {
     *pos = dirhash_seek(&t->edges, hash);
     for (uint64_t e; (e = dirhash_next(pos)) != 0;) {
@@ -73,15 +75,27 @@ static struct tree_node *edge_find(const struct tree *t, const struct tree_node 
     return NULL;
 }
 
+static bool has_literals(const struct tree_node *n)
+{
+    return atomic_load_explicit(&n->literals, memory_order_acquire) > 0;
+}
+
+/* Returns the child whose literal token is `token`, or NULL. */
+static inline struct tree_node *literal_child(const struct tree *t, const struct tree_node *parent,
+                                              slice token)
+{
+    struct dirhash_pos pos;
+    return has_literals(parent) ? edge_find(t, parent, token, edge_hash(t, parent, token), &pos) : NULL;
+}
+
 /* The child for a token of a pattern. */
 static struct tree_node *child_find(const struct tree *t, struct tree_node *parent, slice token)
 {
-    struct dirhash_pos pos;
     if (token_is_star(token))
         return node_of(&parent->star);
     if (token_is_gt(token))
         return node_of(&parent->gt);
-    return edge_find(t, parent, token, edge_hash(t, parent, token), &pos);
+    return literal_child(t, parent, token);
 }
 
 static struct tree_node *child_make(struct tree *t, struct epoch_reader *r, struct tree_node *parent,
@@ -95,11 +109,12 @@ static struct tree_node *child_make(struct tree *t, struct epoch_reader *r, stru
         free(n);
         return NULL;
     }
-    if (n->kind == TREE_TOKEN)
+    if (n->kind == TREE_TOKEN) {
+        atomic_fetch_add(&parent->literals, 1);
         dirhash_put(&t->edges, n->hash, (uint64_t)(uintptr_t)n);
-    else
+    } else {
         atomic_store_explicit(n->kind == TREE_STAR ? &parent->star : &parent->gt, n, memory_order_release);
-    parent->children++;
+    }
     return n;
 }
 
@@ -129,19 +144,19 @@ struct tree_node *tree_make(struct tree *t, struct epoch_reader *r, slice patter
 
 void tree_prune(struct tree *t, struct epoch_reader *r, struct tree_node *n)
 {
-    while (n->parent != NULL && n->children == 0 &&
+    while (n->parent != NULL && !has_literals(n) && node_of(&n->star) == NULL && node_of(&n->gt) == NULL &&
            atomic_load_explicit(&n->word, memory_order_relaxed) == 0) {
         struct tree_node *parent = n->parent;
         if (n->kind == TREE_TOKEN) {
             struct dirhash_pos pos;
             (void)edge_find(t, parent, slice_make(n->token, n->token_len), n->hash, &pos);
             dirhash_remove(&t->edges, r, &pos, n->hash);
+            atomic_fetch_sub(&parent->literals, 1);
         } else {
             atomic_store_explicit(n->kind == TREE_STAR ? &parent->star : &parent->gt, NULL,
                                   memory_order_release);
         }
         epoch_retire(r, &n->dead, node_free);
-        parent->children--;
         n = parent;
     }
 }
@@ -175,8 +190,6 @@ static bool grow(void **array, size_t *cap, size_t need, size_t size)
 
 static bool walk_found(struct tree_walk *w, struct tree_node *n)
 {
-    if (n == NULL)
-        return true;
     if (!grow((void **)&w->found, &w->found_cap, w->found_count + 1, sizeof(struct tree_node *)))
         return false;
     w->found[w->found_count++] = n;
@@ -185,35 +198,45 @@ static bool walk_found(struct tree_walk *w, struct tree_node *n)
 
 static bool walk_push(struct tree_walk *w, size_t *depth, struct tree_node *n, size_t at)
 {
-    if (n == NULL)
-        return true;
     if (!grow((void **)&w->stack, &w->stack_cap, *depth + 1, sizeof(*w->stack)))
         return false;
     w->stack[(*depth)++] = (struct tree_step){n, at};
     return true;
 }
 
+/* Follows one path until the subject or the path ends. Where a literal token and `*` both match, it takes the
+ * literal one and leaves the other on the stack. */
+static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, size_t *depth,
+                      struct tree_step step)
+{
+    struct tree_node *n = step.node;
+    for (size_t at = step.at; n != NULL && at <= subject.len;) {
+        struct tree_node *star = node_of(&n->star), *gt = node_of(&n->gt);
+        if (gt != NULL && !walk_found(w, gt))
+            return false;
+        slice rest = slice_from(subject, at);
+        const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
+        slice token = dot == NULL ? rest : slice_first(rest, (size_t)(dot - rest.ptr));
+        at += token.len + 1;
+        n = literal_child(t, n, token);
+        if (n == NULL)
+            n = star;
+        else if (star != NULL && !walk_push(w, depth, star, at))
+            return false;
+    }
+    return n == NULL || walk_found(w, n);
+}
+
 bool tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
 {
     size_t depth = 0;
     w->found_count = 0;
-    bool ok = walk_push(w, &depth, t->root, 0);
-    while (ok && depth > 0) {
-        struct tree_step step = w->stack[--depth];
-        if (step.at > subject.len) {
-            ok = walk_found(w, step.node);
-            continue;
-        }
-        slice rest = slice_from(subject, step.at);
-        const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
-        slice token = dot == NULL ? rest : slice_first(rest, (size_t)(dot - rest.ptr));
-        size_t next = step.at + token.len + 1;
-        struct dirhash_pos pos;
-        ok = walk_found(w, node_of(&step.node->gt)) &&
-             walk_push(w, &depth, node_of(&step.node->star), next) &&
-             walk_push(w, &depth, edge_find(t, step.node, token, edge_hash(t, step.node, token), &pos), next);
+    for (struct tree_step step = {t->root, 0}; walk_path(t, subject, w, &depth, step);
+         step = w->stack[--depth]) {
+        if (depth == 0)
+            return true;
     }
-    return ok;
+    return false;
 }
 
 /* ---- all words ---- */

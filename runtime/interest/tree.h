@@ -21,7 +21,7 @@ struct tree_node {
     struct tree_node *parent; /* NULL for the root */
     uint64_t id;              /* unique in the tree: the parent's part of a key */
     uint64_t hash;            /* of (parent, token) */
-    uint64_t children;        /* of all kinds; writers only */
+    _Atomic size_t literals;  /* children in the hash table; a walk searches it only if there are any */
     uint32_t token_len;
     uint8_t kind; /* enum tree_kind */
     uint8_t token[];

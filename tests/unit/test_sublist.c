@@ -100,6 +100,25 @@ static void test_rules(void)
     teardown(&f);
 }
 
+/* The search for two dots in a row reads eight bytes at a time. */
+static void test_empty_token_anywhere(void)
+{
+    struct fixture f;
+    setup(&f, 7);
+    add(&f, ">", "");
+    for (size_t len = 4; len < 30; len++) {
+        for (size_t at = 1; at + 2 < len; at++) {
+            char subject[32] = {0};
+            memset(subject, '/', len); /* the byte after '.' */
+            subject[at] = '.';
+            CU_ASSERT_EQUAL(plain(&f, subject), 1);
+            subject[at + 1] = '.';
+            CU_ASSERT_EQUAL(plain(&f, subject), 0);
+        }
+    }
+    teardown(&f);
+}
+
 /* covers: CP-90 */
 static void test_refused(void)
 {
@@ -910,27 +929,17 @@ static void test_threads(void)
     epoch_domain_close(&w.d);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_rules),
-                                         UNIT_TEST(test_refused),
-                                         UNIT_TEST(test_many_tokens),
-                                         UNIT_TEST(test_groups),
-                                         UNIT_TEST(test_many_groups),
-                                         UNIT_TEST(test_queue_pick),
-                                         UNIT_TEST(test_removed_stay_readable),
-                                         UNIT_TEST(test_has_interest),
-                                         UNIT_TEST(test_random),
-                                         UNIT_TEST(test_growth),
-                                         UNIT_TEST(test_wide),
-                                         UNIT_TEST(test_cache_validity),
-                                         UNIT_TEST(test_result_remembered),
-                                         UNIT_TEST(test_cache_bounded),
-                                         UNIT_TEST(test_cache_accounts),
-                                         UNIT_TEST(test_cache_one_shot),
-                                         UNIT_TEST(test_cache_collision),
-                                         UNIT_TEST(test_reverse),
-                                         UNIT_TEST(test_scan_under_change),
-                                         UNIT_TEST(test_edges),
-                                         UNIT_TEST(test_watches),
-                                         UNIT_TEST(test_many_watches),
-                                         UNIT_TEST(test_threads)};
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_rules),          UNIT_TEST(test_empty_token_anywhere),
+    UNIT_TEST(test_refused),        UNIT_TEST(test_many_tokens),
+    UNIT_TEST(test_groups),         UNIT_TEST(test_many_groups),
+    UNIT_TEST(test_queue_pick),     UNIT_TEST(test_removed_stay_readable),
+    UNIT_TEST(test_has_interest),   UNIT_TEST(test_random),
+    UNIT_TEST(test_growth),         UNIT_TEST(test_wide),
+    UNIT_TEST(test_cache_validity), UNIT_TEST(test_result_remembered),
+    UNIT_TEST(test_cache_bounded),  UNIT_TEST(test_cache_accounts),
+    UNIT_TEST(test_cache_one_shot), UNIT_TEST(test_cache_collision),
+    UNIT_TEST(test_reverse),        UNIT_TEST(test_scan_under_change),
+    UNIT_TEST(test_edges),          UNIT_TEST(test_watches),
+    UNIT_TEST(test_many_watches),   UNIT_TEST(test_threads)};
 UNIT_MAIN("sublist", tests)
