@@ -79,50 +79,60 @@ static slice next_token(slice *subject)
     return token;
 }
 
-enum { ALWAYS_FIT = 18 }; /* digits, in an int64_t */
+enum { DIGITS_MAX = 19 }; /* of an int64_t; so many cannot overflow a uint64_t */
 
-static bool read_number(slice token, uint64_t *value)
+/* Takes the next token off the subject, but not the dot after it. Returns false unless it is a number that
+ * fits an int64_t. */
+static bool take_number(slice *subject, uint64_t *value)
 {
+    const uint8_t *p = subject->ptr;
+    size_t at = 0;
     uint64_t n = 0;
-    for (size_t i = 0; i < token.len; i++) {
-        unsigned digit = token.ptr[i] - (unsigned)'0';
-        if (digit > 9 || (i >= ALWAYS_FIT && n > ((uint64_t)INT64_MAX - digit) / 10))
-            return false;
+    while (at < subject->len && p[at] == '0')
+        at++;
+    size_t zeros = at;
+    for (unsigned digit; at < subject->len && (digit = p[at] - (unsigned)'0') <= 9; at++)
         n = n * 10 + digit;
-    }
+    if (at == 0 || at - zeros > DIGITS_MAX || n > INT64_MAX || (at < subject->len && p[at] != '.'))
+        return false;
     *value = n;
-    return token.len > 0;
+    *subject = slice_from(*subject, at);
+    return true;
 }
 
-static size_t count_tokens(slice subject)
+/* Reads the tokens from the stream's name on. Version 2 allows further tokens after them. */
+static bool read_reply(slice rest, struct codec_ack_reply *r)
 {
-    size_t n = 1;
-    for (size_t i = 0; i < subject.len; i++)
-        n += subject.ptr[i] == '.';
-    return n;
+    uint64_t numbers[5];
+    r->stream = next_token(&rest);
+    r->consumer = next_token(&rest);
+    for (size_t i = 0; i < 5; i++) {
+        if (i > 0 && rest.len > 0)
+            rest = slice_from(rest, 1);
+        if (!take_number(&rest, &numbers[i]))
+            return false;
+    }
+    r->delivered = numbers[0];
+    r->stream_seq = numbers[1];
+    r->consumer_seq = numbers[2];
+    r->timestamp = (int64_t)numbers[3];
+    r->pending = numbers[4];
+    return r->v2 || rest.len == 0;
 }
 
+/* Version 1 has nine tokens and version 2 at least eleven, so no subject reads as both. */
 bool codec_ack_reply_read(slice subject, struct codec_ack_reply *r)
 {
-    size_t tokens = count_tokens(subject);
-    if (!slice_starts(subject, SLICE_LIT("$JS.ACK.")) || (tokens != 9 && tokens < 11))
+    if (!slice_starts(subject, SLICE_LIT("$JS.ACK.")))
         return false;
-    *r = (struct codec_ack_reply){.v2 = tokens != 9};
     subject = slice_from(subject, 8);
-    if (r->v2) {
-        r->domain = next_token(&subject);
-        r->account_hash = next_token(&subject);
-    }
-    r->stream = next_token(&subject);
-    r->consumer = next_token(&subject);
-    uint64_t timestamp;
-    bool ok = read_number(next_token(&subject), &r->delivered) &&
-              read_number(next_token(&subject), &r->stream_seq) &&
-              read_number(next_token(&subject), &r->consumer_seq) &&
-              read_number(next_token(&subject), &timestamp) && read_number(next_token(&subject), &r->pending);
-    if (ok)
-        r->timestamp = (int64_t)timestamp;
-    return ok;
+    *r = (struct codec_ack_reply){.v2 = false};
+    if (read_reply(subject, r))
+        return true;
+    r->v2 = true;
+    r->domain = next_token(&subject);
+    r->account_hash = next_token(&subject);
+    return read_reply(subject, r);
 }
 
 static void put_reply(struct sink *s, const struct codec_ack_reply *r)

@@ -290,11 +290,21 @@ static void test_ack_reply(void)
     CU_ASSERT(slice_eq(slice_make(out, codec_ack_reply_encode(&r, out, sizeof(out))), v2));
     CU_ASSERT_TRUE(codec_ack_reply_read(SLICE_LIT("$JS.ACK.d.h.S.C.1.2.3.4.5.x.y"), &r));
     CU_ASSERT_EQUAL(r.pending, 5);
+    CU_ASSERT_TRUE(codec_ack_reply_read(SLICE_LIT("$JS.ACK.1.2.3.4.5.6.7.8.9"), &r));
+    CU_ASSERT(r.v2 && slice_eq_str(r.stream, "3") && r.delivered == 5 && r.pending == 9);
+    CU_ASSERT_TRUE(codec_ack_reply_read(SLICE_LIT("$JS.ACK.1.2.0.4.5.0009223372036854775807.7"), &r));
+    CU_ASSERT(!r.v2 && r.delivered == 0 && r.timestamp == INT64_MAX && r.pending == 7);
     static const char *const bad[] = {"",
                                       "$JS.ACK",
                                       "$JS.ACK.",
                                       "$JS.ACK.S.C.1.2.3.4",
                                       "$JS.ACK.S.C.1.2.3.4.5.6",
+                                      "$JS.ACK.S.C.1.2.3.4.",
+                                      "$JS.ACK.S.C.1.2.3.4.5.",
+                                      "$JS.ACK.S.C.1.2.3.4.5x",
+                                      "$JS.ACK.S.C.1.2x3.4.5",
+                                      "$JS.ACK.d.h.S.C.1.2.3.4.5x",
+                                      "$JS.ACK.S.C.1.2.18446744073709551617.4.5",
                                       "$JS.ACK.S.C.x.2.3.4.5",
                                       "$JS.ACK.S.C.1..3.4.5",
                                       "$JS.ACK.S.C.1.-2.3.4.5",
