@@ -75,7 +75,7 @@ static bool is_sampled(const struct consumer *c)
 
 static void sample(struct consumer *c, const struct codec_ack_reply *to, int64_t now)
 {
-    const struct seqmap_entry *e = awaits_ack(c, to->stream_seq);
+    const struct seqmap_entry *e = c->config.sample_freq.len > 0 ? awaits_ack(c, to->stream_seq) : NULL;
     if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT && e != NULL && is_sampled(c))
         advise_acked(c, to->consumer_seq, to->stream_seq, to->delivered, now - e->b, now);
 }

@@ -27,7 +27,7 @@ static uint64_t last_key(const struct seqmap_leaf *leaf)
 }
 
 /* Returns the index of the first leaf that has a key >= `key`, or leaf_count. */
-static size_t leaf_from(const struct seqmap *m, uint64_t key)
+static inline size_t leaf_from(const struct seqmap *m, uint64_t key)
 {
     size_t low = 0, high = m->leaf_count;
     if (high == 0 || last_key(m->leaves[0]) >= key)
@@ -44,10 +44,15 @@ static size_t leaf_from(const struct seqmap *m, uint64_t key)
     return low;
 }
 
-/* Returns the index of the leaf's first entry with a key >= `key`, or its count. */
-static size_t entry_from(const struct seqmap_leaf *leaf, uint64_t key)
+/* Returns the index of the leaf's first entry with a key >= `key`, or its count. Deliveries mostly add the
+ * highest key and acks remove the lowest, so both searches look at the ends first. */
+static inline size_t entry_from(const struct seqmap_leaf *leaf, uint64_t key)
 {
     size_t low = 0, high = leaf->count;
+    if (high == 0 || leaf->entries[0].key >= key)
+        return 0;
+    if (last_key(leaf) < key)
+        return high;
     while (low < high) {
         size_t mid = (low + high) / 2;
         if (leaf->entries[mid].key < key)

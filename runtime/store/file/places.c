@@ -118,6 +118,11 @@ uint64_t place_seq(const struct places *p, size_t i)
 size_t place_of(const struct places *p, uint64_t seq)
 {
     size_t lo = 0, hi = p->count;
+    /* Small messages without gaps fill every window, and then no search is needed. */
+    uint64_t guess = (seq - p->first) / WINDOW_RECORDS;
+    if (hi > 0 && guess < hi - 1 && place_seq(p, (size_t)guess) <= seq &&
+        seq < place_seq(p, (size_t)guess + 1))
+        return (size_t)guess;
     while (hi - lo > 1) {
         size_t mid = lo + (hi - lo) / 2;
         if (place_seq(p, mid) <= seq)
