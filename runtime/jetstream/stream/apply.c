@@ -1,6 +1,8 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
 #include "jetstream/stream/stream_impl.h"
 
+#include "codec/sink.h"
+
 #include <inttypes.h>
 #include <midge/headers.h>
 #include <midge/quote.h>
@@ -48,29 +50,19 @@ static const struct rule rules[] = {
 
 /* ---- answers ---- */
 
-/* Each message has one: snprintf would take longer than all else here. */
-static void put_sequence(struct codec_out *out, uint64_t seq)
-{
-    uint8_t digits[20];
-    size_t at = sizeof(digits);
-    do
-        digits[--at] = (uint8_t)('0' + seq % 10);
-    while ((seq /= 10) > 0);
-    codec_out_put(out, slice_make(digits + at, sizeof(digits) - at));
-}
-
 void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
 {
     struct stream *s = d->s;
     struct codec_out *out = &s->ack;
     char number[40];
+    uint8_t digits[20];
     if (is_replicated(s) && !duplicate && fast_applied(d, seq))
         return;
     if (!s->leads || d->entry->message.reply.len == 0)
         return;
     out->len = 0;
     codec_out_put(out, codec_out_slice(&s->ack_head));
-    put_sequence(out, seq);
+    codec_out_put(out, sink_digits(digits, seq));
     if (duplicate)
         codec_out_put(out, SLICE_LIT(",\"duplicate\": true"));
     if (d->total.len > 0 && d->entry->batch.len == 0) {

@@ -2,12 +2,11 @@
  */
 #include "jetstream/stream/stream_impl.h"
 
-#include "jetstream/config/js_time.h"
+#include "base/time_text.h"
+#include "codec/sink.h"
 
-#include <inttypes.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
-#include <stdio.h>
 
 #define WARN_APART 60000000000LL
 
@@ -75,18 +74,15 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
 
 void header_put_number(struct codec_out *out, const char *name, uint64_t value)
 {
-    char text[24];
-    codec_headers_field(out, slice_str(name),
-                        slice_make(text, (size_t)snprintf(text, sizeof(text), "%" PRIu64, value)));
+    uint8_t digits[20];
+    codec_headers_field(out, slice_str(name), sink_digits(digits, value));
 }
 
 static void time_field(struct codec_out *out, const char *name, int64_t ts)
 {
-    uint8_t text[64];
-    struct codec_out quoted = codec_out_on(text, sizeof(text));
-    struct codec_json_writer w = codec_json_writer_on(&quoted);
-    js_time_write(&w, js_time_at(ts));
-    codec_headers_field(out, slice_str(name), slice_make(text + 1, quoted.len - 2));
+    char text[TIME_TEXT_MAX];
+    codec_headers_field(out, slice_str(name),
+                        ts == STORE_TIME_NONE ? SLICE_LIT("0001-01-01T00:00:00Z") : time_text(ts, text));
 }
 
 void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg *m)
