@@ -140,7 +140,13 @@ static bool run_long_work(struct stream *s, int64_t now)
 {
     for (size_t i = 0; i < CHORES; i++)
         long_work_add(&s->work, &s->chores[i].task);
-    return long_work_run(&s->work, TURN_STEPS, now);
+    s->work_remains = long_work_run(&s->work, TURN_STEPS, now);
+    return s->work_remains;
+}
+
+bool stream_has_long_work(const struct stream *s)
+{
+    return s->work_remains;
 }
 
 /* ---- life ---- */

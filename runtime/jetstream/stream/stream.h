@@ -242,6 +242,8 @@ slice stream_unreadable_schedule(const struct stream *);
 /* Commits the turn's writes, sends the replies that have become durable, wakes consumers, and continues
  * long work. Call it at the end of a turn and at the time that sink.wake_at requested. */
 void stream_turn(struct stream *, int64_t now);
+/* Returns true if the last turn left long work, such as a large purge, that can continue at once. */
+bool stream_has_long_work(const struct stream *);
 
 /* Sets whether this replica is the leader, and forgets the entries in flight and the open atomic batches.
  * A stream that is not replicated always leads. */

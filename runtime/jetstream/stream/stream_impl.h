@@ -112,7 +112,8 @@ struct stream {
     size_t fetcher_count;
     bool fetched;
     bool in_turn;
-    int64_t reserved; /* bytes taken from the quota for the message that is being stored */
+    bool work_remains; /* the last turn left long work that is ready to continue */
+    int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */

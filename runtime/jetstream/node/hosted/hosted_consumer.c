@@ -212,7 +212,10 @@ static void queue_run(void *ctx)
     if (c->run_queued)
         return;
     c->run_queued = true;
-    net_soon(c->stream->shard->loop, &c->run);
+    if (c->engine != NULL && consumer_counting(c->engine)) /* long work: see hosted_stream_wake */
+        net_post(c->stream->shard->loop, &c->run);
+    else
+        net_soon(c->stream->shard->loop, &c->run);
 }
 
 static void stream_is_current(struct hosted_stream *h, const struct stream_message *m, int64_t now)

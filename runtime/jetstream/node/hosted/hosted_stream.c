@@ -122,7 +122,12 @@ void hosted_stream_wake(struct hosted_stream *h)
     if (h->turn_queued)
         return;
     h->turn_queued = true;
-    net_soon(h->shard->loop, &h->turn);
+    /* The end of a turn repeats its tasks several times, so long work goes to the end of the inbox instead.
+     */
+    if (h->engine != NULL && stream_has_long_work(h->engine))
+        net_post(h->shard->loop, &h->turn);
+    else
+        net_soon(h->shard->loop, &h->turn);
 }
 
 static void queue_turn(void *ctx)
