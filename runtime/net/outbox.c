@@ -73,11 +73,9 @@ static void append_chunk(struct outbox *o, struct chunk *c)
     o->tail = c;
 }
 
-uint8_t *outbox_room(struct outbox *o, size_t n)
+uint8_t *outbox_grow(struct outbox *o, size_t n)
 {
     struct chunk *t = o->tail;
-    if (t != NULL && t->cap != 0 && (size_t)(t->data + t->cap - o->at) >= n)
-        return o->at;
     size_t before = t == NULL ? o->head_room : 0;
     size_t size = t == NULL || t->cap == 0 ? CHUNK_MIN : 2 * (t->cap + sizeof *t);
     if (size > CHUNK_MAX)
@@ -99,37 +97,12 @@ uint8_t *outbox_room(struct outbox *o, size_t n)
     return o->at = c->data + before;
 }
 
-void outbox_touch(struct outbox *o, struct touched *t)
-{
-    if (o->scheduled)
-        return;
-    o->scheduled = true;
-    o->next = t->head;
-    t->head = o;
-}
-
 bool outbox_leave(struct outbox *o)
 {
     if (!o->waits || o->attention || o->state != OUTBOX_OPEN)
         return false;
     o->scheduled = false;
     return true;
-}
-
-static void account(struct outbox *o, size_t n, struct touched *t)
-{
-    o->pending += n;
-    if (o->pending > o->max_pending && o->state == OUTBOX_OPEN)
-        o->state = OUTBOX_TOO_MUCH;
-    if (o->pending > o->max_pending / 4 * 3)
-        o->stalls = true;
-    outbox_touch(o, t);
-}
-
-void outbox_put(struct outbox *o, size_t n, struct touched *t)
-{
-    o->at += n;
-    account(o, n, t);
 }
 
 bool outbox_put_body(struct outbox *o, struct body *b, const uint8_t *at, size_t len, struct touched *t)
@@ -145,7 +118,7 @@ bool outbox_put_body(struct outbox *o, struct body *b, const uint8_t *at, size_t
     c->len = (uint32_t)len;
     c->cap = 0;
     append_chunk(o, c);
-    account(o, len, t);
+    outbox_account(o, len, t);
     return true;
 }
 

@@ -98,20 +98,53 @@ static inline void outbox_unlock(struct outbox *o)
 
 /* The following are called with the lock held. */
 
+/* Hand it to its owner at the end of this thread's turn. */
+static inline void outbox_touch(struct outbox *o, struct touched *t)
+{
+    if (o->scheduled)
+        return;
+    o->scheduled = true;
+    o->next = t->head;
+    t->head = o;
+}
+
+/* Private: outbox_room in a new chunk. */
+uint8_t *outbox_grow(struct outbox *o, size_t n);
+
+/* Private: counts n appended bytes against the limits. */
+static inline void outbox_account(struct outbox *o, size_t n, struct touched *t)
+{
+    o->pending += n;
+    if (o->pending > o->max_pending / 4 * 3) {
+        o->stalls = true;
+        if (o->pending > o->max_pending && o->state == OUTBOX_OPEN)
+            o->state = OUTBOX_TOO_MUCH;
+    }
+    outbox_touch(o, t);
+}
+
 /* Room for n contiguous bytes to be filled at once and counted by outbox_put; NULL closes the outbox (out of
  * memory). n is at most OUTBOX_PUT_MAX. */
 #define OUTBOX_PUT_MAX ((size_t)1 << 30)
-uint8_t *outbox_room(struct outbox *o, size_t n);
+static inline uint8_t *outbox_room(struct outbox *o, size_t n)
+{
+    const struct chunk *t = o->tail;
+    return t != NULL && t->cap != 0 && (size_t)(t->data + t->cap - o->at) >= n ? o->at : outbox_grow(o, n);
+}
+
 /* The n bytes of the last outbox_room are filled. */
-void outbox_put(struct outbox *o, size_t n, struct touched *t);
+static inline void outbox_put(struct outbox *o, size_t n, struct touched *t)
+{
+    o->at += n;
+    outbox_account(o, n, t);
+}
+
 /* Append bytes [at, at+len) of a body, taking a reference. */
 bool outbox_put_body(struct outbox *o, struct body *b, const uint8_t *at, size_t len, struct touched *t);
 /* All chunks, taken out; NULL: none. */
 struct chunk *outbox_detach(struct outbox *o);
 /* Put chunks that were not written back before those that came meanwhile; not empty. */
 void outbox_attach(struct outbox *o, struct chunk *list);
-/* Hand it to its owner at the end of this thread's turn. */
-void outbox_touch(struct outbox *o, struct touched *t);
 /* (Lock held; it was taken off a list.) True when its owner will look at it anyway, and it is in no list any
  * more. */
 bool outbox_leave(struct outbox *o);
