@@ -24,9 +24,9 @@ struct entry {
  */
 static void arrive(struct mailbox *m)
 {
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     m->scheduled = false;
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
     if (m->gone != NULL)
         m->gone(m);
     else
@@ -44,7 +44,6 @@ void mailbox_init(struct mailbox *m, struct net_loop *owner, size_t max_count, s
 {
     *m = (struct mailbox){
         .max_count = max_count, .max_bytes = max_bytes, .owner = owner, .run = run, .task = {.fn = run_task}};
-    pthread_mutex_init(&m->lock, NULL);
 }
 
 /* ---- senders ---- */
@@ -70,20 +69,20 @@ static struct mail_chunk *chunk_with(struct mailbox *m, size_t size)
 
 size_t mailbox_count(struct mailbox *m)
 {
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     size_t count = m->count;
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
     return count;
 }
 
 void *mailbox_room(struct mailbox *m, size_t size)
 {
     size_t whole = (sizeof(struct entry) + size + ALIGN - 1) / ALIGN * ALIGN;
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     bool fits = !m->closed && m->count < m->max_count && (m->bytes + whole <= m->max_bytes || m->count == 0);
     struct mail_chunk *c = fits ? chunk_with(m, whole) : NULL;
     if (c == NULL) {
-        pthread_mutex_unlock(&m->lock);
+        latch_release(&m->lock);
         return NULL;
     }
     struct entry *e = (struct entry *)(void *)(c->data + c->len);
@@ -105,7 +104,7 @@ void mailbox_put(struct mailbox *m, struct touched *t)
             t->last_mail->next = m;
         t->last_mail = m;
     }
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
 }
 
 void mailbox_flush(struct touched *t, struct net_loop *self)
@@ -142,12 +141,12 @@ void mailbox_flush_foreign(struct touched *t, struct net_loop *self)
 /* Give back the room of what is done, and take what has come. */
 static void take(struct mailbox *m)
 {
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     m->count -= m->done_count;
     m->bytes -= m->done_bytes;
     m->taken = m->head;
     m->head = m->tail = NULL;
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
     m->at = m->done_count = m->done_bytes = 0;
 }
 
@@ -172,19 +171,19 @@ void *mailbox_next(struct mailbox *m)
 
 void mailbox_again(struct mailbox *m)
 {
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     bool post = !m->scheduled;
     m->scheduled = true;
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
     if (post)
         net_post(m->owner, &m->task);
 }
 
 void mailbox_close(struct mailbox *m, void (*gone)(struct mailbox *m))
 {
-    pthread_mutex_lock(&m->lock);
+    latch_take(&m->lock);
     m->closed = true;
-    pthread_mutex_unlock(&m->lock);
+    latch_release(&m->lock);
     m->gone = gone;
     mailbox_again(m);
 }

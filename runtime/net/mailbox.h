@@ -18,7 +18,7 @@
 struct mail_chunk;
 
 struct mailbox {
-    pthread_mutex_t lock;
+    struct latch lock;
     struct mail_chunk *head, *tail; /* what came since the owner looked */
     size_t count, bytes;            /* of the entries that are not done with */
     size_t max_count, max_bytes;
@@ -54,7 +54,7 @@ void *mailbox_next(struct mailbox *m);
 void mailbox_again(struct mailbox *m);
 
 /* [owner] Nothing comes in any more, and `run` is not called again. `gone` is, once and later: it takes out
- * what is left and retires the memory. The lock is not destroyed: a match under way may still take it. */
+ * what is left and retires the memory. */
 void mailbox_close(struct mailbox *m, void (*gone)(struct mailbox *m));
 
 /* [loop.c] At the end of a turn: run own mailboxes, wake the owners of others. */
