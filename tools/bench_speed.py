@@ -4,7 +4,7 @@
 `./build.sh bench speed` builds the load generators and calls this. The servers take turns in each round, and the
 median of the rounds counts. Redis plays the durable loads if redis-server is on the PATH. Environment: ROUNDS (3),
 SECONDS_EACH (2), LOOPS, MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the tables of
-docs/performance.md, and writes them to build/bench/speed.md.
+docs/performance.md (rates, latencies, and one loop against two), and writes them to build/bench/speed.md.
 """
 import collections
 import os
@@ -35,7 +35,8 @@ RATES = [
     Row("Queue group of 8", "nats-load", "queue-2x8"),
     Row("Wildcards, 10,000 subjects", "nats-load", "wildcards"),
     Row("TLS fan-out to 1", "nats-load", "tls-fanout-1"),
-    Row("TLS handshakes, for each processor second", "nats-load", "tls-handshakes"),
+    Row("TLS handshakes with X25519, for each processor second", "nats-load", "tls-handshakes"),
+    Row("TLS handshakes with P-384, for each processor second", "nats-load", "tls-handshakes-p384"),
     Row("Memory stream, 512 in flight", "js-load", "publish-512-memory"),
     Row("File stream, 1 in flight, neither fsyncs", "js-load", "one-128-lazy"),
     Row("File stream, 1 in flight, both fsync", "js-load", "one-128-durable"),
@@ -52,6 +53,8 @@ LATENCIES = [
     Row("Durable publish, 1,000 a second", "js-load", "latency-publish-durable"),
     Row("The same beside 512 in flight to another stream", "js-load", "latency-publish-bulk-durable"),
 ]
+SCALING = ("pairs-4", "queue-2x8", "fanout-1000")  # loads that midge also plays with each of LOOP_COUNTS
+LOOP_COUNTS = {"1 loop": "1", "2 loops": "2"}
 
 Results = dict[tuple[str, str, str], list[float]]  # by server, load and metric
 
@@ -63,7 +66,8 @@ def output(generator: str, *arguments: str) -> list[str]:
 
 def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
     """Lists each run once, as server, program, generator and load."""
-    midges = {"midge": os.environ.get("MIDGE", "build/release/midge"), "baseline": os.environ.get("BASELINE")}
+    midge = os.environ.get("MIDGE", "build/release/midge")
+    midges = {"midge": midge, "baseline": os.environ.get("BASELINE")}
     yardsticks = {"limit": "bare", "redis": shutil.which("redis-server")}
     limited = output("limit-load", "--list")
     runs = []
@@ -73,17 +77,19 @@ def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
                   row.go_load or row.load)]
         runs += [(name, path, "limit-load", row.load) for name, path in yardsticks.items()
                  if path and row.load in limited]
+        runs += [(name, midge, row.generator, row.load) for name in LOOP_COUNTS if row.load in SCALING]
     return list(dict.fromkeys(runs))
 
 
 def measure(rows: list[Row], rounds: int) -> Results:
     results: Results = collections.defaultdict(list)
     runs = plan(rows)
-    flags = ["--loops", os.environ.get("LOOPS", "0"), "--seconds", os.environ.get("SECONDS_EACH", "2")]
+    seconds = os.environ.get("SECONDS_EACH", "2")
     for number in range(rounds):
         print(f"bench: round {number + 1} of {rounds}", file=sys.stderr)
         for server, program, generator, load in runs if number % 2 == 0 else reversed(runs):
-            for line in output(generator, "--server", program, *flags, load):
+            loops = LOOP_COUNTS.get(server, os.environ.get("LOOPS", "0"))
+            for line in output(generator, "--server", program, "--loops", loops, "--seconds", seconds, load):
                 _, metric, value = line.split()
                 results[server, load, metric].append(float(value))
     return results
@@ -114,6 +120,10 @@ def tables(results: Results, rows: list[Row]) -> str:
         cells = [" / ".join(filter(None, (shown(median(server, row, f"{p}_us")) for p in ("p50", "p99", "p999"))))
                  for server in servers]
         lines.append(f"| {row.title} | {' | '.join(cells)} |")
+    lines += ["", f"| Messages a second | {' | '.join(LOOP_COUNTS)} | Gain |", "| --- |" + " ---: |" * 3]
+    for row in (row for row in RATES if row in rows and row.load in SCALING):
+        one, two = (median(server, row, "rate") for server in LOOP_COUNTS)
+        lines.append(f"| {row.title} | {shown(one)} | {shown(two)} | {two / one:.2f} |")
     return "\n".join(lines) + "\n"
 
 

@@ -39,9 +39,10 @@ struct link {
 struct net {
     int epoll;
     uint16_t port;
-    const char *ca;   /* NULL: plain connections */
-    SSL_CTX *tls;     /* made for the first connection with TLS */
-    const char *user; /* of connections from now on, and their password; NULL: none */
+    const char *ca;    /* NULL: plain connections */
+    const char *group; /* the key exchange that TLS offers; set it before the first connection */
+    SSL_CTX *tls;      /* made for the first connection with TLS */
+    const char *user;  /* of connections from now on, and their password; NULL: none */
     uint8_t *scratch;
 };
 

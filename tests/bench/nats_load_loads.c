@@ -479,12 +479,13 @@ static void play_latency(struct run *run, unsigned beside_flood, unsigned unused
 
 /* handshakes: one TLS connection after another. The generator's own half takes longer than the server's, so
  * the rate is for each second of the server's processor time. */
-static void play_handshakes(struct run *run, unsigned unused, unsigned unused_too)
+static void play_handshakes(struct run *run, unsigned p384, unsigned unused)
 {
     struct clocked clock = start_clock(run);
     uint64_t done = 0;
     (void)unused;
-    (void)unused_too;
+    if (p384)
+        run->net.group = "P-384";
     for (; now_seconds() - clock.started < run->seconds; done++)
         link_close(link_open(&run->net));
     report(run->name, "rate", (double)done / (cpu_seconds(&run->subject) - clock.cpu));
@@ -688,7 +689,9 @@ const struct load loads[] = {
     {"storm", "connect, hello, go: 32 at a time", false, play_storm, 32, 0, NULL},
     {"tls-publish-16", "publish only over TLS, 16 B", true, play_publish, 1, 0, NULL},
     {"tls-fanout-1", "1 publisher, 1 subscriber, over TLS", true, play_fanout, 1, 0, NULL},
-    {"tls-handshakes", "full TLS handshakes, one at a time", true, play_handshakes, 0, 0, NULL},
+    {"tls-handshakes", "full TLS handshakes with X25519, one at a time", true, play_handshakes, false, 0,
+     NULL},
+    {"tls-handshakes-p384", "the same with P-384", true, play_handshakes, true, 0, NULL},
     {"idle-2000", "2,000 idle connections", false, play_idle_many, 2000, 0, NULL},
     {"subscriptions-1m", "1,000,000 unique subscriptions", false, play_subscriptions, 1000000, 10, NULL},
 };

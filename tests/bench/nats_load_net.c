@@ -18,8 +18,11 @@
 
 void net_open(struct net *net, uint16_t port, const char *ca)
 {
-    *net = (struct net){
-        .epoll = epoll_create1(EPOLL_CLOEXEC), .port = port, .ca = ca, .scratch = malloc(SCRATCH)};
+    *net = (struct net){.epoll = epoll_create1(EPOLL_CLOEXEC),
+                        .port = port,
+                        .ca = ca,
+                        .group = "X25519",
+                        .scratch = malloc(SCRATCH)};
     if (net->epoll < 0 || net->scratch == NULL)
         fail("epoll: %s", strerror(errno));
 }
@@ -102,6 +105,9 @@ static void start_tls(struct net *net, struct link *link)
         net->tls = SSL_CTX_new(TLS_client_method());
         if (net->tls == NULL || SSL_CTX_load_verify_locations(net->tls, net->ca, NULL) != 1)
             fail("TLS: cannot read %s", net->ca);
+        /* Otherwise the host's openssl.cnf would choose the curve, and with it the cost of a handshake. */
+        if (SSL_CTX_set1_groups_list(net->tls, net->group) != 1)
+            fail("TLS: OpenSSL has no group %s", net->group);
         SSL_CTX_set_verify(net->tls, SSL_VERIFY_PEER, NULL);
     }
     link->ssl = SSL_new(net->tls);
