@@ -63,9 +63,41 @@ static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, c
     return time_text_tm(&tm, (int32_t)rest, buf);
 }
 
+/* Fills in the date and time as gmtime_r does, which takes a lock that all threads share. Every direct get
+ * has such a text. Years are counted from 1 March 1600, so that each period ends with its leap day. */
+static struct tm *in_utc(const time_t *seconds, struct tm *tm)
+{
+    enum {
+        DAY = 86400,
+        DAYS_TO_1970 = 135080,
+        YEAR = 365,
+        YEARS_4 = 4 * YEAR + 1,
+        YEARS_100 = 25 * YEARS_4 - 1,
+        YEARS_400 = 4 * YEARS_100 + 1
+    };
+    uint64_t since = (uint64_t)(*seconds + (int64_t)DAYS_TO_1970 * DAY);
+    int day = (int)(since / DAY), second = (int)(since % DAY);
+    int year = 1600 + day / YEARS_400 * 400;
+    day %= YEARS_400;
+    int centuries = day / YEARS_100 < 3 ? day / YEARS_100 : 3;
+    day -= centuries * YEARS_100;
+    year += centuries * 100 + day / YEARS_4 * 4;
+    day %= YEARS_4;
+    int years = day / YEAR < 3 ? day / YEAR : 3;
+    day -= years * YEAR;
+    int month = (5 * day + 2) / 153; /* from March on, every five months have 153 days */
+    *tm = (struct tm){.tm_year = year + years + (month >= 10) - 1900,
+                      .tm_mon = (month + 2) % 12,
+                      .tm_mday = day - (153 * month + 2) / 5 + 1,
+                      .tm_hour = second / 3600,
+                      .tm_min = second / 60 % 60,
+                      .tm_sec = second % 60};
+    return tm;
+}
+
 slice time_text(int64_t ns, char buf[TIME_TEXT_MAX])
 {
-    return text_in(gmtime_r, ns, buf);
+    return text_in(in_utc, ns, buf);
 }
 
 slice time_text_optional(int64_t ns, char buf[TIME_TEXT_MAX])

@@ -203,8 +203,24 @@ static void test_times(void)
     EQ(time_text_local(0, text), "1970-01-01T00:00:00Z");
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(test_arena),      UNIT_TEST(test_arena_limit), UNIT_TEST(test_path), UNIT_TEST(test_errtext),
-    UNIT_TEST(test_float_text), UNIT_TEST(test_text_file),   UNIT_TEST(test_times)};
+/* time_text has its own calendar. It agrees with the C library's on every day, each at another time. */
+static void test_every_day(void)
+{
+    char text[TIME_TEXT_MAX], expected[TIME_TEXT_MAX];
+    const int64_t last = sizeof(time_t) < 8 ? INT32_MAX : INT64_MAX / 1000000000;
+    unsigned wrong = 0;
+    for (int64_t seconds = -last; seconds <= last; seconds += 86399) {
+        struct tm tm;
+        time_t t = (time_t)seconds;
+        wrong +=
+            !slice_eq(time_text(seconds * 1000000000, text), time_text_tm(gmtime_r(&t, &tm), 0, expected));
+    }
+    CU_ASSERT_EQUAL(wrong, 0);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_arena),      UNIT_TEST(test_arena_limit),
+                                         UNIT_TEST(test_path),       UNIT_TEST(test_errtext),
+                                         UNIT_TEST(test_float_text), UNIT_TEST(test_text_file),
+                                         UNIT_TEST(test_times),      UNIT_TEST(test_every_day)};
 
 UNIT_MAIN("base text", tests)

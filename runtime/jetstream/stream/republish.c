@@ -81,8 +81,7 @@ void header_put_number(struct codec_out *out, const char *name, uint64_t value)
 static void time_field(struct codec_out *out, const char *name, int64_t ts)
 {
     char text[TIME_TEXT_MAX];
-    codec_headers_field(out, slice_str(name),
-                        ts == STORE_TIME_NONE ? SLICE_LIT("0001-01-01T00:00:00Z") : time_text(ts, text));
+    codec_headers_field(out, slice_str(name), time_text_optional(ts, text));
 }
 
 void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg *m)
