@@ -6,9 +6,15 @@
 
 #define IDENTITY_MAX 64u
 
+/* A name in parts: the stream, the filter, the transform, and whatever follows them. */
+struct source_key {
+    slice part[4];
+};
+
 struct source {
     uint8_t *name;
     size_t name_len;
+    struct source_key key;
     uint64_t seq;
     uint8_t identity[IDENTITY_MAX];
     size_t identity_len;
@@ -18,13 +24,67 @@ struct source {
 struct source_table {
     size_t count;
     struct source *all;
-    uint64_t at;    /* the scan goes on with this sequence, downwards */
-    uint64_t stamp; /* and ends before this one */
+    struct source **sorted; /* by key; every stored message looks for its source */
+    size_t found;           /* sources whose `found` is set */
+    uint64_t at;            /* the scan goes on with this sequence, downwards */
+    uint64_t stamp;         /* and ends before this one */
 };
 
 static slice name_of(const struct source *s)
 {
     return slice_make(s->name, s->name_len);
+}
+
+static slice take_word(slice *rest)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
+    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, end == NULL ? rest->len : word.len + 1);
+    return word;
+}
+
+static struct source_key key_of(slice name)
+{
+    struct source_key key;
+    for (size_t i = 0; i < 3; i++)
+        key.part[i] = take_word(&name);
+    key.part[3] = name;
+    return key;
+}
+
+static int compare_keys(const struct source_key *a, const struct source_key *b)
+{
+    int order = 0;
+    for (size_t i = 0; order == 0 && i < 4; i++)
+        order = slice_cmp(a->part[i], b->part[i]);
+    return order;
+}
+
+/* Sources with the same key stay in the order of the configuration. */
+static int compare_sources(const void *a, const void *b)
+{
+    const struct source *x = *(struct source *const *)a, *y = *(struct source *const *)b;
+    int order = compare_keys(&x->key, &y->key);
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+/* Returns the index in `sorted` of the first source whose key is not below `key`. */
+static size_t lower_bound(const struct source_table *t, const struct source_key *key)
+{
+    size_t low = 0, high = t->count;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (compare_keys(&t->sorted[mid]->key, key) < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+static bool has_key(const struct source_table *t, size_t i, const struct source_key *key)
+{
+    return i < t->count && compare_keys(&t->sorted[i]->key, key) == 0;
 }
 
 struct source_table *source_table_new(const slice *names, size_t count)
@@ -33,18 +93,24 @@ struct source_table *source_table_new(const slice *names, size_t count)
     if (t == NULL)
         return NULL;
     t->all = calloc(count > 0 ? count : 1, sizeof t->all[0]);
-    for (; t->all != NULL && t->count < count; t->count++) {
+    t->sorted = calloc(count > 0 ? count : 1, sizeof(struct source *));
+    bool allocated = t->all != NULL && t->sorted != NULL;
+    for (; allocated && t->count < count; t->count++) {
         struct source *s = &t->all[t->count];
         s->name = malloc(names[t->count].len + 1);
         if (s->name == NULL)
             break;
         s->name_len = names[t->count].len;
         memcpy(s->name, slice_ptr(names[t->count]), s->name_len);
+        s->key = key_of(name_of(s));
+        t->sorted[t->count] = s;
     }
-    if (t->count == count && t->all != NULL)
-        return t;
-    source_table_free(t);
-    return NULL;
+    if (!allocated || t->count < count) {
+        source_table_free(t);
+        return NULL;
+    }
+    qsort(t->sorted, count, sizeof(struct source *), compare_sources);
+    return t;
 }
 
 void source_table_free(struct source_table *t)
@@ -54,18 +120,11 @@ void source_table_free(struct source_table *t)
     for (size_t i = 0; t->all != NULL && i < t->count; i++)
         free(t->all[i].name);
     free(t->all);
+    free(t->sorted);
     free(t);
 }
 
 /* ---- positions ---- */
-
-static slice take_word(slice *rest)
-{
-    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
-    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
-    *rest = slice_from(*rest, end == NULL ? rest->len : word.len + 1);
-    return word;
-}
 
 static bool parse_seq(slice s, uint64_t *out)
 {
@@ -79,19 +138,12 @@ static bool parse_seq(slice s, uint64_t *out)
     return s.len > 0;
 }
 
-/* The name is the three words with a blank between them. */
-static bool is_named(const struct source *s, slice stream, slice filter, slice transform)
-{
-    slice rest = name_of(s);
-    return slice_eq(take_word(&rest), stream) && slice_eq(take_word(&rest), filter) &&
-           slice_eq(take_word(&rest), transform) && rest.len == 0;
-}
-
 /* Another identity is another stream of that name, which counts from 1 again. */
-static void move_to(struct source *s, uint64_t seq, slice identity)
+static void move_to(struct source_table *t, struct source *s, uint64_t seq, slice identity)
 {
     bool other = identity.len > 0 && s->identity_len > 0 &&
                  !slice_eq(identity, slice_make(s->identity, s->identity_len));
+    t->found += !s->found;
     s->found = true;
     if (seq <= s->seq && !other)
         return;
@@ -111,14 +163,13 @@ static bool take(struct source_table *t, slice value, bool scan)
     slice identity = take_word(&value);
     if (!parse_seq(number, &seq))
         return false;
-    for (size_t i = 0; i < t->count; i++) {
-        if (is_named(&t->all[i], stream, filter, transform)) {
-            if (!scan || !t->all[i].found)
-                move_to(&t->all[i], seq, identity);
-            return true;
-        }
-    }
-    return false;
+    const struct source_key key = {{stream, filter, transform, SLICE_EMPTY}};
+    size_t i = lower_bound(t, &key);
+    if (!has_key(t, i, &key))
+        return false;
+    if (!scan || !t->sorted[i]->found)
+        move_to(t, t->sorted[i], seq, identity);
+    return true;
 }
 
 bool source_table_stored(struct source_table *t, slice value)
@@ -128,9 +179,10 @@ bool source_table_stored(struct source_table *t, slice value)
 
 static struct source *find(const struct source_table *t, slice name)
 {
-    for (size_t i = 0; i < t->count; i++) {
-        if (slice_eq(name_of(&t->all[i]), name))
-            return &t->all[i];
+    const struct source_key key = key_of(name);
+    for (size_t i = lower_bound(t, &key); has_key(t, i, &key); i++) {
+        if (slice_eq(name_of(t->sorted[i]), name))
+            return t->sorted[i];
     }
     return NULL;
 }
@@ -139,7 +191,7 @@ void source_table_restore(struct source_table *t, slice name, uint64_t seq, slic
 {
     struct source *s = find(t, name);
     if (s != NULL)
-        move_to(s, seq, identity);
+        move_to(t, s, seq, identity);
 }
 
 bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, slice *identity)
@@ -189,7 +241,7 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     while (f == SIDE_GOOD && (f = side_get_source(&r, &e)) == SIDE_GOOD) {
         struct source *s = find(t, e.name);
         if (s != NULL)
-            move_to(s, e.seq, e.identity);
+            move_to(t, s, e.seq, e.identity);
     }
     if (f == SIDE_END)
         return SIDE_GOOD;
@@ -198,17 +250,9 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     return f;
 }
 
-static bool all_found(const struct source_table *t)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < t->count; i++)
-        found += t->all[i].found;
-    return found == t->count;
-}
-
 bool source_table_is_complete(const struct source_table *t)
 {
-    return t->at == 0 || t->at < t->stamp || all_found(t);
+    return t->at == 0 || t->at < t->stamp || t->found == t->count;
 }
 
 enum side_fault source_table_begin(struct source_table *t, struct store *s, slice file)
@@ -222,6 +266,7 @@ enum side_fault source_table_begin(struct source_table *t, struct store *s, slic
         t->stamp = 0;
     }
     t->at = st.last;
+    t->found = 0;
     for (size_t i = 0; i < t->count; i++)
         t->all[i].found = false;
     return fault;
@@ -234,7 +279,7 @@ void source_table_keep(struct source_table *t, struct store *s, const struct sou
     for (size_t i = 0; i < t->count; i++) {
         const struct source *was = find(old, name_of(&t->all[i]));
         if (was != NULL && (was->found || complete))
-            move_to(&t->all[i], was->seq, slice_make(was->identity, was->identity_len));
+            move_to(t, &t->all[i], was->seq, slice_make(was->identity, was->identity_len));
     }
 }
 

@@ -404,6 +404,29 @@ static void test_positions(void)
     CU_ASSERT_EQUAL(store_destroy(s), STORE_OK);
 }
 
+/* The table finds each of many sources, whatever their order in the configuration. */
+static void test_many_sources(void)
+{
+    enum { COUNT = 2000 };
+    static char text[COUNT][32];
+    static slice names[COUNT];
+    for (unsigned i = 0; i < COUNT; i++) {
+        snprintf(text[i], sizeof text[i], "S%u f%u >", i * 7 % 100, i / 100);
+        names[i] = slice_str(text[i]);
+    }
+    struct source_table *t = source_table_new(names, COUNT);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(t);
+    for (unsigned i = 0; i < COUNT; i++) {
+        char value[64];
+        snprintf(value, sizeof value, "S%u %u f%u > a", i * 7 % 100, i + 1, i / 100);
+        CU_ASSERT_TRUE(source_table_stored(t, slice_str(value)));
+    }
+    CU_ASSERT_FALSE(source_table_stored(t, SLICE_LIT("T 1 f0 > a")));
+    for (unsigned i = 0; i < COUNT; i++)
+        stands(t, text[i], i + 1, "");
+    source_table_free(t);
+}
+
 /* With the Go server's file, behind an old one, with a damaged one and without: sourcing goes on behind
  * message 4. covers: ST-120 ST-121 */
 static void test_sourcing_resumes(void)
@@ -455,7 +478,8 @@ static void test_sourcing_resumes(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_entries),          UNIT_TEST(test_firing),    UNIT_TEST(test_random),
-    UNIT_TEST(test_golden_schedules), UNIT_TEST(test_positions), UNIT_TEST(test_sourcing_resumes),
+    UNIT_TEST(test_golden_schedules), UNIT_TEST(test_positions), UNIT_TEST(test_many_sources),
+    UNIT_TEST(test_sourcing_resumes),
 };
 
 UNIT_MAIN("store tables", tests)
