@@ -151,6 +151,7 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                               SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(ssl, 1); /* as the Go server sends; OpenSSL would make and encrypt two */
     /* Clients go on with their sessions by tickets; without a name OpenSSL refuses those that had to show a
      * certificate. */
     static const unsigned char sessions[] = "midge";
