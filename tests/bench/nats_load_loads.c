@@ -294,6 +294,10 @@ static void play_pairs(struct run *run, unsigned pairs, unsigned unused)
         char text[64];
         snprintf(text, sizeof text, "SUB pair.%02u 1\r\n", i);
         d.subscribers[i] = open_subscriber(run, text, length_of("MSG pair.%02u 1 16\r\n" PAYLOAD "\r\n", i));
+    }
+    /* If the two kinds took turns to connect, one of two loops would get all the publishers. */
+    for (unsigned i = 0; i < pairs; i++) {
+        char text[64];
         snprintf(text, sizeof text, "PUB pair.%02u 16\r\n" PAYLOAD "\r\n", i);
         d.publishers[i] = open_publisher(run, text, 1);
     }
