@@ -51,4 +51,6 @@ function(midge_precompile library)
         target_precompile_headers(midge-system-headers PRIVATE ${PROJECT_SOURCE_DIR}/cmake/system_headers.h)
     endif()
     target_precompile_headers(${library} REUSE_FROM midge-system-headers)
+    # Newer versions of gcc reject them for a file with another optimization level, and then read the headers as usual.
+    set_target_properties(${library} PROPERTIES PCH_WARN_INVALID OFF)
 endfunction()

@@ -38,7 +38,7 @@ def clang_commands(folder: str) -> str:
     commands = pathlib.Path(folder, "compile_commands.json").read_text()
     to = pathlib.Path("build/lint/tidy")
     to.mkdir(parents=True, exist_ok=True)
-    gcc_only = r" -mmem(cpy|set)-strategy=\S+| -Winvalid-pch -include \S+"
+    gcc_only = r" -mmem(cpy|set)-strategy=\S+| -include \S+/cmake_pch\.h"
     (to / "compile_commands.json").write_text(re.sub(gcc_only, "", commands))
     return str(to)
 
