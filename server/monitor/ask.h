@@ -1,5 +1,5 @@
-/* ask.h: one monitoring request, from its options to its response, and the state of the monitor. Private to
- * this directory; monitor.h defines the terms.
+/* ask.h: one monitoring request, from its options to its response, and the state of the monitor. The system
+ * account makes such requests too. monitor.h defines the terms.
  *
  * A request belongs to one thread at a time. It starts on its home loop, a->home, and its view may pass it
  * through other loops and jobs. The view must end it exactly once, with ask_end, ask_fail or ask_end_in_job,

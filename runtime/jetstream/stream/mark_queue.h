@@ -42,11 +42,6 @@ bool mark_queue_put(struct mark_queue *, const struct mark_item *);
 bool mark_queue_first(const struct mark_queue *, struct mark_item *);
 /* Removes the first item, which must exist. */
 void mark_queue_drop_first(struct mark_queue *);
-/* Returns the bytes that the queued items occupy. */
-static inline size_t mark_queue_bytes(const struct mark_queue *w)
-{
-    return w->len - w->head;
-}
 /* Records the error in every item whose mark is above `durable`. */
 void mark_queue_fail(struct mark_queue *, uint64_t durable, enum store_rc);
 /* Frees the memory and leaves an empty queue. */

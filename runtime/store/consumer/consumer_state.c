@@ -215,12 +215,6 @@ void consumer_state_raise(struct consumer_state *s, const struct consumer_policy
         raise_to(&s->floor.stream, start);
 }
 
-void consumer_state_drop_redelivered_below(struct consumer_state *s, uint64_t sseq)
-{
-    if (sseq > 0)
-        seqmap_remove_upto(&s->redelivered, sseq - 1);
-}
-
 bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
 {
     bool bound_moved = s->lasts_through > last;

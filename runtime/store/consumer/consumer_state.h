@@ -90,7 +90,6 @@ const char *consumer_state_check(const struct consumer_state *now, const struct 
 void consumer_state_reset(struct consumer_state *, uint64_t start);
 /* Only raises the delivered sequence (and, without acks, the floor). */
 void consumer_state_raise(struct consumer_state *, const struct consumer_policy *, uint64_t start);
-void consumer_state_drop_redelivered_below(struct consumer_state *, uint64_t sseq);
 /* After a crash that lost the stream's tail: bring the state back within `last`. true when it had to change.
  */
 bool consumer_state_reconcile(struct consumer_state *, uint64_t last);

@@ -125,9 +125,6 @@ struct js_meta_upper {
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */
 struct raft_group *js_cluster_meta(const struct js_cluster *);
-/* [API loop] Sets whether this server keeps the meta group's leadership when elected. If not, it transfers
- * leadership to an online server that is eligible for placement, if there is one. */
-void js_cluster_may_lead(struct js_cluster *, bool on);
 /* [API loop] Returns NULL if this server is current with the meta leader, or else the Go server's error
  * text. */
 const char *js_cluster_trouble(const struct js_cluster *);

@@ -130,8 +130,7 @@ struct js_meta_group {
     bool leads;                /* this server leads */
     struct net_timer campaign; /* for the first election */
     unsigned campaigns;
-    bool boots;  /* the group had no files at startup */
-    bool yields; /* see js_cluster_may_lead */
+    bool boots; /* the group had no files at startup */
     int64_t size_checked;
     uint64_t saved;   /* index of the last snapshot */
     int64_t saved_at; /* its Unix time in ns, if it was saved since startup */

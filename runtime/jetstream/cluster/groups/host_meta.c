@@ -90,18 +90,6 @@ static void check_size(struct js_cluster *c)
     js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
 }
 
-/* While this server can not place streams, somebody who can is to lead: who can tells his room. */
-static bool yield(struct js_cluster *c)
-{
-    const struct js_peers *all = js_cluster_peers(c);
-    for (size_t i = 0; c->meta.yields && i < all->count; i++) {
-        const struct js_peer *p = &all->list[i];
-        if (p->online && p->selectable && p->id != c->self)
-            return js_group_step_down(c, c->meta.group, p->id) == RAFT_OK;
-    }
-    return false;
-}
-
 static void tell_leader(struct js_cluster *c)
 {
     struct js_meta_group *m = &c->meta;
@@ -118,8 +106,6 @@ static void tell_leader(struct js_cluster *c)
         log_leader(c, s.leader);
         return;
     }
-    if (yield(c))
-        return;
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
     advise_elected(c);
     ask_all(c);
@@ -239,7 +225,7 @@ static void watch(void *ctx)
         m->saved = s.snapshot_index;
         m->saved_at = env_wall_ns(c->options.env);
     }
-    if (s.leading && !yield(c) && c->home->now - m->size_checked >= CHECK_SIZE) {
+    if (s.leading && c->home->now - m->size_checked >= CHECK_SIZE) {
         m->size_checked = c->home->now;
         check_size(c);
     }
@@ -311,11 +297,6 @@ void js_meta_close(struct js_cluster *c)
     net_disarm(c->home, &c->meta.watch);
     net_disarm(c->home, &c->meta.campaign);
     c->meta.group = NULL; /* its loop closes it */
-}
-
-void js_cluster_may_lead(struct js_cluster *c, bool on)
-{
-    c->meta.yields = !on;
 }
 
 struct raft_group *js_cluster_meta(const struct js_cluster *c)

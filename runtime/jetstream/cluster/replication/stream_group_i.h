@@ -7,8 +7,6 @@
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/stream/policy.h"
 
-#define GROUP_ID_MAX 65535
-
 /* An atomic batch whose last entry is not applied yet. None of its messages is in the stream. */
 struct open_batch {
     uint64_t count;       /* 0: no batch is open */
