@@ -250,7 +250,7 @@ static void look_for_ill(struct net_task *task, struct net_loop *l)
 {
     struct search *s = CONTAINER_OF(task, struct search, task);
     struct net_loops *loops = l->group;
-    js_view_behind(s->ask->monitor->jetstream, l, note_behind, s);
+    js_view_unhealthy(s->ask->monitor->jetstream, l, note_behind, s);
     s->looked_at++;
     if (s->looked_at == loops->count)
         task->fn = on_found;
@@ -264,7 +264,7 @@ static void search(struct net_task *task, struct net_loop *l)
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
     s->trouble = c == NULL ? NULL : js_cluster_trouble(c);
     if (!o->js_meta_only || c == NULL) {
-        js_view_lost(s->ask->monitor->jetstream, note_lost, s);
+        js_view_unrecovered(s->ask->monitor->jetstream, note_lost, s);
         s->missing = js_view_missing(s->ask->monitor->jetstream, o->account, o->stream, o->consumer);
     }
     bool all = s->trouble == NULL && (c == NULL || !o->js_meta_only) && s->missing == JS_VIEW_ALL_THERE;
@@ -302,7 +302,7 @@ void ask_healthz(struct ask *a)
         return;
     }
     *s = (struct search){.task.fn = search, .ask = a, .options = o, .list = {.grow = delivery_text_grow}};
-    s->home = js_view_home(m->jetstream);
+    s->home = js_view_api_loop(m->jetstream);
     a->view_options = s;
     stall_check(a, o.js_meta_only ? STALL_API_LOOP : STALL_ALL_LOOPS, begin_search, report_stall);
 }

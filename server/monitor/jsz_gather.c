@@ -243,7 +243,7 @@ void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here
     atomic_init(&g->left, count);
     for (unsigned i = 0; i < count; i++)
         g->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = on_loop}, .g = g};
-    net_post(js_view_home(z->node), &g->task);
+    net_post(js_view_api_loop(z->node), &g->task);
 }
 
 void jsz_free(struct jsz *z)
@@ -322,7 +322,7 @@ static void begin_sum(struct ask *a)
 {
     struct summing *s = a->view_options;
     a->view_options = s->view_options;
-    net_post(js_view_home(s->node), &s->task);
+    net_post(js_view_api_loop(s->node), &s->task);
 }
 
 void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats))

@@ -61,7 +61,7 @@ static void write_queues(struct net_task *task, struct net_loop *l)
     codec_json_object(&a->json);
     if (q->node != NULL) {
         put_queue(q, "JetStream API info queue", 0, 0);
-        put_queue(q, "JetStream API queue", js_view_waiting(q->node), 0);
+        put_queue(q, "JetStream API queue", js_view_queued_requests(q->node), 0);
     }
     if (requests != NULL)
         put_system(q, requests);
@@ -74,7 +74,7 @@ static void begin(struct ask *a)
 {
     struct queues *q = a->view_options;
     if (q->node != NULL)
-        net_post(js_view_home(q->node), &q->task);
+        net_post(js_view_api_loop(q->node), &q->task);
     else
         write_queues(&q->task, a->home);
 }

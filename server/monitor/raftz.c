@@ -185,7 +185,7 @@ static void begin(struct ask *a)
     atomic_init(&z->left, count);
     for (unsigned i = 0; i < count; i++)
         z->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = on_loop}, .z = z};
-    net_post(js_view_home(z->node), &z->task);
+    net_post(js_view_api_loop(z->node), &z->task);
 }
 
 static void begin_heavy(struct ask *a)

@@ -27,7 +27,7 @@ void stall_check(struct ask *a, enum stall_scope scope, void (*running)(struct a
         running(a);
         return;
     }
-    struct net_loop *api = js_view_home(node);
+    struct net_loop *api = js_view_api_loop(node);
     *c = (struct check){.ask = a, .running = running, .stalled = stalled};
     if (scope == STALL_API_LOOP)
         net_await(a->home, api, 1, on_checked, c);

@@ -115,6 +115,6 @@ bool survey_copy_table(struct monitor *m, bool assignments, void (*done)(void *c
                           .assignments = assignments,
                           .done = done,
                           .ctx = ctx};
-    net_post(js_view_home(m->jetstream), &c->task);
+    net_post(js_view_api_loop(m->jetstream), &c->task);
     return true;
 }

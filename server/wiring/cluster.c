@@ -257,7 +257,7 @@ static bool advertise(const struct options *o, struct fabric_options *fo, char e
 static void on_linked(void *ctx, slice server_name, bool there)
 {
     if (ctx != NULL)
-        js_node_linked(ctx, server_name, there);
+        js_node_route_changed(ctx, server_name, there);
 }
 
 struct fabric *server_cluster_open(const struct options *o, struct client_host *h,

@@ -124,7 +124,7 @@ static bool joins(void *js, bool same_domain)
 
 static void reached(void *js, slice account, bool there)
 {
-    js_node_let_lead(js, account, there);
+    js_node_allow_leadership(js, account, there);
 }
 
 struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_host *h,

@@ -249,7 +249,7 @@ static void hand_over(struct net_loop *l, void *ctx)
     js_cluster_leave(((struct js_node *)ctx)->cluster, l->index);
 }
 
-void js_node_hand_over(struct js_node *n)
+void js_node_transfer_leadership(struct js_node *n)
 {
     if (n->cluster != NULL && net_gather(n->options.loops, hand_over, NULL, n) < 0)
         log_err(n->options.log, "out of memory: streams are led here until the server stops");

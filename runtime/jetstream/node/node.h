@@ -88,18 +88,18 @@ struct js_node_limits {
 bool js_node_limit(struct js_node *, const struct js_node_limits *);
 
 /* [any] Reports that the first route to a server is up (`there`), or that its last one has closed. */
-void js_node_linked(struct js_node *, slice server_name, bool there);
+void js_node_route_changed(struct js_node *, slice server_name, bool there);
 /* [any] Reports a leaf node connection to a hub in the system account. Returns whether both sides form one
  * JetStream system. On a standalone server that is `same_domain`. */
 bool js_node_joins(struct js_node *, bool same_domain);
 /* [any] Allows or forbids this server to lead the account's replicated streams and consumers. When it is
  * forbidden, the server steps down. */
-void js_node_let_lead(struct js_node *, slice account, bool on);
+void js_node_allow_leadership(struct js_node *, slice account, bool on);
 /* [each worker] Applies a new table of accounts to this loop: its limits, and the imports of its streams. */
 void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 
 /* [any] Transfers the leadership of all Raft groups to other servers, in preparation for a stop. */
-void js_node_hand_over(struct js_node *);
+void js_node_transfer_leadership(struct js_node *);
 /* Notifies the clients that wait for messages, transfers leadership, and then stops the connection loops.
  * Does not wait; net_loops_free has to follow. */
 void js_node_end(struct js_node *);

@@ -21,7 +21,7 @@
 
 /* ---- accounts ---- */
 
-struct net_loop *js_view_home(const struct js_node *n)
+struct net_loop *js_view_api_loop(const struct js_node *n)
 {
     return n->api_loop;
 }
@@ -54,7 +54,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
     }
 }
 
-size_t js_view_waiting(struct js_node *n)
+size_t js_view_queued_requests(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
     size_t count = 0;
@@ -106,8 +106,8 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[128])
     return text;
 }
 
-void js_view_behind(const struct js_node *n, const struct net_loop *l,
-                    void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
+void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
+                       void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
 {
     JS_ASSERT_OWNER(&n->shards[l->index]);
     char text[128];

@@ -26,12 +26,12 @@ struct js_account_view {
 };
 
 /* [any] Returns the API loop. */
-struct net_loop *js_view_home(const struct js_node *);
+struct net_loop *js_view_api_loop(const struct js_node *);
 /* [API loop] Calls `fn` for each account that has JetStream. */
 void js_view_accounts(const struct js_node *, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx);
 /* [API loop] Returns the number of requests in the API queues of the accounts. */
-size_t js_view_waiting(struct js_node *);
+size_t js_view_queued_requests(struct js_node *);
 
 enum js_view_missing { JS_VIEW_ALL_THERE, JS_VIEW_NO_ACCOUNT, JS_VIEW_NO_STREAM, JS_VIEW_NO_CONSUMER };
 /* [API loop] Returns the first of the three that this server lacks. An empty name ends the check. */
@@ -39,12 +39,13 @@ enum js_view_missing js_view_missing(const struct js_node *, slice account, slic
 
 /* [API loop] Calls `fn` for each stream in the store directory whose recovery has failed or not finished. The
  * name "*" stands for the streams of a directory that could not be listed. */
-void js_view_lost(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream), void *ctx);
+void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream),
+                         void *ctx);
 /* [the given worker] Calls `fn` for each stream and consumer of the loop that is unhealthy: it cannot write,
  * or is not current in its Raft group. The consumer's name is empty for a stream. `why` is valid during the
  * call. */
-void js_view_behind(const struct js_node *, const struct net_loop *,
-                    void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx);
+void js_view_unhealthy(const struct js_node *, const struct net_loop *,
+                       void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx);
 
 /* An iteration over the open streams of one worker, which may span many turns. It visits once each stream
  * that exists throughout. The caller owns the struct, which must stay in place until js_view_end. All

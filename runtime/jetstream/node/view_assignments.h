@@ -1,7 +1,7 @@
 /* view_assignments.h: what the meta group has assigned to whom, for monitoring.
  *
  * Every member of the meta group has the whole table, so it can list streams and consumers whose servers are
- * all down. Call these functions on js_view_home, and not after that loop has begun to stop. They change
+ * all down. Call these functions on js_view_api_loop, and not after that loop has begun to stop. They change
  * nothing, and find nothing on a standalone server. */
 #ifndef JETSTREAM_VIEW_ASSIGNMENTS_H
 #define JETSTREAM_VIEW_ASSIGNMENTS_H

@@ -106,7 +106,7 @@ bool js_clustered_open(struct js_node *n, char err[256])
     return true;
 }
 
-void js_node_linked(struct js_node *n, slice server_name, bool there)
+void js_node_route_changed(struct js_node *n, slice server_name, bool there)
 {
     if (n->cluster != NULL)
         js_cluster_linked(n->cluster, server_name, there);

@@ -78,7 +78,8 @@ void js_load_mark_recovered(struct js_account *a, slice name)
     }
 }
 
-void js_view_lost(const struct js_node *n, void (*fn)(void *ctx, slice account, slice stream), void *ctx)
+void js_view_unrecovered(const struct js_node *n, void (*fn)(void *ctx, slice account, slice stream),
+                         void *ctx)
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {

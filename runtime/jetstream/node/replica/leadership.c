@@ -1,5 +1,5 @@
-/* Implements js_node_let_lead. A server must not lead an account's streams while the account's clients on
- * other servers cannot reach it. */
+/* Implements js_node_allow_leadership. A server must not lead an account's streams while the account's
+ * clients on other servers cannot reach it. */
 #include "jetstream/node/node.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
@@ -25,7 +25,7 @@ static void each_loop(struct net_loop *l, void *ctx)
     }
 }
 
-void js_node_let_lead(struct js_node *n, slice account, bool on)
+void js_node_allow_leadership(struct js_node *n, slice account, bool on)
 {
     if (n->cluster == NULL)
         return;
