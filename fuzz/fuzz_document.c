@@ -134,9 +134,9 @@ static bool use_consumer(void *ctx, struct consumer_assignment *a)
     struct codec_out entry = growing();
     struct js_failure why = {0};
     (void)ctx;
-    consumer_assignment_write(&entry, META_ASSIGN_CONSUMER_PACKED, a);
-    struct consumer_assignment *again =
-        consumer_assignment_read(META_ASSIGN_CONSUMER_PACKED, slice_from(codec_out_slice(&entry), 1), &why);
+    consumer_assignment_write(&entry, META_ASSIGN_CONSUMER_COMPRESSED, a);
+    struct consumer_assignment *again = consumer_assignment_read(
+        META_ASSIGN_CONSUMER_COMPRESSED, slice_from(codec_out_slice(&entry), 1), &why);
     fuzz_check(again != NULL && slice_eq(a->name, again->name));
     consumer_assignment_free(again);
     consumer_assignment_free(a);
@@ -193,11 +193,11 @@ static void peer_reports(slice text)
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
     for (int bare = 0; bare < 2; bare++) {
-        struct told_peer *told = told_peer_read(text, bare);
+        struct peer_event *told = peer_event_read(text, bare);
         if (told != NULL) {
-            told_peer_show(told, &peer);
+            peer_event_to_peer(told, &peer);
             fuzz_check(peer.name.len > 0);
-            told_peer_free(told);
+            peer_event_free(told);
         }
     }
     peer_state_read(text, &state);

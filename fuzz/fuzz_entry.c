@@ -5,7 +5,7 @@
 
 static void read_state(slice bytes)
 {
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     struct stream_state_head h;
     struct seqset set = {0};
     slice blocks;
@@ -16,13 +16,13 @@ static void read_state(slice bytes)
             seqset_free(&set);
         fuzz_check(n <= bytes.len);
     }
-    entry_room_free(&room);
+    entry_scratch_free(&room);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct entry e, again;
-    struct entry_room room = {0}, other = {0};
+    struct entry_scratch room = {0}, other = {0};
     struct byte_buf once = {0}, twice = {0};
     slice bytes = slice_make(data, size);
     struct entry_batch batch;
@@ -37,8 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             fuzz_check(entry_read_batch(bytes, &batch, &ends) && batch.seq == e.batch.seq);
     }
     read_state(bytes);
-    entry_room_free(&room);
-    entry_room_free(&other);
+    entry_scratch_free(&room);
+    entry_scratch_free(&other);
     buf_free(&once);
     buf_free(&twice);
     return 0;

@@ -40,7 +40,7 @@ static void take(struct group_server *s, unsigned kind, slice bytes, uint64_t *i
     if (kind == ENTRY || kind == STATE)
         stream_group_committed(s->group, ++*index, &e, 1);
     else if (kind == LEAD)
-        stream_group_led(s->group, bytes.len % 2 == 0, 1);
+        stream_group_on_leader_change(s->group, bytes.len % 2 == 0, 1);
     else if (kind == WAIT)
         sched_run_until(s->w->s, sched_now(s->w->s) + (int64_t)(bytes.len % 16) * SECOND, 2000);
     else if (kind == ANSWER && subject.len > 0) {

@@ -2,7 +2,7 @@
 #include "server/monitor/ask.h"
 
 #include "base/container_of.h"
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/stall.h"
 #include <midge/quote.h>
@@ -262,7 +262,7 @@ static void search(struct net_task *task, struct net_loop *l)
     struct search *s = CONTAINER_OF(task, struct search, task);
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
-    s->trouble = c == NULL ? NULL : js_cluster_trouble(c);
+    s->trouble = c == NULL ? NULL : js_cluster_health_error(c);
     if (!o->js_meta_only || c == NULL) {
         js_view_unrecovered(s->ask->monitor->jetstream, note_lost, s);
         s->missing = js_view_missing(s->ask->monitor->jetstream, o->account, o->stream, o->consumer);

@@ -4,7 +4,7 @@
 #include "server/monitor/ask.h"
 #include "server/monitor/pieces.h"
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/stall.h"
 

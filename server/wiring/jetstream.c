@@ -205,7 +205,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .no_stale_reads = !js->stale_reads,
                        .meta_entries = js->meta_compact,
                        .meta_bytes = js->meta_compact_size,
-                       .tells_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
+                       .snapshots_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
                        .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE),
                        .connected = connected,
                        .ctx = ctx},

@@ -37,7 +37,7 @@ static void on_note(void *ctx, const struct raft_effect *f)
 {
     struct group_consumer *c = ctx;
     if (f->note == RAFT_NOTE_LEADER || f->note == RAFT_NOTE_NOT_LEADER)
-        consumer_group_led(c->group, f->note == RAFT_NOTE_LEADER, f->term);
+        consumer_group_on_leader_change(c->group, f->note == RAFT_NOTE_LEADER, f->term);
 }
 
 static void on_arm(void *ctx, int64_t deadline)
@@ -274,7 +274,7 @@ static void open_consumer(struct group_server *s, unsigned number)
         .keeps_interest = true};
     c->group = consumer_group_new(&g);
     c->member =
-        c->group == NULL ? NULL : stream_consumer_join(s->stream, config, &consumer_group_member, c->group);
+        c->group == NULL ? NULL : stream_consumer_join(s->stream, config, &consumer_group_ops, c->group);
     if (c->member == NULL)
         abort();
     open_node(c);
@@ -292,7 +292,7 @@ void group_consumers_end(struct group_server *s, bool rest)
         struct group_consumer *c = &s->consumers[i];
         consumer_group_leave(c->group);
         if (rest)
-            consumer_group_rest(c->group, now_of(c));
+            consumer_group_save_at_shutdown(c->group, now_of(c));
         stream_consumer_leave(s->stream, c->member, false);
         consumer_group_free(c->group);
         consumer_store_close(c->state, now_of(c));

@@ -123,10 +123,11 @@ static void take_away(struct client *c, uint64_t seq, unsigned subject)
     snprintf(reply, sizeof reply, "r%u", c->letter);
     snprintf(filter, sizeof filter, "s.%u", subject);
     group_say(&g->w, s, "%s is to remove %llu (0: all on %s)", reply, (unsigned long long)seq, filter);
-    const struct entry_asker asker = {SLICE_LIT("{}"), SLICE_LIT("S"), SLICE_LIT("api"), slice_str(reply)};
+    const struct entry_requester requester = {SLICE_LIT("{}"), SLICE_LIT("S"), SLICE_LIT("api"),
+                                              slice_str(reply)};
     const struct entry_purge p = {
-        .asker = asker, .has_request = true, .request = {.filter = slice_str(filter)}};
-    const struct entry_remove r = {.asker = asker, .seq = seq, .no_erase = true};
+        .requester = requester, .has_request = true, .request = {.filter = slice_str(filter)}};
+    const struct entry_remove r = {.requester = requester, .seq = seq, .no_erase = true};
     if (s->up && (seq != 0 ? stream_group_remove(s->group, &r) : stream_group_purge(s->group, &p)))
         group_touch(s);
     c->does = REMOVES;
@@ -214,10 +215,10 @@ static void on_answer(struct group_world *w, slice reply, slice body)
     unsigned id = (unsigned)strtoul(to + 1, NULL, 10);
     const char *seq = strstr(text, "\"seq\":");
     if (seq == NULL || strstr(text, "\"error\"") != NULL) {
-        struct client *asker = waits(g, PUBLISHES, id);
+        struct client *requester = waits(g, PUBLISHES, id);
         group_say(w, NULL, "%s: %s", to, text);
-        if (asker != NULL && strstr(text, "10070") != NULL)
-            asker->does = IDLE;
+        if (requester != NULL && strstr(text, "10070") != NULL)
+            requester->does = IDLE;
         return;
     }
     uint64_t at = strtoull(seq + 6, NULL, 10);
@@ -306,7 +307,7 @@ static void save(struct game *g)
 {
     struct group_server *s = &g->w.servers[sched_below(chance(g), GROUP_SERVERS)];
     if (s->up)
-        stream_group_rest(s->group, group_now(&g->w));
+        stream_group_save_at_shutdown(s->group, group_now(&g->w));
 }
 
 static void fault(void *ctx)

@@ -181,7 +181,7 @@ static void on_note(void *ctx, const struct raft_effect *f)
 {
     struct group_server *s = ctx;
     if (f->note == RAFT_NOTE_LEADER || f->note == RAFT_NOTE_NOT_LEADER)
-        stream_group_led(s->group, f->note == RAFT_NOTE_LEADER, f->term);
+        stream_group_on_leader_change(s->group, f->note == RAFT_NOTE_LEADER, f->term);
     if (f->note == RAFT_NOTE_LEADER) {
         s->w->result->leaders++;
         group_say(s->w, s, "leads in term %llu", (unsigned long long)f->term);
@@ -248,13 +248,13 @@ static void purged(void *ctx, const struct entry_purge *p, const struct js_failu
 {
     struct group_server *s = ctx;
     (void)count;
-    s->w->done(s->w, p->asker.reply, why == NULL);
+    s->w->done(s->w, p->requester.reply, why == NULL);
 }
 
 static void removed(void *ctx, const struct entry_remove *r, const struct js_failure *why)
 {
     struct group_server *s = ctx;
-    s->w->done(s->w, r->asker.reply, why == NULL);
+    s->w->done(s->w, r->requester.reply, why == NULL);
 }
 
 static void trouble(void *ctx, enum stream_group_trouble t, const char *why)
@@ -499,7 +499,7 @@ void group_server_end(struct group_server *s, enum group_end how)
     group_say(s->w, s, "%s", words[how]);
     s->w->result->crashes++;
     if (how == GROUP_STOP)
-        stream_group_rest(s->group, group_now(s->w));
+        stream_group_save_at_shutdown(s->group, group_now(s->w));
     else if (how == GROUP_KILL)
         sim_disk_kill(s->disk);
     else

@@ -36,7 +36,7 @@ struct group_consumer {
     struct raft_node *node;
     struct consumer_group *group;
     struct consumer_store *state;
-    struct stream_member *member;
+    struct stream_consumer *member;
     struct consumer *engine; /* NULL: another server leads it */
     int64_t run_at;
     bool sync_set;

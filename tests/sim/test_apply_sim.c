@@ -34,9 +34,9 @@ enum stream_applied __wrap_stream_replay(struct stream *s, const struct stream_e
     return STREAM_DUPLICATE; /* which truncates */
 }
 
-enum verdict __real_rule_expected_last_id(struct draft *d);
-enum verdict __wrap_rule_expected_last_id(struct draft *d);
-enum verdict __wrap_rule_expected_last_id(struct draft *d)
+enum verdict __real_rule_expected_last_id(struct incoming *d);
+enum verdict __wrap_rule_expected_last_id(struct incoming *d);
+enum verdict __wrap_rule_expected_last_id(struct incoming *d)
 {
     if (bug != EACH_CHECKS_THE_ID || !d->admitted)
         return __real_rule_expected_last_id(d);

@@ -49,11 +49,11 @@ enum store_rc __wrap_stream_trim(struct stream *s, uint64_t first, slice blocks)
     return bug == DELETES_IGNORED ? STORE_OK : __real_stream_trim(s, first, blocks);
 }
 
-enum entry_rc __real_entry_read_state(slice snapshot, struct entry_room *room, struct stream_state_head *h,
+enum entry_rc __real_entry_read_state(slice snapshot, struct entry_scratch *room, struct stream_state_head *h,
                                       slice *blocks);
-enum entry_rc __wrap_entry_read_state(slice snapshot, struct entry_room *room, struct stream_state_head *h,
+enum entry_rc __wrap_entry_read_state(slice snapshot, struct entry_scratch *room, struct stream_state_head *h,
                                       slice *blocks);
-enum entry_rc __wrap_entry_read_state(slice snapshot, struct entry_room *room, struct stream_state_head *h,
+enum entry_rc __wrap_entry_read_state(slice snapshot, struct entry_scratch *room, struct stream_state_head *h,
                                       slice *blocks)
 {
     enum entry_rc rc = __real_entry_read_state(snapshot, room, h, blocks);

@@ -70,7 +70,7 @@ static inline enum consumer_verdict rig_deliver(void *ctx, const struct consumer
     struct rig *r = ctx;
     unsigned long long delivered, seq, dseq, pending;
     if (r->gone != NULL && slice_eq_str(m->to, r->gone))
-        return CONSUMER_NOBODY;
+        return CONSUMER_NO_INTEREST;
     if (r->verdict != CONSUMER_TAKEN)
         return r->verdict;
     snprintf(r->last_reply, sizeof r->last_reply, "%.*s", TEXT(m->reply));

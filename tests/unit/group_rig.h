@@ -104,7 +104,7 @@ static inline enum raft_rc draft(void *ctx, slice state)
     return RAFT_OK;
 }
 
-static inline void save_draft(void *ctx)
+static inline void save_pending_snapshot(void *ctx)
 {
     struct replica *r = ctx;
     r->snapshots++;
@@ -117,15 +117,15 @@ static inline void purged(void *ctx, const struct entry_purge *p, const struct j
                           uint64_t count)
 {
     struct replica *r = ctx;
-    snprintf(r->said, sizeof r->said, "%.*s purged %d %s", (int)p->asker.reply.len,
-             (const char *)slice_ptr(p->asker.reply), (int)count, why == NULL ? "" : why->text);
+    snprintf(r->said, sizeof r->said, "%.*s purged %d %s", (int)p->requester.reply.len,
+             (const char *)slice_ptr(p->requester.reply), (int)count, why == NULL ? "" : why->text);
 }
 
 static inline void removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
 {
     struct replica *r = ctx;
-    snprintf(r->said, sizeof r->said, "%.*s removed %s", (int)e->asker.reply.len,
-             (const char *)slice_ptr(e->asker.reply), why == NULL ? "" : why->text);
+    snprintf(r->said, sizeof r->said, "%.*s removed %s", (int)e->requester.reply.len,
+             (const char *)slice_ptr(e->requester.reply), why == NULL ? "" : why->text);
 }
 
 static inline void trouble(void *ctx, enum stream_group_trouble t, const char *why)
@@ -207,7 +207,7 @@ static inline void new_group(struct replica *r)
                  .applied = applied,
                  .snapshot = snapshot,
                  .draft = draft,
-                 .save_draft = save_draft,
+                 .save_pending_snapshot = save_pending_snapshot,
                  .purged = purged,
                  .removed = removed,
                  .trouble = trouble,
@@ -221,7 +221,7 @@ static inline void new_group(struct replica *r)
         .sync = SLICE_LIT(GROUP_SYNC),
         .decides = group_decides,
         .one_by_one = group_one_by_one,
-        .tells_sources = group_tells_sources,
+        .snapshots_sources = group_tells_sources,
         .outstanding = &r->w->outstanding};
     r->group = stream_group_new(&o);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r->group);
@@ -261,7 +261,7 @@ static inline void start(struct world *w, const char *members)
         rig_start_log(&r->rig, members, "file", &log);
         stream_group_join(r->group, r->rig.stream);
     }
-    stream_group_led(w->replicas[0].group, true, 1);
+    stream_group_on_leader_change(w->replicas[0].group, true, 1);
     turns(w);
 }
 
@@ -297,11 +297,11 @@ static inline void choose(struct world *w, int leader, uint64_t term)
     w->index++;
     for (int k = 0; k < REPLICAS; k++) {
         if (k != leader)
-            stream_group_led(w->replicas[k].group, false, 0);
+            stream_group_on_leader_change(w->replicas[k].group, false, 0);
         stream_group_committed(w->replicas[k].group, w->index, NULL, 0);
     }
     turns(w);
-    stream_group_led(w->replicas[leader].group, true, term);
+    stream_group_on_leader_change(w->replicas[leader].group, true, term);
     turns(w);
 }
 

@@ -160,7 +160,7 @@ static inline void world_consumer(const struct js_world *world, const struct met
 
 static inline void world_answer(struct js_world *w, struct js_task *t)
 {
-    struct js_answer a = {.failure = w->failure};
+    struct js_task_result a = {.failure = w->failure};
     const struct meta_stream *s = world_stream(w, t);
     const struct meta_consumer *c = s == NULL || t->consumer.len == 0 ? NULL : meta_consumer(s, t->consumer);
     struct codec_out state = js_out(), object = js_out();

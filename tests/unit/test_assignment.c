@@ -276,15 +276,16 @@ static void consumers_with_a_state_are_packed(void)
     struct codec_out out = js_out();
     struct consumer_assignment *a = consumer_assignment_read(META_ASSIGN_CONSUMER, slice_str(json), &why);
     CU_ASSERT_PTR_NOT_NULL_FATAL(a);
-    consumer_assignment_write(&out, META_ASSIGN_CONSUMER_PACKED, a);
+    consumer_assignment_write(&out, META_ASSIGN_CONSUMER_COMPRESSED, a);
     consumer_assignment_free(a);
     CU_ASSERT_EQUAL(out.ptr[0], 9);
     CU_ASSERT(slice_starts(slice_from(codec_out_slice(&out), 1), SLICE_LIT("\xff\x06\x00\x00S2sTwO")));
-    a = consumer_assignment_read(META_ASSIGN_CONSUMER_PACKED, slice_from(codec_out_slice(&out), 1), &why);
+    a = consumer_assignment_read(META_ASSIGN_CONSUMER_COMPRESSED, slice_from(codec_out_slice(&out), 1), &why);
     CU_ASSERT_PTR_NOT_NULL_FATAL(a);
     CU_ASSERT(slice_eq_str(a->state, "{\"delivered\":{\"consumer_seq\":1}}"));
     consumer_assignment_free(a);
-    CU_ASSERT_PTR_NULL(consumer_assignment_read(META_ASSIGN_CONSUMER_PACKED, SLICE_LIT("no stream"), &why));
+    CU_ASSERT_PTR_NULL(
+        consumer_assignment_read(META_ASSIGN_CONSUMER_COMPRESSED, SLICE_LIT("no stream"), &why));
     free(out.ptr);
 }
 

@@ -124,8 +124,8 @@ static void feed(const struct catchup_link *link, struct stream_rig *r, bool ran
     CU_ASSERT_PTR_NOT_NULL_FATAL(f);
     CU_ASSERT_EQUAL(catchup_feed_lag(f), 7);
     CU_ASSERT_FALSE(catchup_feed_turn(f, 0, r->now, &more)); /* all of it at once */
-    CU_ASSERT(catchup_feed_answer(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.32"), SLICE_EMPTY, r->now));
-    CU_ASSERT_FALSE(catchup_feed_answer(f, SLICE_LIT("$JSC.ACK.BAAAAAAA.32"), SLICE_EMPTY, r->now));
+    CU_ASSERT(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.32"), SLICE_EMPTY, r->now));
+    CU_ASSERT_FALSE(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.BAAAAAAA.32"), SLICE_EMPTY, r->now));
     catchup_feed_free(f);
 }
 
@@ -220,7 +220,7 @@ static void test_window(void)
     struct catchup_feed *f = new_feed(&link, &r, gap.count, &total);
     CU_ASSERT_EQUAL(flood(&w, f, r.now), CATCHUP_WINDOW_MSGS);
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 0);
-    CU_ASSERT(catchup_feed_answer(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.28"), SLICE_EMPTY, r.now));
+    CU_ASSERT(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.28"), SLICE_EMPTY, r.now));
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 1);
     catchup_feed_free(f);
     rig_stop(&r);
@@ -235,10 +235,10 @@ static void test_window(void)
     ledger_init(&few, 3 << 20); /* what all replicas have on their way */
     struct catchup_feed *g = new_feed(&link, &r, 70, &few);
     CU_ASSERT_EQUAL(flood(&w, g, r.now), 3);
-    CU_ASSERT(catchup_feed_answer(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_EMPTY, r.now));
+    CU_ASSERT(catchup_feed_on_ack(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_EMPTY, r.now));
     CU_ASSERT_EQUAL(flood(&w, g, r.now), 1);
     w.messages = 0;
-    CU_ASSERT(catchup_feed_answer(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_LIT("no"), r.now));
+    CU_ASSERT(catchup_feed_on_ack(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_LIT("no"), r.now));
     CU_ASSERT_FALSE(catchup_feed_turn(g, 0, r.now, &more)); /* it has told us to stop */
     CU_ASSERT_EQUAL(w.messages, 0);
     catchup_feed_free(g);

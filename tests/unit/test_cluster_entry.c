@@ -13,29 +13,29 @@ struct counts {
     unsigned ends; /* of catch ups */
 };
 
-static void check_entry(slice bytes, struct entry_room *room, struct counts *n)
+static void check_entry(slice bytes, struct entry_scratch *room, struct counts *n)
 {
     struct entry e;
     struct byte_buf again = {0};
     CU_ASSERT_EQUAL_FATAL(entry_read(bytes, room, &e), ENTRY_OK);
     n->of[e.op]++;
     entry_again(&e, &again);
-    if (bytes.ptr[0] == ENTRY_MESSAGE_PACKED) { /* another packer may pack otherwise */
+    if (bytes.ptr[0] == ENTRY_MESSAGE_COMPRESSED) { /* another packer may pack otherwise */
         struct entry two;
-        struct entry_room other = {0};
+        struct entry_scratch other = {0};
         n->packed++;
-        CU_ASSERT(again.ptr[0] == ENTRY_MESSAGE_PACKED && again.len < 200);
+        CU_ASSERT(again.ptr[0] == ENTRY_MESSAGE_COMPRESSED && again.len < 200);
         CU_ASSERT_EQUAL_FATAL(entry_read(buf_view(&again), &other, &two), ENTRY_OK);
         CU_ASSERT(two.message.data.len == 10240 && slice_eq(two.message.data, e.message.data));
         CU_ASSERT(slice_eq(two.message.subject, e.message.subject) && two.message.ts == e.message.ts);
-        entry_room_free(&other);
+        entry_scratch_free(&other);
     } else {
         CU_ASSERT(slice_eq(buf_view(&again), bytes));
     }
     buf_free(&again);
 }
 
-static void check_state(slice bytes, struct entry_room *room, struct counts *n)
+static void check_state(slice bytes, struct entry_scratch *room, struct counts *n)
 {
     struct stream_state_head h;
     slice blocks;
@@ -46,7 +46,7 @@ static void check_state(slice bytes, struct entry_room *room, struct counts *n)
 
 /* The letter after the dot tells streams (S-) from consumers (C-); inboxes of catch ups have both. */
 static void check_log(const struct codec_fabric_msg *msg, struct raft_wire_entries *v,
-                      struct entry_room *room, struct counts *n)
+                      struct entry_scratch *room, struct counts *n)
 {
     struct raft_msg m;
     slice subject = msg->subject;
@@ -59,7 +59,7 @@ static void check_log(const struct codec_fabric_msg *msg, struct raft_wire_entri
     for (size_t i = 0; i < m.append.count; i++) {
         const struct raft_entry *e = &m.append.entries[i];
         if (e->type == RAFT_NORMAL && e->data.ptr[0] >= ENTRY_MESSAGE &&
-            e->data.ptr[0] != ENTRY_ASSIGN_CONSUMER_PACKED && e->data.ptr[0] != ENTRY_UPDATE_STREAM)
+            e->data.ptr[0] != ENTRY_ASSIGN_CONSUMER_COMPRESSED && e->data.ptr[0] != ENTRY_UPDATE_STREAM)
             check_entry(e->data, room, n);
         if (e->type == RAFT_SNAPSHOT && e->data.len > 0 && e->data.ptr[0] == 42)
             check_state(e->data, room, n);
@@ -71,7 +71,7 @@ static void what_a_cluster_has_said_comes_back(void)
 {
     struct counts n = {0};
     struct raft_wire_entries v = {0};
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     for (size_t f = 0; f < REC_FILES; f++) {
         struct rec_file file = rec_open(rec_files[f]);
         struct rec r;
@@ -100,17 +100,17 @@ static void what_a_cluster_has_said_comes_back(void)
         CU_ASSERT(n.of[seen[i]] > 0);
     CU_ASSERT(n.packed > 0 && n.states > 0 && n.ends > 0);
     raft_wire_entries_free(&v);
-    entry_room_free(&room);
+    entry_scratch_free(&room);
 }
 
 static enum entry_rc read_text(const char *bytes, size_t len, struct entry *e)
 {
-    static struct entry_room room;
+    static struct entry_scratch room;
     uint8_t *copy = malloc(len + 1); /* so that a read beyond the end is noticed */
     memcpy(copy, bytes, len);
     struct entry mine;
     enum entry_rc rc = entry_read(slice_make(copy, len), &room, e != NULL ? e : &mine);
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     free(copy);
     return rc;
 }
@@ -161,7 +161,7 @@ static void entries_that_are_cut_off_are_refused(void)
 static void texts_are_escaped_as_go_does(void)
 {
     struct byte_buf b = {0};
-    const struct entry_purge p = {.asker = {.stream = SLICE_LIT("S"), .subject = SLICE_LIT("x")},
+    const struct entry_purge p = {.requester = {.stream = SLICE_LIT("S"), .subject = SLICE_LIT("x")},
                                   .last = 5,
                                   .has_request = true,
                                   .request = {.below = 4, .filter = SLICE_LIT("a.>")}};
@@ -174,7 +174,7 @@ static void texts_are_escaped_as_go_does(void)
 
 static bool state_is(const char *bytes, size_t len, uint64_t last, uint64_t failed, uint64_t deleted)
 {
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     struct stream_state_head h;
     slice blocks;
     struct seqset set = {0};
@@ -185,7 +185,7 @@ static bool state_is(const char *bytes, size_t len, uint64_t last, uint64_t fail
         all += count > 0 ? count : set.count;
         seqset_free(&set);
     }
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     return rc == ENTRY_OK && !r.bad && h.last == last && h.failed == failed && all == deleted;
 }
 

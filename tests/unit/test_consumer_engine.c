@@ -45,7 +45,7 @@ static void nobody(struct rig *r)
 static void behind(struct rig *r)
 {
     put_some(r, 2);
-    r->verdict = CONSUMER_NOT_NOW;
+    r->verdict = CONSUMER_BACKPRESSURE;
     fetch(r, "slow", "{\"batch\":2,\"no_wait\":true}");
     says(r, ""); /* the end of the stream has not been reached: no 404 */
     put_some(r, 1);
@@ -77,7 +77,7 @@ static void push_meets_nobody(struct rig *r)
 static void push_behind(struct rig *r)
 {
     consumer_bound(r->c, true, r->now);
-    r->verdict = CONSUMER_NOT_NOW;
+    r->verdict = CONSUMER_BACKPRESSURE;
     put_some(r, 2);
     r->verdict = CONSUMER_TAKEN;
     put_some(r, 1);
@@ -338,7 +338,7 @@ static void lose_some(struct rig *r)
     put_some(r, 4);
     fetch(r, "in", "3");
     CU_ASSERT_EQUAL(store_remove(r->store, 2, STORE_REMOVE, &removed), STORE_OK);
-    consumer_thinned(r->c, r->now);
+    consumer_removed_unknown(r->c, r->now);
     stands(r, "3.3 0.0 2 0 1");
     CU_ASSERT(consumer_needs(r->c, 1) && !consumer_needs(r->c, 2) && consumer_needs(r->c, 3));
     CU_ASSERT(consumer_needs(r->c, 4));

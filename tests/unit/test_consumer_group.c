@@ -171,17 +171,17 @@ static void choose(struct world *w, int leader, uint64_t term)
     for (int k = 0; k < REPLICAS; k++) {
         consumer_group_committed(w->replicas[k].group, w->index, NULL, 0);
         if (k != leader)
-            consumer_group_led(w->replicas[k].group, false, 0);
+            consumer_group_on_leader_change(w->replicas[k].group, false, 0);
     }
     turns(w);
-    consumer_group_led(w->replicas[leader].group, true, term);
+    consumer_group_on_leader_change(w->replicas[leader].group, true, term);
     commit(w);
 }
 
 static void stop(struct world *w)
 {
     for (int k = 0; k < REPLICAS; k++)
-        consumer_group_led(w->replicas[k].group, false, 0);
+        consumer_group_on_leader_change(w->replicas[k].group, false, 0);
     turns(w);
     for (int k = 0; k < REPLICAS; k++) {
         struct replica *r = &w->replicas[k];
@@ -220,12 +220,12 @@ static void test_waits_for_the_log(void)
     turns(&w);
     says(&w.rig, "");
     CU_ASSERT_EQUAL(w.replicas[1].settled, 0);
-    CU_ASSERT_TRUE(consumer_group_member.needs(w.replicas[1].group, 1));
+    CU_ASSERT_TRUE(consumer_group_ops.needs(w.replicas[1].group, 1));
     commit(&w);
     says(&w.rig, "acked +\n");
     CU_ASSERT_EQUAL(w.replicas[1].settled, 1);
-    CU_ASSERT_FALSE(consumer_group_member.needs(w.replicas[1].group, 1));
-    CU_ASSERT_TRUE(consumer_group_member.needs(w.replicas[2].group, 2));
+    CU_ASSERT_FALSE(consumer_group_ops.needs(w.replicas[1].group, 1));
+    CU_ASSERT_TRUE(consumer_group_ops.needs(w.replicas[2].group, 2));
     stop(&w);
 }
 
@@ -312,7 +312,7 @@ static void test_snapshot(void)
     commit(&w);
     ack(&w.rig, 2, "+ACK");
     commit(&w);
-    consumer_group_rest(w.replicas[1].group, w.rig.now);
+    consumer_group_save_at_shutdown(w.replicas[1].group, w.rig.now);
     slice text = buf_view(&w.replicas[1].snapshot);
     CU_ASSERT_FATAL(text.len > 2 && text.ptr[0] == 22 && text.ptr[1] == 2);
     consumer_group_free(w.replicas[2].group);
@@ -399,11 +399,11 @@ static void test_stopped_group_has_no_deadline(void)
     commit(&w);
     put(&w.rig, "a.x", "two");
     commit(&w);
-    CU_ASSERT(consumer_group_at(r->group) != STORE_TIME_NONE);
+    CU_ASSERT(consumer_group_deadline(r->group) != STORE_TIME_NONE);
     r->may_stop = true;
     consumer_group_committed(r->group, w.index + 1, &unknown, 1);
     turns(&w);
-    CU_ASSERT_EQUAL(consumer_group_at(r->group), STORE_TIME_NONE);
+    CU_ASSERT_EQUAL(consumer_group_deadline(r->group), STORE_TIME_NONE);
     stop(&w);
 }
 

@@ -75,7 +75,7 @@ static const char *next(const struct rig *r)
         if (strchr(r->raft, *c - 32) != NULL || (r->listens != NULL && strchr(r->listens, *c - 32) != NULL))
             peer_set_add(&holders, id_of(*c));
     }
-    const struct converge_scene scene = {.self = id_of('a'),
+    const struct converge_input scene = {.self = id_of('a'),
                                          .view = &view,
                                          .group = &g,
                                          .replicas = r->replicas,

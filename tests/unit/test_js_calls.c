@@ -419,7 +419,7 @@ static void test_restore(void)
 {
     struct js_world w;
     struct js_failure failure;
-    struct js_answer good = {.state = SLICE_LIT("{\"messages\":3}")}, bad = {.failure = &failure};
+    struct js_task_result good = {.state = SLICE_LIT("{\"messages\":3}")}, bad = {.failure = &failure};
     struct js_transfer t = {.account = SLICE_LIT("A"),
                             .stream = SLICE_LIT("S"),
                             .reply = SLICE_LIT("last"),

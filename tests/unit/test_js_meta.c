@@ -47,32 +47,32 @@ static void test_claims(void)
 {
     static struct owner owners[OWNERS];
     bool in[OWNERS] = {false};
-    struct claims claims = {0};
+    struct subject_owners subject_owners = {0};
     uint64_t seed = 7;
     unsigned clashes = 0;
     for (int step = 0; step < 20000; step++) {
         size_t i = below(&seed, OWNERS);
         struct owner *o = &owners[i];
-        claims_remove(&claims, o);
+        subject_owners_remove(&subject_owners, o);
         in[i] = false;
         o->subjects = (struct codec_json_strings){o->slices, below(&seed, SUBJECTS_MAX + 1)};
         for (size_t j = 0; j < o->subjects.count; j++)
             o->slices[j] = some_subject(o->texts[j], &seed);
-        bool clash = claims_clash(&claims, &o->subjects, o);
+        bool clash = subject_owners_find_overlap(&subject_owners, &o->subjects, o);
         CU_ASSERT_EQUAL(clash, clash_by_hand(owners, in, o));
         clashes += clash;
         if (!clash || below(&seed, 8) == 0) { /* what was loaded may overlap */
-            CU_ASSERT_TRUE_FATAL(claims_reserve(&claims, o->subjects.count));
-            claims_add(&claims, &o->subjects, o);
+            CU_ASSERT_TRUE_FATAL(subject_owners_reserve(&subject_owners, o->subjects.count));
+            subject_owners_add(&subject_owners, &o->subjects, o);
             in[i] = true;
         }
         if (below(&seed, 50) == 0) {
-            claims.count = 0;
+            subject_owners.count = 0;
             memset(in, 0, sizeof(in));
         }
     }
     CU_ASSERT(clashes > 1000 && clashes < 19000);
-    free(claims.items);
+    free(subject_owners.items);
 }
 
 /* ------------------------------------------------------------------------------------------------- sums */

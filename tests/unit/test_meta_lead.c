@@ -182,7 +182,7 @@ static void one_change_at_a_time(void)
 static void moves_can_be_taken_back(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_ask ask = {&client, SLICE_LIT("s"), SLICE_LIT("back"), CLUSTER_NOW};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("back"), CLUSTER_NOW};
     struct js_failure f = {0};
     struct meta_cluster c;
     struct peer_set before = {0}, after = {0};
@@ -239,7 +239,7 @@ static void retention_waits_for_consumers(void)
 static void replaced_servers(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_ask ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW};
     struct js_failure f = {0};
     struct meta_cluster c;
     cluster_open(&c, 4, 4);
@@ -273,7 +273,7 @@ static void replaced_servers(void)
 static void one_consumer_moves_alone(void)
 {
     const struct client_info client = cluster_client();
-    const struct meta_ask ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW};
     struct js_failure f = {0};
     struct meta_cluster c;
     cluster_open(&c, 3, 4);
@@ -441,7 +441,7 @@ static void some_request(struct meta_cluster *c)
 {
     static const char *const kinds[] = {"limits", "interest", "workqueue"};
     const struct client_info client = cluster_client();
-    const struct meta_ask ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++};
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), c->now++};
     struct js_failure f = {0};
     char name[8], consumer[8], json[128];
     snprintf(name, sizeof(name), "s%zu", below(c, 4));

@@ -9,7 +9,7 @@ enum { SERVERS = 5 };
 struct rig {
     struct js_peer peers[SERVERS];
     struct placement_member members[SERVERS];
-    struct placement_scene scene;
+    struct placement_state scene;
 };
 
 /* Servers a to e of cluster C, all alike. */
@@ -30,10 +30,11 @@ static void rig_open(struct rig *r, size_t count)
 }
 
 /* The first letters of those chosen, in alphabetical order; or the reasons. */
-static const char *choose(struct rig *r, const char *config, const struct placement_wish *also)
+static const char *choose(struct rig *r, const char *config, const struct placement_request *also)
 {
     static char text[JS_FAILURE_TEXT];
-    struct placement_wish wish = also == NULL ? (struct placement_wish){.cluster = SLICE_LIT("C")} : *also;
+    struct placement_request wish =
+        also == NULL ? (struct placement_request){.cluster = SLICE_LIT("C")} : *also;
     struct placement_refusal why = {0};
     struct stream_config c;
     struct js_failure f = {0};
@@ -102,10 +103,10 @@ static void room_and_limits(void)
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":1}", NULL), "c");
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":2}", NULL), "ab");
     r.scene.max_ha_assets = 5;
-    const struct placement_wish ha = {.cluster = SLICE_LIT("C"), .ha_cost = 1};
+    const struct placement_request ha = {.cluster = SLICE_LIT("C"), .ha_cost = 1};
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":3}", &ha), ", miscellaneous issue");
     const struct asset_count has = {SLICE_LIT("cccccccc"), 1};
-    const struct placement_wish moves = {
+    const struct placement_request moves = {
         .cluster = SLICE_LIT("C"), .ha_cost = 1, .has = &has, .has_count = 1};
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":3}", &moves), "abc");
 }
@@ -155,7 +156,7 @@ static void tags_that_must_differ(void)
         choose(&r, "{\"name\":\"S\",\"num_replicas\":2,\"placement\":{\"tags\":[\"az:2\"]}}", NULL), "cd");
     struct peer_set keep = {0};
     peer_set_add(&keep, SLICE_LIT("aaaaaaaa"));
-    const struct placement_wish grows = {.cluster = SLICE_LIT("C"), .keep = &keep};
+    const struct placement_request grows = {.cluster = SLICE_LIT("C"), .keep = &keep};
     for (int i = 0; i < 20; i++)
         CU_ASSERT_NOT_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":2}", &grows)[1], 'b');
 }
@@ -171,9 +172,9 @@ static void other_clusters_and_wishes(void)
     peer_set_add(&keep, SLICE_LIT("aaaaaaaa"));
     peer_set_add(&avoid, SLICE_LIT("dddddddd"));
     peer_set_add(&only, SLICE_LIT("eeeeeeee"));
-    const struct placement_wish w = {.cluster = SLICE_LIT("C"), .keep = &keep, .avoid = &avoid};
+    const struct placement_request w = {.cluster = SLICE_LIT("C"), .keep = &keep, .avoid = &avoid};
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":3}", &w), "ace");
-    const struct placement_wish one = {.cluster = SLICE_LIT("C"), .only = &only};
+    const struct placement_request one = {.cluster = SLICE_LIT("C"), .only = &only};
     CU_ASSERT_STRING_EQUAL(choose(&r, "{\"name\":\"S\",\"num_replicas\":1}", &one), "e");
 }
 

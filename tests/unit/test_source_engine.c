@@ -84,11 +84,11 @@ static bool receive(struct world *w, const char *subject, const char *reply, con
                     const char *data)
 {
     char block[STREAM_TEXT];
-    const struct sourcing_letter l = {.tag = w->tag,
-                                      .subject = slice_str(subject),
-                                      .reply = slice_str(reply),
-                                      .hdr = rig_hdr(hdr, block, sizeof block),
-                                      .data = slice_str(data)};
+    const struct sourcing_msg l = {.tag = w->tag,
+                                   .subject = slice_str(subject),
+                                   .reply = slice_str(reply),
+                                   .hdr = rig_hdr(hdr, block, sizeof block),
+                                   .data = slice_str(data)};
     bool taken = sourcing_receive(w->sourcing, &l, w->rig.now);
     turn(w);
     return taken;
@@ -213,10 +213,10 @@ static void test_flow_control_waits(void)
     receive(&w, "to", "flow", NULL, ""); /* no status: it is nothing */
     CU_ASSERT_STRING_EQUAL(w.sent, "");
     const char *status = "NATS/1.0 100 FlowControl Request\r\n\r\n";
-    const struct sourcing_letter l = {
+    const struct sourcing_msg l = {
         .tag = w.tag, .reply = SLICE_LIT("flow"), .hdr = slice_str(status), .subject = SLICE_LIT("to")};
     char reply[] = "$JS.ACK.O.c.1.2.2.1700000000000000000.3";
-    const struct sourcing_letter m = {
+    const struct sourcing_msg m = {
         .tag = w.tag, .reply = slice_str(reply), .subject = SLICE_LIT("o.x"), .data = SLICE_LIT("2")};
     CU_ASSERT_TRUE(sourcing_receive(w.sourcing, &m, w.rig.now));
     CU_ASSERT_TRUE(sourcing_receive(w.sourcing, &l, w.rig.now));

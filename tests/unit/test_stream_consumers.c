@@ -5,7 +5,7 @@ struct reader {
     struct stream_rig *rig;
     struct consumer *c;
     struct consumer_store *state;
-    struct stream_member *member;
+    struct stream_consumer *member;
     struct consumer_config config; /* lent to the stream */
     uint64_t got[64];              /* sequences, in the order of their delivery */
     char ack[64][128];

@@ -7,7 +7,7 @@
 static void subjects_are_transformed_by_each(void)
 {
     static struct world w;
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     struct entry e;
     start(&w,
           "\"subjects\":[\"s.*\"],\"subject_transform\":{\"src\":\"s.*\",\"dest\":\"t.{{wildcard(1)}}\"}");
@@ -19,7 +19,7 @@ static void subjects_are_transformed_by_each(void)
         CU_ASSERT_STRING_EQUAL(rig_ask(&w.replicas[k].rig, &(const struct step){"?get", "1", 0, 0}),
                                "t.a|NATS/1.0;A: b;;|one");
     equal(&w);
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     stop(&w);
 }
 
@@ -36,7 +36,7 @@ static void what_is_refused_is_counted(void)
     CU_ASSERT_STRING_EQUAL(w.replicas[0].rig.answer, "{\"stream\":\"S\",\"seq\":2}");
     equal(&w);
     IS(&w.replicas[1], "2 1 2");
-    stream_group_rest(w.replicas[1].group, w.replicas[1].rig.now);
+    stream_group_save_at_shutdown(w.replicas[1].group, w.replicas[1].rig.now);
     restart(&w, 1);
     stream_group_status(w.replicas[1].group, &s);
     CU_ASSERT_EQUAL(s.failed, 1);
@@ -112,8 +112,8 @@ static void what_comes_from_an_origin_is_on_all(void)
     start(&w, "\"sources\":[{\"name\":\"O\"}]");
     s = w.replicas[0].rig.stream;
     for (int i = 0; i < 3; i++)
-        CU_ASSERT_EQUAL(stream_take(s, &e, w.replicas[0].rig.now), STREAM_APPLIED);
-    CU_ASSERT_EQUAL(stream_coming(s), 3);
+        CU_ASSERT_EQUAL(stream_ingest(s, &e, w.replicas[0].rig.now), STREAM_APPLIED);
+    CU_ASSERT_EQUAL(stream_last_proposed(s), 3);
     commit(&w);
     IS(&w.replicas[2], "3 1 3");
     equal(&w);
@@ -125,9 +125,9 @@ static void what_comes_from_an_origin_is_on_all(void)
     e.mirrored = true;
     e.ts = w.replicas[0].rig.now;
     for (e.seq = 5; e.seq < 9; e.seq += 3) {
-        CU_ASSERT_EQUAL(stream_take(s, &e, w.replicas[0].rig.now), STREAM_APPLIED);
+        CU_ASSERT_EQUAL(stream_ingest(s, &e, w.replicas[0].rig.now), STREAM_APPLIED);
         if (e.seq == 5)
-            CU_ASSERT_EQUAL(stream_take(s, &gap, w.replicas[0].rig.now), STREAM_APPLIED);
+            CU_ASSERT_EQUAL(stream_ingest(s, &gap, w.replicas[0].rig.now), STREAM_APPLIED);
         commit(&w);
     }
     IS(&w.replicas[2], "2 5 8");
@@ -153,12 +153,12 @@ static void states_tell_of_sources(void)
         CU_ASSERT_EQUAL(stream_track_sources(r->rig.stream, &name, 1), STORE_OK);
         put(&w, 0, "none", NULL, "");
         commit(&w);
-        stream_group_rest(r->group, r->rig.now);
+        stream_group_save_at_shutdown(r->group, r->rig.now);
         if (r->state.len > 0)
             CU_ASSERT_EQUAL(r->state.ptr[1], 1);
-        CU_ASSERT_EQUAL(stream_take(r->rig.stream, &e, r->rig.now), STREAM_APPLIED);
+        CU_ASSERT_EQUAL(stream_ingest(r->rig.stream, &e, r->rig.now), STREAM_APPLIED);
         commit(&w);
-        stream_group_rest(r->group, r->rig.now);
+        stream_group_save_at_shutdown(r->group, r->rig.now);
         CU_ASSERT_FATAL(r->state.len > 2);
         CU_ASSERT_EQUAL(r->state.ptr[1], wanted ? 2 : 1);
         CU_ASSERT_EQUAL(memmem(r->state.ptr, r->state.len, "\5O > >\7\2id", 10) != NULL, wanted == 1);
@@ -184,10 +184,10 @@ static void gaps_for_older_servers(void)
                                           .seq = 101,
                                           .ts = w.replicas[0].rig.now,
                                           .message = {.subject = SLICE_LIT("o.a")}};
-        CU_ASSERT_EQUAL(stream_take(s, &gap, w.replicas[0].rig.now), STREAM_APPLIED);
+        CU_ASSERT_EQUAL(stream_ingest(s, &gap, w.replicas[0].rig.now), STREAM_APPLIED);
         commit(&w);
         CU_ASSERT_EQUAL(w.proposed, old ? 100 : 1);
-        CU_ASSERT_EQUAL(stream_take(s, &next, w.replicas[0].rig.now), STREAM_APPLIED);
+        CU_ASSERT_EQUAL(stream_ingest(s, &next, w.replicas[0].rig.now), STREAM_APPLIED);
         commit(&w);
         IS(&w.replicas[2], "1 101 101");
         equal(&w);
@@ -266,7 +266,7 @@ static void interrupted_batches_leave_nothing(void)
 
 static void ask_purge(struct world *w, uint64_t keep, const char *reply)
 {
-    const struct entry_purge p = {.asker = {.client = SLICE_LIT("{}"), .reply = slice_str(reply)},
+    const struct entry_purge p = {.requester = {.client = SLICE_LIT("{}"), .reply = slice_str(reply)},
                                   .has_request = keep > 0,
                                   .request = {.keep = keep}};
     CU_ASSERT(stream_group_purge(w->replicas[0].group, &p));
@@ -302,7 +302,7 @@ static void purges_come_again_in_vain(void)
 
 static void ask_remove(struct world *w, uint64_t seq, const char *client)
 {
-    const struct entry_remove e = {.asker = {.client = slice_str(client), .reply = SLICE_LIT("r")},
+    const struct entry_remove e = {.requester = {.client = slice_str(client), .reply = SLICE_LIT("r")},
                                    .seq = seq};
     w->replicas[0].said[0] = 0;
     CU_ASSERT(stream_group_remove(w->replicas[0].group, &e));
@@ -382,7 +382,7 @@ static void files_follow_the_log(void)
     put(&w, 0, "s.a", NULL, "2");
     commit(&w);
     CU_ASSERT_EQUAL(on_disk(&w.replicas[1]), 1);
-    stream_group_rest(w.replicas[1].group, w.replicas[0].rig.now); /* the log forgets them */
+    stream_group_save_at_shutdown(w.replicas[1].group, w.replicas[0].rig.now); /* the log forgets them */
     CU_ASSERT_EQUAL(on_disk(&w.replicas[1]), 2);
     stop(&w);
 }
@@ -396,7 +396,7 @@ static void a_state_leaves_nothing_to_the_log(void)
     put(&w, 0, "s.a", NULL, "1");
     commit(&w);
     CU_ASSERT_EQUAL(on_disk(to), 0);
-    stream_group_rest(from->group, from->rig.now);
+    stream_group_save_at_shutdown(from->group, from->rig.now);
     stream_group_state(to->group, from->state_index, buf_view(&from->state));
     turns(&w);
     CU_ASSERT_EQUAL(on_disk(to), 1);

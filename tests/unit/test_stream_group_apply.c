@@ -48,7 +48,7 @@ static void commit_to_two(void)
 static void install_snapshot(void)
 {
     struct replica *from = &w.replicas[0];
-    stream_group_rest(from->group, from->rig.now);
+    stream_group_save_at_shutdown(from->group, from->rig.now);
     stream_group_state(w.replicas[2].group, from->state_index, buf_view(&from->state));
 }
 
@@ -103,7 +103,7 @@ static void replayed_removals_spare_later_messages(void)
 /* The crash came between the append of a rollup and the removals that it causes. */
 static void a_restart_finishes_the_last_message(void)
 {
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     struct entry e;
     uint64_t seq;
     begin(SUBJECTS ",\"allow_rollup_hdrs\":true", true);
@@ -116,7 +116,7 @@ static void a_restart_finishes_the_last_message(void)
     CU_ASSERT_EQUAL(store_append(stream_store(w.replicas[2].rig.stream), &a, a.ts, &seq), STORE_OK);
     restart(&w, 2);
     IS(&w.replicas[2], "1 2 2");
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     stop(&w);
 }
 
@@ -143,7 +143,7 @@ static void a_scan_for_schedules_is_no_failure(void)
     rig_start(&r, SUBJECTS ",\"allow_msg_schedules\":true", "memory");
     for (int i = 0; i < 5000; i++)
         rig_publish(&r, "s.a", NULL, "");
-    CU_ASSERT_EQUAL(stream_cut(r.stream, 4999, r.now), STORE_OK);
+    CU_ASSERT_EQUAL(stream_truncate(r.stream, 4999, r.now), STORE_OK);
     SAYS(rig_publish(&r, "s.a", NULL, ""), "\"seq\":5000}");
     rig_stop(&r);
 }
@@ -321,7 +321,7 @@ static void a_catch_up_expires_nothing_that_others_keep(void)
     commit(&w);
     put(&w, 0, "s.a", NULL, "x");
     commit_to_two();
-    stream_group_rest(leader->group, leader->rig.now);
+    stream_group_save_at_shutdown(leader->group, leader->rig.now);
     size_t after_snapshot = w.committed;
     stream_group_updated(leader->group, 2);
     stream_group_informed(leader->group, 2, true); /* the entry for an update names the time */
@@ -414,7 +414,7 @@ static void the_leader_checks_the_expected_id(void)
     SAYS(leader->answer, "wrong last msg ID: b");
     propose_removal(2);
     commit(&w);
-    stream_group_rest(w.replicas[1].group, leader->now);
+    stream_group_save_at_shutdown(w.replicas[1].group, leader->now);
     restart(&w, 1);
     choose(&w, 1, 2);
     store_one(1, "s.a", "Nats-Expected-Last-Msg-Id: b\n");
@@ -430,7 +430,7 @@ static void a_replica_that_lost_the_id_keeps_the_numbering(void)
     store_one(0, "s.a", "Nats-Msg-Id: a\n");
     propose_removal(1);
     commit(&w);
-    stream_group_rest(w.replicas[1].group, w.replicas[1].rig.now);
+    stream_group_save_at_shutdown(w.replicas[1].group, w.replicas[1].rig.now);
     restart(&w, 1);
     store_one(0, "s.a", "Nats-Expected-Last-Msg-Id: a\n");
     IS(&w.replicas[1], "1 2 2");
@@ -498,7 +498,7 @@ static void a_snapshot_remembers_messages_that_are_gone(void)
     begin(SUBJECTS ",\"sources\":[{\"name\":\"O\"}],\"duplicate_window\":60000000000", true);
     for (int k = 0; k < REPLICAS; k++)
         CU_ASSERT_EQUAL(stream_track_sources(w.replicas[k].rig.stream, &source, 1), STORE_OK);
-    CU_ASSERT_EQUAL(stream_take(w.replicas[0].rig.stream, &sourced, w.replicas[0].rig.now), STREAM_APPLIED);
+    CU_ASSERT_EQUAL(stream_ingest(w.replicas[0].rig.stream, &sourced, w.replicas[0].rig.now), STREAM_APPLIED);
     put(&w, 0, "s.a", "Nats-Msg-Id: a\n", "x");
     propose_removal(1);
     propose_removal(2);
@@ -519,7 +519,7 @@ static void a_catch_up_revives_no_old_value(void)
     store_one(0, "s.a", NULL);
     put(&w, 0, "s.a", NULL, "x");
     commit_to_two();
-    stream_group_rest(w.replicas[0].group, w.replicas[0].rig.now);
+    stream_group_save_at_shutdown(w.replicas[0].group, w.replicas[0].rig.now);
     size_t after_snapshot = w.committed;
     put(&w, 0, "s.a", NULL, "x");
     propose_removal(2);
@@ -539,7 +539,7 @@ static void a_catch_up_is_saved_when_the_log_has_reached_the_feeder(void)
     store_one(0, "s.a", NULL);
     put(&w, 0, "s.a", NULL, "x");
     commit_to_two();
-    stream_group_rest(leader->group, leader->rig.now);
+    stream_group_save_at_shutdown(leader->group, leader->rig.now);
     size_t after_snapshot = w.committed;
     propose_removal(1);
     commit_to_two();
@@ -548,8 +548,9 @@ static void a_catch_up_is_saved_when_the_log_has_reached_the_feeder(void)
     turns(&w);
     IS(late, "1 2 2");
     pass(300);
-    CU_ASSERT(stream_group_at(late->group) > late->rig.now); /* an overdue snapshot does not spin the timer */
-    stream_group_rest(late->group, late->rig.now);
+    CU_ASSERT(stream_group_deadline(late->group) >
+              late->rig.now); /* an overdue snapshot does not spin the timer */
+    stream_group_save_at_shutdown(late->group, late->rig.now);
     CU_ASSERT_EQUAL(late->snapshots, snapshots);
     give(&w, late, after_snapshot, w.committed);
     turns(&w);

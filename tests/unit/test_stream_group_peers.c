@@ -20,7 +20,7 @@ static void pass(struct world *w, int64_t seconds)
 /* From here on it gets no entries, nor any other word. */
 static void leave(struct world *w, int k)
 {
-    stream_group_rest(w->replicas[k].group, w->replicas[k].rig.now);
+    stream_group_save_at_shutdown(w->replicas[k].group, w->replicas[k].rig.now);
 }
 
 /* All that was proposed, to all but one. */
@@ -41,7 +41,7 @@ static void commit_without(struct world *w, int k)
 static void give_state(struct world *w, int k)
 {
     struct replica *r = &w->replicas[0];
-    stream_group_rest(r->group, r->rig.now);
+    stream_group_save_at_shutdown(r->group, r->rig.now);
     stream_group_state(w->replicas[k].group, r->state_index, buf_view(&r->state));
     turns(w);
 }
@@ -215,7 +215,7 @@ static void states_take_the_place_of_a_long_log(void)
     pass(&w, 80);
     CU_ASSERT_EQUAL(r->snapshots, n + 3);
     fill(&w, 1);
-    stream_group_rest(r->group, r->rig.now);
+    stream_group_save_at_shutdown(r->group, r->rig.now);
     CU_ASSERT_EQUAL(r->snapshots, n + 4);
     stop(&w);
 }
@@ -310,7 +310,7 @@ static void after_a_rest_nothing_is_replayed(void)
     struct replica *r = &w.replicas[1];
     start(&w, "\"subjects\":[\"s.*\"]");
     put_many(&w, 5, NULL);
-    stream_group_rest(r->group, r->rig.now);
+    stream_group_save_at_shutdown(r->group, r->rig.now);
     CU_ASSERT_EQUAL(r->state_index, w.log[w.committed - 1].index);
     restart(&w, 1);
     equal(&w);

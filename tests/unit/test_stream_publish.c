@@ -176,7 +176,7 @@ static void test_other_answers(void)
                            ERROR(400, 10165, "invalid per-message TTL"));
     CU_ASSERT_EQUAL(r.used, used); /* what was reserved is given back */
     uint8_t text[STREAM_FAILURE_MAX];
-    struct stream_message dropped = stream_dropped(SLICE_LIT("S"), text);
+    struct stream_message dropped = stream_overload_reply(SLICE_LIT("S"), text);
     CU_ASSERT(slice_eq_str(dropped.hdr, "NATS/1.0 429 Too Many Requests\r\n\r\n"));
     CU_ASSERT(slice_eq_str(dropped.data, ERROR(429, 10167, "too many requests")));
     rig_stop(&r);

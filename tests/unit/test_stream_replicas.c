@@ -44,7 +44,7 @@ static void start(struct group *g, const char *members)
         const struct stream_log log = {.ctx = g, .propose = on_propose};
         rig_start_log(&g->replica[i], members, i == 0 ? "memory" : "file", &log);
     }
-    stream_lead(g->replica[0].stream, true, g->replica[0].now);
+    stream_set_leader(g->replica[0].stream, true, g->replica[0].now);
 }
 
 /* The log gives back what was proposed; the leader's answer. */
@@ -115,11 +115,11 @@ static void test_step_down(void)
     start(&g, "\"subjects\":[\"s.>\"],\"discard\":\"new\",\"max_msgs\":1");
     rig_publish(&g.replica[0], "s.a", NULL, "");
     SAYS(rig_publish(&g.replica[0], "s.b", NULL, ""), "maximum messages exceeded");
-    stream_refused(g.replica[0].stream, &g.log[0].e);
+    stream_proposal_dropped(g.replica[0].stream, &g.log[0].e);
     g.proposed = 0;
     CU_ASSERT_STRING_EQUAL(rig_publish(&g.replica[0], "s.b", NULL, ""), "");
-    stream_lead(g.replica[0].stream, false, g.replica[0].now);
-    stream_lead(g.replica[0].stream, true, g.replica[0].now);
+    stream_set_leader(g.replica[0].stream, false, g.replica[0].now);
+    stream_set_leader(g.replica[0].stream, true, g.replica[0].now);
     g.proposed = 0;
     CU_ASSERT_STRING_EQUAL(rig_publish(&g.replica[0], "s.c", NULL, ""), "");
     CU_ASSERT_STRING_EQUAL(commit(&g), "{\"stream\":\"S\",\"seq\":1}");
@@ -246,8 +246,8 @@ static void test_fast_next_leader(void)
     static struct group g;
     struct stream_rig *r = &g.replica[0];
     start(&g, BATCHED);
-    stream_lead(r->stream, false, r->now);
-    stream_lead(g.replica[1].stream, true, r->now);
+    stream_set_leader(r->stream, false, r->now);
+    stream_set_leader(g.replica[1].stream, true, r->now);
     struct step first = {"?fast", NULL, "x.9.fail.1.0", FLOW(0, 9)},
                 second = {"?fast", NULL, "x.9.fail.2.1", ""};
     rig_check("first", &first, 0, rig_ask(&g.replica[1], &first));
@@ -256,11 +256,11 @@ static void test_fast_next_leader(void)
     for (int i = 0; i < 2; i++)
         stream_apply(r->stream, &g.log[i].e, r->now, NULL);
     r->any_reply = true;
-    stream_lead(r->stream, true, r->now);
+    stream_set_leader(r->stream, true, r->now);
     CU_ASSERT_STRING_EQUAL(r->answer, "{\"type\":\"ack\",\"seq\":2,\"msgs\":9}");
     for (int i = 0; i < 2; i++)
         stream_apply(g.replica[1].stream, &g.log[i].e, r->now, NULL);
-    stream_lead(g.replica[1].stream, false, r->now);
+    stream_set_leader(g.replica[1].stream, false, r->now);
     g.applied = 2;
     fast(&g, "x.9.fail.3.2", NULL, "");
     land(&g, 1, DONE(3, "x", 3));
@@ -275,7 +275,7 @@ static void test_fast_lost(void)
     static struct group g;
     start(&g, BATCHED);
     fast(&g, "x.9.fail.1.0", NULL, FLOW(0, 9));
-    stream_refused(g.replica[0].stream, &g.log[0].e);
+    stream_proposal_dropped(g.replica[0].stream, &g.log[0].e);
     g.proposed = 0;
     fast(&g, "x.9.fail.2.1", NULL, UNKNOWN);
     stop(&g);

@@ -61,7 +61,7 @@ void start_account_info(struct js_call *call)
     const struct js_api_sink *sink = &call->api->options.sink;
     const struct js_usage all = sink->usage(sink->ctx, a->name, 0);
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     put_usage(call, &w, a, 0);
     if (call->api->options.domain.len > 0)
         codec_json_put_string(&w, "domain", call->api->options.domain);
@@ -73,7 +73,7 @@ void start_account_info(struct js_call *call)
     codec_json_object_end(&w);
     if (a->limits.tiered)
         put_tiers(call, &w, a);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 /* The account that goes stands in the subject, its requester is the system's. */
@@ -98,14 +98,14 @@ void start_account_purge(struct js_call *call)
     call_run(call);
 }
 
-void finish_account_purge(struct js_call *call, const struct js_answer *answer)
+void finish_account_purge(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_put_bool(&w, "initiated", true);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 void start_nothing(struct js_call *call)

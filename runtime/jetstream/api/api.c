@@ -18,7 +18,7 @@ struct js_api *js_api_new(const struct js_api_options *options)
     assert(options->meta != NULL && options->sink.run != NULL && options->sink.send != NULL);
     assert(options->sink.interest != NULL && options->sink.usage != NULL);
     assert(options->sink.random != NULL && options->sink.log != NULL);
-    assert(!options->clustered || (options->sink.whose != NULL && options->sink.alternates != NULL));
+    assert(!options->clustered || (options->sink.disposition != NULL && options->sink.alternates != NULL));
     struct js_api *api = calloc(1, sizeof(*api));
     if (api == NULL)
         return NULL;
@@ -54,16 +54,16 @@ static slice token_at(slice subject, unsigned n)
 }
 
 /* Names, lists and infos. */
-static bool only_asks(const struct route *r)
+static bool is_read_only(const struct route *r)
 {
-    return r->finish == NULL || r->gather != NULL || r->asked == JS_ASKED_STREAM_INFO ||
-           r->asked == JS_ASKED_CONSUMER_INFO;
+    return r->finish == NULL || r->gather != NULL || r->asked == JS_SCOPE_STREAM_INFO ||
+           r->asked == JS_SCOPE_CONSUMER_INFO;
 }
 
 static bool has_room(const struct js_api *api, const struct route *r)
 {
-    return only_asks(r) ? api->info_inflight + 1 < api->options.max_info_inflight
-                        : api->inflight - api->info_inflight + 1 < api->options.max_inflight;
+    return is_read_only(r) ? api->info_inflight + 1 < api->options.max_info_inflight
+                           : api->inflight - api->info_inflight + 1 < api->options.max_inflight;
 }
 
 struct js_call *call_new(struct js_api *api, const struct route *route, const struct js_api_request *r,
@@ -93,7 +93,7 @@ struct js_call *call_new(struct js_api *api, const struct route *route, const st
         api->calls->before = call;
     api->calls = call;
     api->inflight++;
-    api->info_inflight += only_asks(route);
+    api->info_inflight += is_read_only(route);
     return call;
 }
 
@@ -125,21 +125,22 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
 
 /* ---------------------------------------------------------------------------------- among other servers */
 
-bool call_is_ours(struct js_call *call, enum js_asked asked)
+bool call_is_ours(struct js_call *call, enum js_request_scope asked)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
-    if (!call->api->options.clustered || asked == JS_ASKED_LATER)
+    if (!call->api->options.clustered || asked == JS_SCOPE_LATER)
         return true;
-    switch (sink->whose(sink->ctx, asked, call->r.account, call->stream, call->consumer, &call->failure)) {
-    case JS_SHARE_OURS:
+    switch (
+        sink->disposition(sink->ctx, asked, call->r.account, call->stream, call->consumer, &call->failure)) {
+    case JS_HANDLE_HERE:
         return true;
-    case JS_SHARE_OTHERS:
+    case JS_HANDLE_ELSEWHERE:
         call_drop(call);
         break;
-    case JS_SHARE_ERROR:
+    case JS_REFUSE:
         call_refuse(call);
         break;
-    case JS_SHARE_LATE_ERROR:
+    case JS_REFUSE_LATER:
         call->delayed = true;
     }
     return false;
@@ -165,8 +166,8 @@ int64_t js_api_tick(struct js_api *api, int64_t now, int64_t mono)
     return first;
 }
 
-void js_api_tell(struct js_api *api, const struct js_api_request *r, slice consumer,
-                 const struct js_answer *answer, int64_t now)
+void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, slice consumer,
+                          const struct js_task_result *answer, int64_t now)
 {
     const struct route *route = js_route_find(r->subject, false);
     struct js_call *call = route != NULL ? call_new(api, route, r, now) : NULL;
@@ -194,7 +195,7 @@ void js_api_tell(struct js_api *api, const struct js_api_request *r, slice consu
 /* --------------------------------------------------------------------------------- what a call knows */
 
 /* What is no number is more than we know. */
-bool js_api_needs_more(slice hdr)
+bool js_api_level_too_high(slice hdr)
 {
     slice value;
     int64_t level = 0;
@@ -219,7 +220,7 @@ struct meta_account *call_account(const struct js_call *call)
 
 bool call_level(struct js_call *call)
 {
-    if (!js_api_needs_more(call->r.hdr))
+    if (!js_api_level_too_high(call->r.hdr))
         return true;
     call_fail(call, JS_ERR_REQUIRED_API_LEVEL);
     return false;
@@ -326,7 +327,7 @@ void call_run_one(struct js_call *call, enum js_task_kind kind)
         call_run(call);
 }
 
-void js_api_done(struct js_task *task, const struct js_answer *answer, int64_t now)
+void js_api_done(struct js_task *task, const struct js_task_result *answer, int64_t now)
 {
     struct js_call *call = task->call;
     call->now = now;
@@ -372,7 +373,7 @@ void call_drop(struct js_call *call)
     else
         api->calls = call->next;
     api->inflight--;
-    api->info_inflight -= only_asks(call->route);
+    api->info_inflight -= is_read_only(call->route);
     free(call);
 }
 
@@ -409,7 +410,7 @@ static void send(struct js_call *call, struct codec_out *out, bool error)
     call_drop(call);
 }
 
-void call_answer(struct js_call *call, struct codec_out *out)
+void call_reply(struct js_call *call, struct codec_out *out)
 {
     send(call, out, false);
 }
@@ -419,10 +420,10 @@ void call_refuse(struct js_call *call)
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
-    answer_type(&w, call->route->type);
+    reply_type(&w, call->route->type);
     codec_json_key(&w, SLICE_LIT("error"));
     js_failure_write(&w, &call->failure);
-    answer_members(&w, slice_str(call->route->zeros));
+    reply_fields(&w, slice_str(call->route->zeros));
     codec_json_object_end(&w);
     send(call, &out, true);
 }
@@ -433,7 +434,7 @@ void call_fail(struct js_call *call, enum js_error error)
     call_refuse(call);
 }
 
-bool call_failed(struct js_call *call, const struct js_answer *answer)
+bool call_failed(struct js_call *call, const struct js_task_result *answer)
 {
     if (answer->failure == NULL)
         return false;

@@ -7,7 +7,7 @@
  *
  * In a cluster every server receives every request, and the sink decides which one replies. The meta
  * leader decides on changes to streams and consumers. The server that carries out the change replies,
- * through js_api_tell.
+ * through js_api_reply_applied.
  *
  * The engine does not handle DIRECT.GET, CONSUMER.MSG.NEXT or CONSUMER.RESET (reset.h), which go to their
  * stream or consumer. The owner removes a domain's prefix from the subject.
@@ -24,7 +24,7 @@ struct js_api;
 /* ---- tasks ---- */
 
 /* Each comment names the fields of struct js_task that the kind uses, and after "->" the fields of struct
- * js_answer that its result needs. "state" includes `mirror`, `sources` and `cluster`. */
+ * js_task_result that its result needs. "state" includes `mirror`, `sources` and `cluster`. */
 enum js_task_kind {
     JS_STREAM_CREATE,   /* stream_config, created -> state */
     JS_STREAM_UPDATE,   /* stream_config -> state */
@@ -97,7 +97,7 @@ struct js_move_request {
 };
 
 struct js_step_down_request {
-    bool wished; /* `to` says where the next leader should be */
+    bool has_target; /* `to` says where the next leader should be */
     struct stream_placement to;
 };
 
@@ -130,7 +130,7 @@ struct js_task {
 
 /* The result of a task. The slices are JSON, or empty if absent. They need to be valid only during
  * js_api_done. */
-struct js_answer {
+struct js_task_result {
     const struct js_failure *failure; /* NULL: success */
     slice state;                      /* the stream's state, from stream_state_write */
     slice mirror;                     /* the status of its mirror: an object */
@@ -146,21 +146,21 @@ struct js_answer {
 /* ---- which server of a cluster replies ---- */
 
 /* Which leader is responsible for a request (docs/spec/jetstream-cluster.md 7.2). */
-enum js_asked {
-    JS_ASKED_META,   /* the meta leader */
-    JS_ASKED_SYSTEM, /* the meta leader; without one there is no reply */
-    JS_ASKED_STREAM, /* the stream's leader; the next three follow the same pattern */
-    JS_ASKED_STREAM_INFO,
-    JS_ASKED_CONSUMER,
-    JS_ASKED_CONSUMER_INFO,
-    JS_ASKED_LATER, /* decided after the body has been parsed */
+enum js_request_scope {
+    JS_SCOPE_META,   /* the meta leader */
+    JS_SCOPE_SYSTEM, /* the meta leader; without one there is no reply */
+    JS_SCOPE_STREAM, /* the stream's leader; the next three follow the same pattern */
+    JS_SCOPE_STREAM_INFO,
+    JS_SCOPE_CONSUMER,
+    JS_SCOPE_CONSUMER_INFO,
+    JS_SCOPE_LATER, /* decided after the body has been parsed */
 };
 /* What this server does with a request: handle it, leave it to another server, or reply with an error. */
-enum js_share {
-    JS_SHARE_OURS,
-    JS_SHARE_OTHERS,
-    JS_SHARE_ERROR,      /* reply with the error at once */
-    JS_SHARE_LATE_ERROR, /* reply with the error after half a second, so that a real reply comes first */
+enum js_disposition {
+    JS_HANDLE_HERE,
+    JS_HANDLE_ELSEWHERE,
+    JS_REFUSE,       /* reply with the error at once */
+    JS_REFUSE_LATER, /* reply with the error after half a second, so that a real reply comes first */
 };
 
 /* ---- the sink and the options ---- */
@@ -187,8 +187,8 @@ struct js_api_sink {
     void (*random)(void *ctx, void *buf, size_t len);
     void (*log)(void *ctx, int level, const char *line); /* 0 debug, 1 notice, 2 warning, 3 error */
     /* Decides what this server does with a request, and fills in `why` for an error. */
-    enum js_share (*whose)(void *ctx, enum js_asked, slice account, slice stream, slice consumer,
-                           struct js_failure *why);
+    enum js_disposition (*disposition)(void *ctx, enum js_request_scope, slice account, slice stream,
+                                       slice consumer, struct js_failure *why);
     /* Writes the `alternates` field of a stream's info if the stream has mirrors, the nearest to the
      * client first. */
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
@@ -234,7 +234,7 @@ struct js_api_request {
 };
 
 /* [any thread] Returns true if the header Nats-Required-Api-Level is invalid or above this server's level. */
-bool js_api_needs_more(slice hdr);
+bool js_api_level_too_high(slice hdr);
 /* [any thread] Returns true if the body has no bytes or is an empty JSON object. */
 bool js_body_is_empty(slice data);
 /* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
@@ -243,8 +243,8 @@ void js_api_request(struct js_api *, const struct js_api_request *, int64_t now)
 /* Replies to a request that the meta leader has decided and this server has carried out. The reply is
  * built from the given result or, if that is NULL, from a new info task. `consumer` names the consumer if
  * there is one, because the subject may not. */
-void js_api_tell(struct js_api *, const struct js_api_request *, slice consumer, const struct js_answer *,
-                 int64_t now);
+void js_api_reply_applied(struct js_api *, const struct js_api_request *, slice consumer,
+                          const struct js_task_result *, int64_t now);
 /* Replies with only the info of a stream, or of a consumer if one is named, for a list that another server
  * assembles. It sends nothing on failure. */
 void js_api_describe(struct js_api *, const struct js_api_request *, slice stream, slice consumer,
@@ -256,7 +256,7 @@ int64_t js_api_tick(struct js_api *, int64_t now, int64_t mono);
 void js_message_write(struct codec_json_writer *, const struct store_msg *, bool no_hdr);
 
 /* Completes a task. Call it exactly once for each task, which is invalid afterwards. */
-void js_api_done(struct js_task *, const struct js_answer *, int64_t now);
+void js_api_done(struct js_task *, const struct js_task_result *, int64_t now);
 
 /* Publishes the BATCH_ABANDONED advisory in the account and in the system account. */
 void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice batch, const char *reason,
@@ -273,10 +273,10 @@ struct js_transfer {
     slice client;  /* as in the task */
     int64_t start; /* when the transfer began */
     /* The remaining fields apply only to a restore. */
-    slice reply;                    /* the reply subject of the last chunk; may be empty */
-    const struct js_answer *answer; /* the state of the restored stream, or the failure */
-    int64_t created;                /* the creation time in the backup, or STORE_TIME_NONE */
-    uint64_t bytes;                 /* bytes received */
+    slice reply;                         /* the reply subject of the last chunk; may be empty */
+    const struct js_task_result *answer; /* the state of the restored stream, or the failure */
+    int64_t created;                     /* the creation time in the backup, or STORE_TIME_NONE */
+    uint64_t bytes;                      /* bytes received */
 };
 
 /* Publishes the advisory for the end of a backup. `error` is NULL on success. */

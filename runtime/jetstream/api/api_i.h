@@ -27,16 +27,16 @@ struct route {
     const char *type;
     /* JSON fields that the Go server includes even in an error reply. */
     const char *zeros;
-    enum js_asked asked;
+    enum js_request_scope asked;
     uint8_t stream_at; /* the subject's token that names it, from 1; 0: none */
     uint8_t consumer_at;
     /* Validates the request, and either ends the call or runs its tasks. */
     void (*start)(struct js_call *);
     /* Handles the result of the call's task and ends the call. NULL if the route has no task. */
-    void (*finish)(struct js_call *, const struct js_answer *);
+    void (*finish)(struct js_call *, const struct js_task_result *);
     /* Records the result of one task of a list; results arrive in any order. `finish` is then called with
      * NULL after the last. NULL for other routes. */
-    void (*gather)(struct js_call *, size_t task, const struct js_answer *);
+    void (*gather)(struct js_call *, size_t task, const struct js_task_result *);
 };
 
 /* One request, from its arrival until its reply. */
@@ -70,10 +70,10 @@ struct js_call {
     int64_t until;    /* the end of a pause */
     char identity[8]; /* the stream's identity, for the reply's header if `identified` */
     bool identified;
-    bool told;       /* the call comes from js_api_tell */
+    bool told;       /* the call comes from js_api_reply_applied */
     bool uncounted;  /* an error is not counted in the account's statistics */
     bool unaudited;  /* the call is neither counted nor audited */
-    bool stale;      /* see js_answer.stale */
+    bool stale;      /* see js_task_result.stale */
     bool delayed;    /* it waits for `due` to send its error, not for tasks */
     int64_t due;     /* monotonic; 0: js_api_tick has not set it yet */
     uint8_t bytes[]; /* copies of the request's slices */
@@ -88,7 +88,7 @@ const struct route *js_route_find(slice subject, bool of_system);
 /* Creates a call with a copy of the request. Returns NULL on allocation failure. */
 struct js_call *call_new(struct js_api *, const struct route *, const struct js_api_request *, int64_t now);
 /* Returns true if this server handles the call. Otherwise the call has ended, or js_api_tick will end it. */
-bool call_is_ours(struct js_call *, enum js_asked);
+bool call_is_ours(struct js_call *, enum js_request_scope);
 
 /* Returns true if this server has the API level that the client requires. Otherwise it ends the call. */
 bool call_level(struct js_call *);
@@ -115,12 +115,12 @@ void call_run(struct js_call *);
 void call_run_one(struct js_call *, enum js_task_kind);
 
 /* These four functions end the call. */
-void call_refuse(struct js_call *);                     /* replies with call->failure */
-void call_fail(struct js_call *, enum js_error);        /* replies with this error */
-void call_answer(struct js_call *, struct codec_out *); /* replies with the JSON and frees it */
-void call_drop(struct js_call *);                       /* sends no reply */
+void call_refuse(struct js_call *);                    /* replies with call->failure */
+void call_fail(struct js_call *, enum js_error);       /* replies with this error */
+void call_reply(struct js_call *, struct codec_out *); /* replies with the JSON and frees it */
+void call_drop(struct js_call *);                      /* sends no reply */
 /* If the result is a failure, ends the call with it and returns true. */
-bool call_failed(struct js_call *, const struct js_answer *);
+bool call_failed(struct js_call *, const struct js_task_result *);
 
 /* ---- body.c ---- */
 
@@ -133,20 +133,20 @@ bool js_body_is_json(slice data);
  * lenient. On failure it ends the call and returns NULL. */
 void *js_body_read(struct js_call *, const struct codec_json_table *, bool strict);
 
-/* ---- answer.c ---- */
+/* ---- reply.c ---- */
 
 /* Writes the `type` field, with the prefix "io.nats.jetstream.api.v1.". */
-void answer_type(struct codec_json_writer *, const char *type);
+void reply_type(struct codec_json_writer *, const char *type);
 /* Appends fields, given as JSON without braces, to the open object. */
-void answer_members(struct codec_json_writer *, slice members);
+void reply_fields(struct codec_json_writer *, slice members);
 /* Initializes the buffer and opens the reply's object with its `type`. */
-struct codec_json_writer answer_begin(const struct js_call *, struct codec_out *);
+struct codec_json_writer reply_begin(const struct js_call *, struct codec_out *);
 /* Closes the object, sends it and ends the call. */
-void answer_end(struct js_call *, struct codec_json_writer *);
+void reply_end(struct js_call *, struct codec_json_writer *);
 /* Ends the call with a reply that says only `"success":true`. */
-void answer_success(struct js_call *);
+void reply_success(struct js_call *);
 /* Ends the call with this JSON as its reply, without counting or auditing it. */
-void answer_bare(struct js_call *, struct codec_out *);
+void reply_bare(struct js_call *, struct codec_out *);
 
 /* Flags that select the optional parts of a stream's info. */
 enum stream_parts {
@@ -157,17 +157,18 @@ enum stream_parts {
     STREAM_NO_TIME = 8, /* omit `ts`, which the caller writes after further fields */
 };
 /* Writes the fields of a stream's info, from `config` to `ts`, into the open object. */
-void answer_stream(const struct js_api *, int64_t now, struct codec_json_writer *, const struct meta_stream *,
-                   const struct js_answer *, int parts);
+void reply_stream_info(const struct js_api *, int64_t now, struct codec_json_writer *,
+                       const struct meta_stream *, const struct js_task_result *, int parts);
 /* Copies the fields of a consumer's info from `object` into the open object. It replaces `config` with the
  * given configuration, whose metadata gets the server's version and API level. */
-void answer_consumer(struct codec_json_writer *, const struct consumer_config *, slice version, slice object);
+void reply_consumer_info(struct codec_json_writer *, const struct consumer_config *, slice version,
+                         slice object);
 
 /* ---- the `start`, `finish` and `gather` functions of the routes in routes.c ---- */
 
 void start_account_info(struct js_call *);
 void start_account_purge(struct js_call *);
-void finish_account_purge(struct js_call *, const struct js_answer *);
+void finish_account_purge(struct js_call *, const struct js_task_result *);
 void start_replace_peer(struct js_call *);
 void start_evacuate_peer(struct js_call *);
 void start_cancel_move(struct js_call *);
@@ -178,23 +179,23 @@ void start_server_remove(struct js_call *);
 void start_server_evacuate(struct js_call *);
 void start_account_move(struct js_call *);
 void start_account_cancel_move(struct js_call *);
-void finish_cluster_call(struct js_call *, const struct js_answer *);
+void finish_cluster_call(struct js_call *, const struct js_task_result *);
 void start_nothing(struct js_call *); /* replies that JetStream is not enabled */
 
 void start_stream_create(struct js_call *);
-void finish_stream_create(struct js_call *, const struct js_answer *);
+void finish_stream_create(struct js_call *, const struct js_task_result *);
 void start_stream_update(struct js_call *);
-void finish_stream_update(struct js_call *, const struct js_answer *);
+void finish_stream_update(struct js_call *, const struct js_task_result *);
 void start_stream_delete(struct js_call *);
-void finish_stream_delete(struct js_call *, const struct js_answer *);
+void finish_stream_delete(struct js_call *, const struct js_task_result *);
 void start_stream_info(struct js_call *);
-void finish_stream_info(struct js_call *, const struct js_answer *);
+void finish_stream_info(struct js_call *, const struct js_task_result *);
 void start_stream_purge(struct js_call *);
-void finish_stream_purge(struct js_call *, const struct js_answer *);
+void finish_stream_purge(struct js_call *, const struct js_task_result *);
 void start_stream_snapshot(struct js_call *);
-void finish_stream_snapshot(struct js_call *, const struct js_answer *);
+void finish_stream_snapshot(struct js_call *, const struct js_task_result *);
 void start_stream_restore(struct js_call *);
-void finish_stream_restore(struct js_call *, const struct js_answer *);
+void finish_stream_restore(struct js_call *, const struct js_task_result *);
 
 void start_stream_names(struct js_call *);
 void start_stream_list(struct js_call *);
@@ -202,23 +203,23 @@ void start_consumer_names(struct js_call *);
 void start_consumer_list(struct js_call *);
 
 void start_msg_get(struct js_call *);
-void finish_msg_get(struct js_call *, const struct js_answer *);
+void finish_msg_get(struct js_call *, const struct js_task_result *);
 void start_msg_delete(struct js_call *);
-void finish_msg_delete(struct js_call *, const struct js_answer *);
+void finish_msg_delete(struct js_call *, const struct js_task_result *);
 
 void start_consumer_create(struct js_call *);
-void finish_consumer_create(struct js_call *, const struct js_answer *);
+void finish_consumer_create(struct js_call *, const struct js_task_result *);
 void start_consumer_delete(struct js_call *);
-void finish_consumer_delete(struct js_call *, const struct js_answer *);
+void finish_consumer_delete(struct js_call *, const struct js_task_result *);
 void start_consumer_info(struct js_call *);
-void finish_consumer_info(struct js_call *, const struct js_answer *);
+void finish_consumer_info(struct js_call *, const struct js_task_result *);
 void start_consumer_pause(struct js_call *);
-void finish_consumer_pause(struct js_call *, const struct js_answer *);
+void finish_consumer_pause(struct js_call *, const struct js_task_result *);
 void start_consumer_unpin(struct js_call *);
-void finish_consumer_unpin(struct js_call *, const struct js_answer *);
-void finish_stream_list(struct js_call *, const struct js_answer *);
-void gather_stream(struct js_call *, size_t task, const struct js_answer *);
-void finish_consumer_list(struct js_call *, const struct js_answer *);
-void gather_consumer(struct js_call *, size_t task, const struct js_answer *);
+void finish_consumer_unpin(struct js_call *, const struct js_task_result *);
+void finish_stream_list(struct js_call *, const struct js_task_result *);
+void gather_stream(struct js_call *, size_t task, const struct js_task_result *);
+void finish_consumer_list(struct js_call *, const struct js_task_result *);
+void gather_consumer(struct js_call *, size_t task, const struct js_task_result *);
 
 #endif

@@ -106,15 +106,15 @@ void call_step_down(struct js_call *call)
     call_run(call);
 }
 
-void finish_cluster_call(struct js_call *call, const struct js_answer *answer)
+void finish_cluster_call(struct js_call *call, const struct js_task_result *answer)
 {
     if (!call_failed(call, answer))
-        answer_success(call);
+        reply_success(call);
 }
 
 /* ---- for lists of another server ---- */
 
-static void finish_describe_stream(struct js_call *call, const struct js_answer *answer)
+static void finish_describe_stream(struct js_call *call, const struct js_task_result *answer)
 {
     const struct meta_stream *s = call_stream(call);
     struct codec_out out = js_out();
@@ -124,12 +124,12 @@ static void finish_describe_stream(struct js_call *call, const struct js_answer 
         return;
     }
     codec_json_object(&w);
-    answer_stream(call->api, call->now, &w, s, answer, STREAM_DOMAIN | STREAM_CLUSTER);
+    reply_stream_info(call->api, call->now, &w, s, answer, STREAM_DOMAIN | STREAM_CLUSTER);
     codec_json_object_end(&w);
-    answer_bare(call, &out);
+    reply_bare(call, &out);
 }
 
-static void finish_describe_consumer(struct js_call *call, const struct js_answer *answer)
+static void finish_describe_consumer(struct js_call *call, const struct js_task_result *answer)
 {
     struct codec_out out = js_out();
     if (answer->failure != NULL) {
@@ -137,7 +137,7 @@ static void finish_describe_consumer(struct js_call *call, const struct js_answe
         return;
     }
     codec_out_put(&out, answer->object);
-    answer_bare(call, &out);
+    reply_bare(call, &out);
 }
 
 void js_api_describe(struct js_api *api, const struct js_api_request *r, slice stream, slice consumer,

@@ -38,7 +38,7 @@ static void action_refusal(struct codec_out *out, slice value)
 static const struct codec_json_field create_rows[] = {
     FIELD(struct create_body, stream_name, CODEC_JSON_T_STRING, KEEP),
     FIELD_FIXED(struct create_body, config, &consumer_config_table),
-    FIELD_ENUM_TOLD(struct create_body, action, KEEP, action),
+    FIELD_ENUM_WITH_ERROR(struct create_body, action, KEEP, action),
     FIELD(struct create_body, pedantic, CODEC_JSON_T_BOOL, KEEP),
 };
 static const struct codec_json_table create_table =
@@ -169,7 +169,7 @@ static bool run_with_config(struct js_call *call, enum js_task_kind kind, const 
 /* Take back what meta has decided. */
 static void undo(struct js_call *call, struct meta_consumer *c)
 {
-    if (c != NULL && call->verdict == META_MADE)
+    if (c != NULL && call->verdict == META_CREATED)
         meta_consumer_drop(c);
     else if (c != NULL && call->verdict == META_CHANGED)
         meta_consumer_revert(c, call->revision, &call->old_consumer);
@@ -198,8 +198,8 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
         call->old_consumer = own;
     else
         consumer_config_free(&own);
-    if (v != META_MADE || meta_consumer_is_public(*c) || !js_requester_is_client(call->r.client) ||
-        meta_consumer_claim(*c, &call->failure))
+    if (v != META_CREATED || meta_consumer_is_public(*c) || !js_requester_is_client(call->r.client) ||
+        meta_consumer_charge_client(*c, &call->failure))
         return v;
     meta_consumer_drop(*c);
     *c = NULL;
@@ -208,18 +208,18 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
 
 /* In a cluster those that fill other streams are made by the leader of the stream, for himself; unless
  * messages wait for their acks, since then they have to survive him. */
-static enum js_asked who_makes(const struct js_call *call, const struct consumer_config *c)
+static enum js_request_scope create_scope(const struct js_call *call, const struct consumer_config *c)
 {
     const struct meta_stream *s = call_stream(call);
     bool keeps = s == NULL || s->config.retention == RETENTION_LIMITS;
-    return c->direct && (!c->sourcing || keeps) ? JS_ASKED_STREAM : JS_ASKED_META;
+    return c->direct && (!c->sourcing || keeps) ? JS_SCOPE_STREAM : JS_SCOPE_META;
 }
 
 void start_consumer_create(struct js_call *call)
 {
     struct create_body *b = js_body_read(call, &create_table, true);
     struct meta_consumer *c = NULL;
-    if (b == NULL || !call_is_ours(call, who_makes(call, &b->config)) || call_admit(call) == NULL)
+    if (b == NULL || !call_is_ours(call, create_scope(call, &b->config)) || call_admit(call) == NULL)
         return;
     enum js_error wrong = check_subject(call, b);
     if (wrong == JS_OK && b->config.num_replicas > 1 && !call->api->options.clustered)
@@ -237,7 +237,7 @@ void start_consumer_create(struct js_call *call)
     } else if (call->verdict == META_SAME && !call->api->options.clustered) {
         call->serial = c->serial;
         call_run_one(call, JS_CONSUMER_INFO);
-    } else if (!run_with_config(call, call->verdict == META_MADE ? JS_CONSUMER_CREATE : JS_CONSUMER_UPDATE,
+    } else if (!run_with_config(call, call->verdict == META_CREATED ? JS_CONSUMER_CREATE : JS_CONSUMER_UPDATE,
                                 c)) {
         call->revision = c->revision;
         undo(call, c);
@@ -245,7 +245,7 @@ void start_consumer_create(struct js_call *call)
     }
 }
 
-void finish_consumer_create(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_create(struct js_call *call, const struct js_task_result *answer)
 {
     struct meta_consumer *c = same_consumer(call);
     if (answer->failure != NULL)
@@ -270,7 +270,7 @@ void start_consumer_info(struct js_call *call)
     call_run_one(call, JS_CONSUMER_INFO);
 }
 
-void finish_consumer_info(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_info(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
@@ -280,9 +280,9 @@ void finish_consumer_info(struct js_call *call, const struct js_answer *answer)
         return;
     }
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
-    answer_consumer(&w, &c->config, call->api->options.version, answer->object);
-    answer_end(call, &w);
+    struct codec_json_writer w = reply_begin(call, &out);
+    reply_consumer_info(&w, &c->config, call->api->options.version, answer->object);
+    reply_end(call, &w);
 }
 
 void start_consumer_delete(struct js_call *call)
@@ -306,10 +306,10 @@ void start_consumer_delete(struct js_call *call)
     }
 }
 
-void finish_consumer_delete(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_delete(struct js_call *call, const struct js_task_result *answer)
 {
     if (!call_failed(call, answer))
-        answer_success(call);
+        reply_success(call);
 }
 
 /* ----------------------------------------------------------------------------------------------- pause */
@@ -343,7 +343,7 @@ void start_consumer_pause(struct js_call *call)
     }
 }
 
-void finish_consumer_pause(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_pause(struct js_call *call, const struct js_task_result *answer)
 {
     if (answer->failure != NULL)
         undo(call, same_consumer(call));
@@ -351,12 +351,12 @@ void finish_consumer_pause(struct js_call *call, const struct js_answer *answer)
         return;
     bool paused = call->until > call->now;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_put_bool(&w, "paused", paused);
     js_time_put(&w, "pause_until", call->until);
     if (paused)
         codec_json_put_int(&w, "pause_remaining", call->until - call->now);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 /* ----------------------------------------------------------------------------------------------- unpin */
@@ -403,11 +403,11 @@ void start_consumer_unpin(struct js_call *call)
         call_fail(call, JS_ERR_CONSUMER_INVALID_PRIORITY_GROUP);
 }
 
-void finish_consumer_unpin(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_unpin(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
-    answer_end(call, &w);
+    struct codec_json_writer w = reply_begin(call, &out);
+    reply_end(call, &w);
 }

@@ -79,7 +79,7 @@ static void find_consumers(struct js_call *call, struct page *p, const struct me
 static struct codec_json_writer begin_page(const struct js_call *call, struct codec_out *out, size_t limit,
                                            const char *list)
 {
-    struct codec_json_writer w = answer_begin(call, out);
+    struct codec_json_writer w = reply_begin(call, out);
     codec_json_put_uint(&w, "total", call->total);
     codec_json_put_uint(&w, "offset", call->offset);
     codec_json_put_uint(&w, "limit", limit);
@@ -102,7 +102,7 @@ static void answer_names(struct js_call *call, const struct page *p, const char 
             codec_json_string(&w, p->items[i]->name);
         codec_json_array_end(&w);
     }
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 void start_stream_names(struct js_call *call)
@@ -187,7 +187,7 @@ static const char *why_offline(const struct named *item, enum js_task_kind kind)
 }
 
 /* Ask each on the page about itself. The names are copied: what bears them may go before it answers. */
-static void ask_all(struct js_call *call, const struct page *p, enum js_task_kind kind)
+static void run_info_tasks(struct js_call *call, const struct page *p, enum js_task_kind kind)
 {
     size_t room = 0, n = 0;
     struct absent absent;
@@ -249,8 +249,8 @@ static void answer_list(struct js_call *call, const char *list)
     if (call->tail.len == 0 && call->silent != NULL)
         put_silent(call, &w);
     if (codec_out_ok(&call->tail))
-        answer_members(&w, codec_out_slice(&call->tail));
-    answer_end(call, &w);
+        reply_fields(&w, codec_out_slice(&call->tail));
+    reply_end(call, &w);
 }
 
 void start_stream_list(struct js_call *call)
@@ -260,11 +260,11 @@ void start_stream_list(struct js_call *call)
     if (a == NULL || !read_page(call, &list_table, &p))
         return;
     find_streams(call, &p, a, LIST_LIMIT);
-    ask_all(call, &p, JS_STREAM_INFO);
+    run_info_tasks(call, &p, JS_STREAM_INFO);
 }
 
 /* Whoever has gone since has no place in the list. */
-void gather_stream(struct js_call *call, size_t task, const struct js_answer *answer)
+void gather_stream(struct js_call *call, size_t task, const struct js_task_result *answer)
 {
     if (answer->object.len > 0 || answer->failure != NULL)
         gather_consumer(call, task, answer);
@@ -277,12 +277,12 @@ void gather_stream(struct js_call *call, size_t task, const struct js_answer *an
     call->texts[task] = js_out();
     struct codec_json_writer w = codec_json_writer_on(&call->texts[task]);
     codec_json_object(&w);
-    answer_stream(call->api, call->now, &w, s, answer,
-                  call->api->options.clustered ? STREAM_DOMAIN | STREAM_CLUSTER : STREAM_DOMAIN);
+    reply_stream_info(call->api, call->now, &w, s, answer,
+                      call->api->options.clustered ? STREAM_DOMAIN | STREAM_CLUSTER : STREAM_DOMAIN);
     codec_json_object_end(&w);
 }
 
-void finish_stream_list(struct js_call *call, const struct js_answer *answer)
+void finish_stream_list(struct js_call *call, const struct js_task_result *answer)
 {
     (void)answer;
     answer_list(call, "streams");
@@ -295,10 +295,10 @@ void start_consumer_list(struct js_call *call)
     if (!consumers_of(call, &p, call->api->options.clustered, &s)) /* a cluster has an empty list for it */
         return;
     find_consumers(call, &p, s, LIST_LIMIT);
-    ask_all(call, &p, JS_CONSUMER_INFO);
+    run_info_tasks(call, &p, JS_CONSUMER_INFO);
 }
 
-void gather_consumer(struct js_call *call, size_t task, const struct js_answer *answer)
+void gather_consumer(struct js_call *call, size_t task, const struct js_task_result *answer)
 {
     if (answer->failure != NULL) {
         if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE && call->silent == NULL)
@@ -312,7 +312,7 @@ void gather_consumer(struct js_call *call, size_t task, const struct js_answer *
     codec_out_put(&call->texts[task], answer->object);
 }
 
-void finish_consumer_list(struct js_call *call, const struct js_answer *answer)
+void finish_consumer_list(struct js_call *call, const struct js_task_result *answer)
 {
     (void)answer;
     answer_list(call, "consumers");

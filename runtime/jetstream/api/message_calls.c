@@ -78,7 +78,7 @@ void start_msg_get(struct js_call *call)
     call_run(call);
 }
 
-void finish_msg_get(struct js_call *call, const struct js_answer *answer)
+void finish_msg_get(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
@@ -88,10 +88,10 @@ void finish_msg_get(struct js_call *call, const struct js_answer *answer)
     }
     call->unaudited = true;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_key(&w, SLICE_LIT("message"));
     codec_json_raw(&w, answer->object);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 /* A message as it stands in an answer. */
@@ -160,9 +160,9 @@ void start_msg_delete(struct js_call *call)
     call_run(call);
 }
 
-void finish_msg_delete(struct js_call *call, const struct js_answer *answer)
+void finish_msg_delete(struct js_call *call, const struct js_task_result *answer)
 {
     call->uncounted = true;
     if (!call_failed(call, answer))
-        answer_success(call);
+        reply_success(call);
 }

@@ -25,12 +25,12 @@ void js_reset_write(struct codec_out *out, const struct js_failure *failure,
 {
     struct codec_json_writer w = codec_json_writer_on(out);
     codec_json_object(&w);
-    answer_type(&w, "consumer_reset_response");
+    reply_type(&w, "consumer_reset_response");
     if (failure != NULL) {
         codec_json_key(&w, SLICE_LIT("error"));
         js_failure_write(&w, failure);
     } else {
-        answer_consumer(&w, config, version, info);
+        reply_consumer_info(&w, config, version, info);
     }
     codec_json_put_uint(&w, "reset_seq", failure != NULL ? 0 : seq);
     codec_json_object_end(&w);

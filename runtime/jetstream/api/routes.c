@@ -10,20 +10,20 @@
  * consumer. */
 #define TASK(asked, pattern, type, zeros, stream, consumer, name)                                   \
     {                                                                                               \
-        pattern, type, zeros, JS_ASKED_##asked, stream, consumer, start_##name, finish_##name, NULL \
+        pattern, type, zeros, JS_SCOPE_##asked, stream, consumer, start_##name, finish_##name, NULL \
     }
 #define NOW(asked, pattern, type, zeros, stream, name)                              \
     {                                                                               \
-        pattern, type, zeros, JS_ASKED_##asked, stream, 0, start_##name, NULL, NULL \
+        pattern, type, zeros, JS_SCOPE_##asked, stream, 0, start_##name, NULL, NULL \
     }
 #define LIST(pattern, type, zeros, stream, name, gather)                                    \
     {                                                                                       \
-        pattern, type, zeros, JS_ASKED_META, stream, 0, start_##name, finish_##name, gather \
+        pattern, type, zeros, JS_SCOPE_META, stream, 0, start_##name, finish_##name, gather \
     }
 /* Only a cluster can do that, only a cluster answers at all. */
 #define CLUSTER(asked, pattern, type, stream, consumer, name)                                          \
     {                                                                                                  \
-        pattern, type, "", JS_ASKED_##asked, stream, consumer, start_##name, finish_cluster_call, NULL \
+        pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL \
     }
 /* A stream of some account, by its name. */
 #define MOVES                                                                                  \
@@ -32,7 +32,7 @@
                 account_cancel_move)
 #define SILENT(pattern)                                          \
     {                                                            \
-        pattern, "", "", JS_ASKED_SYSTEM, 0, 0, NULL, NULL, NULL \
+        pattern, "", "", JS_SCOPE_SYSTEM, 0, 0, NULL, NULL, NULL \
     }
 
 /* clang-format off */
@@ -60,7 +60,7 @@ static const struct route routes[] = {
     TASK(CONSUMER, "CONSUMER.UNPIN.*.*", "consumer_unpin_response", "", 5, 6, consumer_unpin),
     CLUSTER(META, "STREAM.PEER.REMOVE.*", "stream_remove_peer_response", 6, 0, replace_peer),
     CLUSTER(META, "STREAM.PEER.EVACUATE.*", "stream_evacuate_peer_response", 6, 0, evacuate_peer),
-    {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_ASKED_META, 5, 0, start_cancel_move, finish_stream_update, NULL},
+    {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_SCOPE_META, 5, 0, start_cancel_move, finish_stream_update, NULL},
     CLUSTER(STREAM, "STREAM.LEADER.STEPDOWN.*", "stream_leader_stepdown_response", 6, 0, step_down),
     CLUSTER(CONSUMER, "CONSUMER.LEADER.STEPDOWN.*.*", "consumer_leader_stepdown_response", 6, 7, step_down),
     CLUSTER(META, "CONSUMER.PEER.REMOVE.*.*", "consumer_remove_peer_response", 6, 7, replace_peer),

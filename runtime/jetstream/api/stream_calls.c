@@ -57,16 +57,16 @@ void start_stream_create(struct js_call *call)
         call->serial = s->serial;
         call_run_one(call, JS_STREAM_INFO);
     } else if (!run_with_config(call, JS_STREAM_CREATE, s)) {
-        if (call->verdict == META_MADE)
+        if (call->verdict == META_CREATED)
             meta_stream_drop(s);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
     }
 }
 
-void finish_stream_create(struct js_call *call, const struct js_answer *answer)
+void finish_stream_create(struct js_call *call, const struct js_task_result *answer)
 {
     struct meta_stream *s = same_stream(call);
-    if (answer->failure != NULL && call->verdict == META_MADE && s != NULL)
+    if (answer->failure != NULL && call->verdict == META_CREATED && s != NULL)
         meta_stream_drop(s);
     if (call_failed(call, answer))
         return;
@@ -74,14 +74,14 @@ void finish_stream_create(struct js_call *call, const struct js_answer *answer)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
-    if (call->verdict == META_MADE || (call->told && !answer->known))
+    if (call->verdict == META_CREATED || (call->told && !answer->known))
         advise_stream(call, "CREATED", "create");
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
-    answer_stream(call->api, call->now, &w, s, answer, STREAM_VERSIONS);
+    struct codec_json_writer w = reply_begin(call, &out);
+    reply_stream_info(call->api, call->now, &w, s, answer, STREAM_VERSIONS);
     if (!answer->known)
         codec_json_put_bool(&w, "did_create", true);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 /* ---------------------------------------------------------------------------------------------- update */
@@ -117,7 +117,7 @@ void start_stream_update(struct js_call *call)
     }
 }
 
-void finish_stream_update(struct js_call *call, const struct js_answer *answer)
+void finish_stream_update(struct js_call *call, const struct js_task_result *answer)
 {
     struct meta_stream *s = same_stream(call);
     if (answer->failure != NULL && s != NULL)
@@ -130,9 +130,9 @@ void finish_stream_update(struct js_call *call, const struct js_answer *answer)
     }
     advise_stream(call, "UPDATED", "modify");
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
-    answer_stream(call->api, call->now, &w, s, answer, STREAM_VERSIONS | STREAM_DOMAIN);
-    answer_end(call, &w);
+    struct codec_json_writer w = reply_begin(call, &out);
+    reply_stream_info(call->api, call->now, &w, s, answer, STREAM_VERSIONS | STREAM_DOMAIN);
+    reply_end(call, &w);
 }
 
 /* ---------------------------------------------------------------------------------------------- delete */
@@ -159,12 +159,12 @@ void start_stream_delete(struct js_call *call)
     call_run_one(call, JS_STREAM_DELETE);
 }
 
-void finish_stream_delete(struct js_call *call, const struct js_answer *answer)
+void finish_stream_delete(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
     advise_stream(call, "DELETED", "delete");
-    answer_success(call);
+    reply_success(call);
 }
 
 /* ------------------------------------------------------------------------------------------------ info */
@@ -206,7 +206,7 @@ void start_stream_info(struct js_call *call)
     call_run(call);
 }
 
-void finish_stream_info(struct js_call *call, const struct js_answer *answer)
+void finish_stream_info(struct js_call *call, const struct js_task_result *answer)
 {
     if (call_failed(call, answer))
         return;
@@ -217,17 +217,17 @@ void finish_stream_info(struct js_call *call, const struct js_answer *answer)
     }
     bool listed = answer->count > 0;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_put_uint(&w, "total", answer->count);
     codec_json_put_uint(&w, "offset", listed ? call->offset : 0);
     codec_json_put_uint(&w, "limit", listed ? SUBJECTS_LIMIT : 0);
-    answer_stream(call->api, call->now, &w, s, answer,
-                  STREAM_VERSIONS | STREAM_DOMAIN | STREAM_CLUSTER | STREAM_NO_TIME);
+    reply_stream_info(call->api, call->now, &w, s, answer,
+                      STREAM_VERSIONS | STREAM_DOMAIN | STREAM_CLUSTER | STREAM_NO_TIME);
     if (call->api->options.sink.alternates != NULL && call->api->options.clustered)
         call->api->options.sink.alternates(call->api->options.sink.ctx, call->r.account, call->stream,
                                            call->r.client, &w);
     js_time_put(&w, "ts", call->now);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 /* ----------------------------------------------------------------------------------------------- purge */
@@ -281,14 +281,14 @@ void start_stream_purge(struct js_call *call)
     call_run(call);
 }
 
-void finish_stream_purge(struct js_call *call, const struct js_answer *answer)
+void finish_stream_purge(struct js_call *call, const struct js_task_result *answer)
 {
     call->uncounted = true;
     if (call_failed(call, answer))
         return;
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_put_bool(&w, "success", true);
     codec_json_put_uint(&w, "purged", answer->count);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }

@@ -73,7 +73,7 @@ void start_stream_snapshot(struct js_call *call)
     call_run(call);
 }
 
-void finish_stream_snapshot(struct js_call *call, const struct js_answer *answer)
+void finish_stream_snapshot(struct js_call *call, const struct js_task_result *answer)
 {
     const struct meta_stream *s = call_stream(call);
     if (call_failed(call, answer))
@@ -83,13 +83,13 @@ void finish_stream_snapshot(struct js_call *call, const struct js_answer *answer
         return;
     }
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_key(&w, SLICE_LIT("config"));
     stream_config_write(&w, &s->config);
     codec_json_key(&w, SLICE_LIT("state"));
     codec_json_raw(&w, answer->state);
     advise_snapshot_create(call, answer->state);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, const char *error, int64_t now)
@@ -157,7 +157,7 @@ void start_stream_restore(struct js_call *call)
     call_run(call);
 }
 
-void finish_stream_restore(struct js_call *call, const struct js_answer *answer)
+void finish_stream_restore(struct js_call *call, const struct js_task_result *answer)
 {
     const struct meta_account *a = call_account(call);
     struct meta_stream *s = a == NULL ? NULL : meta_stream(a, call->stream);
@@ -167,10 +167,10 @@ void finish_stream_restore(struct js_call *call, const struct js_answer *answer)
         return;
     advise_restore_create(call);
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_key(&w, SLICE_LIT("deliver_subject"));
     codec_json_raw(&w, answer->object);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
 static void answer_restored(struct js_api *api, const struct js_transfer *t, const struct meta_stream *s,
@@ -180,12 +180,12 @@ static void answer_restored(struct js_api *api, const struct js_transfer *t, con
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
-    answer_type(&w, "stream_create_response");
+    reply_type(&w, "stream_create_response");
     if (t->answer->failure != NULL) {
         codec_json_key(&w, SLICE_LIT("error"));
         js_failure_write(&w, t->answer->failure);
     } else {
-        answer_stream(api, now, &w, s, t->answer, STREAM_VERSIONS);
+        reply_stream_info(api, now, &w, s, t->answer, STREAM_VERSIONS);
     }
     codec_json_object_end(&w);
     if (codec_out_ok(&out))

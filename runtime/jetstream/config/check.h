@@ -27,7 +27,7 @@ static inline bool refuse(struct stream_check *k, const char *text)
 {
     return js_fail_text(k->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s", text);
 }
-static inline bool object(struct stream_check *k, const char *text)
+static inline bool refuse_pedantic(struct stream_check *k, const char *text)
 {
     return js_fail_text(k->failure, JS_ERR_PEDANTIC, "%s", text);
 }

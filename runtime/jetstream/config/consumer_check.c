@@ -420,7 +420,7 @@ bool consumer_config_check(struct consumer_config *config, const struct consumer
     };
     struct consumer_check k = {.c = *config, .rules = rules, .failure = f};
     struct consumer_config checked;
-    struct codec_json_pair *metadata = js_metadata_settle(&k.c.metadata, consumer_config_level(config));
+    struct codec_json_pair *metadata = js_metadata_for_storage(&k.c.metadata, consumer_config_level(config));
     bool ok = metadata != NULL || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; ok && i < sizeof(steps) / sizeof(steps[0]); i++)
         ok = steps[i](&k);

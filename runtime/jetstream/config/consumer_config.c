@@ -59,7 +59,7 @@ static const struct codec_json_field rows[] = {
     FIELD(C, metadata, CODEC_JSON_T_MAP, OMIT),
     FIELD_TIME(C, pause_until),
     FIELD(C, priority_groups, CODEC_JSON_T_STRINGS, OMIT),
-    FIELD_ENUM_TOLD(C, priority_policy, OMIT, priority),
+    FIELD_ENUM_WITH_ERROR(C, priority_policy, OMIT, priority),
     FIELD_DURATION(C, priority_timeout, OMIT),
 };
 #undef C

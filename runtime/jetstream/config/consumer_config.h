@@ -85,7 +85,7 @@ bool consumer_config_check(struct consumer_config *, const struct consumer_rules
 void consumer_config_keep_pause(struct consumer_config *next, const struct consumer_config *old);
 /* Gives an ephemeral consumer the default inactive_threshold. Call it after validation and after any
  * comparison with the old configuration. */
-void consumer_config_settle(struct consumer_config *);
+void consumer_config_default_threshold(struct consumer_config *);
 
 /* Returns true if an update from `old` to `next` is allowed, or false with a failure. Both must be
  * validated. `bound` says that the old deliver subject has a subscriber. */

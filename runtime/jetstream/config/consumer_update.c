@@ -53,7 +53,7 @@ bool consumer_config_check_update(const struct consumer_config *old, const struc
     return why == NULL || js_fail_text(f, JS_ERR_CONSUMER_CREATE, "%s", why);
 }
 
-void consumer_config_settle(struct consumer_config *c)
+void consumer_config_default_threshold(struct consumer_config *c)
 {
     if (c->durable_name.len == 0 && c->inactive_threshold == 0)
         c->inactive_threshold = EPHEMERAL_THRESHOLD;
@@ -69,7 +69,8 @@ void consumer_config_keep_pause(struct consumer_config *next, const struct consu
 bool consumer_config_equal(const struct consumer_config *a, const struct consumer_config *b)
 {
     struct consumer_config x = *a, y = *b;
-    struct codec_json_pair *mx = js_metadata_settle(&x.metadata, 0), *my = js_metadata_settle(&y.metadata, 0);
+    struct codec_json_pair *mx = js_metadata_for_storage(&x.metadata, 0),
+                           *my = js_metadata_for_storage(&y.metadata, 0);
     bool equal = mx != NULL && my != NULL && js_document_equal(&consumer_config_table, &x, &y);
     free(mx);
     free(my);

@@ -69,7 +69,7 @@ void js_time_field_write(struct codec_json_writer *, const void *member);
     }
 
 /* Like FIELD_ENUM, with a function word##_refusal that writes the error text (codec_json_field.refusal). */
-#define FIELD_ENUM_TOLD(T, member, flag, word)                                                          \
+#define FIELD_ENUM_WITH_ERROR(T, member, flag, word)                                                    \
     {                                                                                                   \
         .name = #member, .name_len = sizeof(#member) - 1, .type = CODEC_JSON_T_CUSTOM, .flags = (flag), \
         .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .read = word##_read,           \

@@ -75,7 +75,7 @@ static void drop(struct codec_json_map *map, slice key)
     map->count = n;
 }
 
-struct codec_json_pair *js_metadata_settle(struct codec_json_map *map, int level)
+struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level)
 {
     const struct codec_json_pair own = {KEY_REQUIRED, digit(level)};
     struct codec_json_pair *merged = merge(map, &own, 1);
@@ -86,7 +86,7 @@ struct codec_json_pair *js_metadata_settle(struct codec_json_map *map, int level
     return merged;
 }
 
-struct codec_json_pair *js_metadata_answer(struct codec_json_map *map, slice version)
+struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice version)
 {
     const struct codec_json_pair own[] = {{KEY_LEVEL, digit(JS_API_LEVEL)}, {KEY_VERSION, version}};
     return merge(map, own, 2);

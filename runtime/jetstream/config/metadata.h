@@ -19,10 +19,10 @@ bool js_metadata_supported(const struct codec_json_map *);
 /* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes the other two
  * keys. *map then points to the returned array, which the caller frees, and to the old strings. Returns
  * NULL and leaves *map unchanged on allocation failure. */
-struct codec_json_pair *js_metadata_settle(struct codec_json_map *map, int level);
+struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level);
 
 /* Changes *map for a reply: sets _nats.ver to `version`, and _nats.level. The result is as for
- * js_metadata_settle. */
-struct codec_json_pair *js_metadata_answer(struct codec_json_map *map, slice version);
+ * js_metadata_for_storage. */
+struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice version);
 
 #endif

@@ -44,7 +44,7 @@ static bool check_replicas(struct stream_check *k)
 static bool settle_limit(struct stream_check *k, int64_t *limit, const char *must)
 {
     if (*limit < -1 && k->rules->pedantic)
-        return object(k, must);
+        return refuse_pedantic(k, must);
     if (*limit <= 0)
         *limit = -1;
     return true;
@@ -73,12 +73,12 @@ static bool settle_window(struct stream_check *k)
     c->duplicate_window = DEFAULT_WINDOW;
     if (most > 0 && most < c->duplicate_window) {
         if (k->rules->pedantic)
-            return object(k, "duplicate window limits are higher than current limits");
+            return refuse_pedantic(k, "duplicate window limits are higher than current limits");
         c->duplicate_window = most;
     }
     if (c->max_age != 0 && c->max_age < c->duplicate_window) {
         if (k->rules->pedantic)
-            return object(k, "duplicate window cannot be bigger than max age");
+            return refuse_pedantic(k, "duplicate window cannot be bigger than max age");
         c->duplicate_window = c->max_age;
     }
     return true;
@@ -225,7 +225,7 @@ bool stream_config_check(struct stream_config *config, const struct stream_rules
     struct stream_check k = {.c = *config, .rules = rules, .failure = f};
     struct stream_config checked;
     struct codec_json_pair *metadata =
-        rules->restored ? NULL : js_metadata_settle(&k.c.metadata, stream_config_level(config));
+        rules->restored ? NULL : js_metadata_for_storage(&k.c.metadata, stream_config_level(config));
     if (metadata == NULL && !rules->restored)
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     bool ok = run(&k);

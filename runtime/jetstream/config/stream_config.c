@@ -111,7 +111,7 @@ static const struct codec_json_field rows[] = {
     FIELD_OBJECT(S, placement, &stream_placement_table),
     FIELD_OBJECT(S, mirror, &stream_source_table),
     FIELD_ARRAY(S, sources, OMIT, &stream_source_table, "[]*server.StreamSource"),
-    FIELD_ENUM_TOLD(S, compression, KEEP, compression),
+    FIELD_ENUM_WITH_ERROR(S, compression, KEEP, compression),
     FIELD(S, first_seq, CODEC_JSON_T_UINT, OMIT),
     FIELD_OBJECT(S, subject_transform, &mapping_table),
     FIELD_OBJECT(S, republish, &republish_table),

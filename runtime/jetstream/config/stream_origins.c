@@ -127,7 +127,7 @@ bool check_mirror(struct stream_check *k)
         return js_fail(k->failure, JS_ERR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
     /* Clients ask the origin directly by its name: the mirror helps to answer if the origin does. */
     if (origin != NULL && k->rules->pedantic && c->mirror_direct != origin->allow_direct)
-        return object(k, "origin stream has direct get set, mirror has it disabled");
+        return refuse_pedantic(k, "origin stream has direct get set, mirror has it disabled");
     if (origin != NULL)
         c->mirror_direct = origin->allow_direct;
     return true;

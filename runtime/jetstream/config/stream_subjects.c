@@ -39,7 +39,7 @@ static bool check_subject(struct stream_check *k, slice s)
     return k->c.no_ack || check_system_subjects(k, s);
 }
 
-static bool tell_clash(struct stream_check *k, const slice *subject)
+static bool refuse_overlap(struct stream_check *k, const slice *subject)
 {
     const slice *other = k->c.subjects.items;
     char text[JS_FAILURE_TEXT];
@@ -64,7 +64,7 @@ static bool check_list(struct stream_check *k)
         if (!check_subject(k, list->items[i]))
             return false;
         if (found == OVERLAP_FOUND && i == clash)
-            return tell_clash(k, &list->items[i]);
+            return refuse_overlap(k, &list->items[i]);
     }
     return true;
 }
@@ -111,12 +111,12 @@ bool check_republish(struct stream_check *k)
     if (!c->has_republish)
         return true;
     if (r->src.len == 0 && k->rules->pedantic)
-        return object(k, "republish source can not be empty");
+        return refuse_pedantic(k, "republish source can not be empty");
     if (r->src.len == 0)
         r->src = all();
     if (is_implicit(c)) {
         if (k->rules->pedantic)
-            return object(k, "implicit republish based on subject transform");
+            return refuse_pedantic(k, "implicit republish based on subject transform");
         r->src = r->dest = c->subject_transform.dest;
     }
     for (size_t i = 0; i < c->subjects.count; i++) {

@@ -109,8 +109,8 @@ static void refuse_message(struct consumer *c, const struct codec_ack_reply *to,
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
     if (!codec_ack_delay(rest, &wait))
-        say(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
-            (const char *)slice_ptr(rest));
+        consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
+                     (const char *)slice_ptr(rest));
     else if (rest.len > 0) {
         delay(c, to->stream_seq, wait, now);
         return;

@@ -56,7 +56,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     }
     free(pending);
     if (failed)
-        say(c, 2, "out of memory: pending messages are redelivered only after their ack wait");
+        consumer_log(c, 2, "out of memory: pending messages are redelivered only after their ack wait");
     consumer_bound(c, false, now);
 }
 
@@ -87,7 +87,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     if (!same_filters(c, &old)) {
         filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
-        count_anew(c);
+        count_restart(c);
     }
     make_ready(c);
 }
@@ -137,7 +137,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     c->last_delivery = c->last_ack = STORE_TIME_NONE;
     c->flow =
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
-    count_anew(c);
+    count_restart(c);
     make_ready(c);
     if (c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
         c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */

@@ -58,7 +58,7 @@ static bool overflows(const struct consumer *c, const struct request *r, uint64_
 
 static enum turn turn_of(const struct consumer *c, const struct request *r, bool first)
 {
-    if (r->behind)
+    if (r->blocked)
         return TURN_PASS;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT)
         return pin_turn(c, r);

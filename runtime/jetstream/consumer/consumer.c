@@ -4,14 +4,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define EPHEMERAL_LIFE (5 * SEC)
-#define TELL_AGAIN     (30 * SEC)
-#define FLOOR_CHECK    (60 * SEC)
+#define EPHEMERAL_TIMEOUT (5 * SEC)
+#define INACTIVE_REPEAT   (30 * SEC)
+#define FLOOR_CHECK       (60 * SEC)
 
 /* While it runs, nobody is to be woken: the end of consumer_run says when. */
 #define RUNNING INT64_MIN
 
-void say(const struct consumer *c, int level, const char *fmt, ...)
+void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
 {
     char line[1024];
     int at =
@@ -34,8 +34,8 @@ void say(const struct consumer *c, int level, const char *fmt, ...)
 void set_timer(struct consumer *c, enum timer which, int64_t at)
 {
     c->timers[which] = at;
-    if (at < c->told) {
-        c->told = at;
+    if (at < c->wake_requested) {
+        c->wake_requested = at;
         c->sink->wake(c->ctx, at);
     }
 }
@@ -48,12 +48,12 @@ static bool is_due(struct consumer *c, enum timer which, int64_t now)
     return true;
 }
 
-static void tell_next(struct consumer *c)
+static void request_wake(struct consumer *c)
 {
     int64_t next = CONSUMER_IDLE;
     for (int i = 0; i < TIMERS; i++)
         next = c->timers[i] < next ? c->timers[i] : next;
-    c->told = next;
+    c->wake_requested = next;
     c->sink->wake(c->ctx, next);
 }
 
@@ -99,7 +99,7 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
     enum store_rc rc = consumer_apply(c->store, e, now);
     flush_soon(c, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
-        say(c, 3, "could not keep its state: %s", store_rc_text(rc));
+        consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
     if (rc == STORE_OK && c->sink->decided != NULL)
         c->sink->decided(c->ctx, e);
     if ((c->order != NULL || c->dead != NULL) && seqmap_get(&state_of(c)->pending, e->stream) == NULL) {
@@ -124,7 +124,7 @@ static void warn_of_settings(const struct consumer *c)
     struct consumer_settings settings;
     struct js_failure why;
     if (!consumer_settings_read(&c->config, &settings, &why))
-        say(c, 2, "ignores a setting: %s", why.text);
+        consumer_log(c, 2, "ignores a setting: %s", why.text);
 }
 
 static void flush(struct consumer *c, int64_t now)
@@ -132,7 +132,7 @@ static void flush(struct consumer *c, int64_t now)
     int64_t due = STORE_TIME_NONE;
     enum store_rc rc = consumer_store_flush(c->store, now, &due);
     if (rc != STORE_OK)
-        say(c, 3, "could not write its state: %s", store_rc_text(rc));
+        consumer_log(c, 3, "could not write its state: %s", store_rc_text(rc));
     set_timer(c, TIMER_FLUSH, due == STORE_TIME_NONE ? CONSUMER_IDLE : due);
 }
 
@@ -151,7 +151,7 @@ void set_inactive_after(struct consumer *c, int64_t now)
     struct consumer_config *config = &c->config;
     bool exact = is_push(c) && config->inactive_threshold > 0;
     if (config->inactive_threshold <= 0 && config->durable_name.len == 0)
-        config->inactive_threshold = EPHEMERAL_LIFE;
+        config->inactive_threshold = EPHEMERAL_TIMEOUT;
     c->inactive_after = config->inactive_threshold <= 0 ? 0 : span(config->inactive_threshold);
     if (c->inactive_after > 0 && !exact)
         c->inactive_after += jitter(c, 100 * MS, 900 * MS);
@@ -193,7 +193,7 @@ static void check_inactive(struct consumer *c, int64_t now)
     }
     bool inactive = from + c->inactive_after <= now;
     /* The leader of a cluster removes it, and may not have heard: then it is told again. */
-    set_timer(c, TIMER_INACTIVE, inactive ? now + TELL_AGAIN : from + c->inactive_after);
+    set_timer(c, TIMER_INACTIVE, inactive ? now + INACTIVE_REPEAT : from + c->inactive_after);
     if (inactive)
         c->sink->inactive(c->ctx);
 }
@@ -232,7 +232,7 @@ static void run_timers(struct consumer *c, int64_t now)
 
 void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 {
-    c->told = RUNNING;
+    c->wake_requested = RUNNING;
     catch_up(c, now);
     run_timers(c, now);
     if (is_due(c, TIMER_DEAD_LETTERS, now))
@@ -245,16 +245,16 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
     if (is_due(c, TIMER_REQUESTS, now))
         (void)waiting_sweep(c, false, now);
     if (is_due(c, TIMER_HEARTBEAT, now))
-        beat(c, now);
+        push_heartbeat(c, now);
     if (is_due(c, TIMER_FLUSH, now))
         flush(c, now);
     bool inactive = is_due(c, TIMER_INACTIVE, now);
     if (!inactive) {
-        tell_next(c);
+        request_wake(c);
         return;
     }
     check_inactive(c, now);
-    tell_next(c);
+    request_wake(c);
 }
 
 /* ---- life ---- */
@@ -292,7 +292,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->created = o->created;
     c->name_len = o->name.len;
     memcpy(c->name, slice_ptr(o->name), o->name.len);
-    c->told = RUNNING;
+    c->wake_requested = RUNNING;
     for (int i = 0; i < TIMERS; i++)
         c->timers[i] = CONSUMER_IDLE;
     c->pinned_at = c->last_delivery = c->last_ack = STORE_TIME_NONE;
@@ -318,9 +318,9 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
         set_timer(c, TIMER_PAUSE, paused_until(c));
     if (c->config.flow_control)
         c->flow.window = FLOW_WINDOW_MIN;
-    count_anew(c);
+    count_restart(c);
     make_ready(c);
-    tell_next(c);
+    request_wake(c);
     return c;
 }
 

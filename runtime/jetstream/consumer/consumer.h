@@ -59,8 +59,8 @@ struct consumer_stream {
 
 enum consumer_verdict {
     CONSUMER_TAKEN,
-    CONSUMER_NOBODY,  /* `to` has no subscriber: the message was not delivered */
-    CONSUMER_NOT_NOW, /* backpressure: the message is offered again after consumer_resume */
+    CONSUMER_NO_INTEREST,  /* `to` has no subscriber: the message was not delivered */
+    CONSUMER_BACKPRESSURE, /* backpressure: the message is offered again after consumer_resume */
 };
 
 struct consumer_request;
@@ -163,7 +163,7 @@ void consumer_removed(struct consumer *, uint64_t seq, int64_t now);
 /* Reports that the store no longer has any message in first..last that matches `filter` (empty: all). */
 void consumer_purged(struct consumer *, slice filter, uint64_t first, uint64_t last, int64_t now);
 /* Reports that unknown messages were removed. The consumer checks its pending messages and counts again. */
-void consumer_thinned(struct consumer *, int64_t now);
+void consumer_removed_unknown(struct consumer *, int64_t now);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
 /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
@@ -209,7 +209,7 @@ void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct co
 /* Sets whether a push consumer is bound: whether a client subscribes to exactly its deliver subject, in
  * the deliver_group if it has one. A new consumer is unbound. */
 void consumer_bound(struct consumer *, bool bound, int64_t now);
-/* Resumes deliveries after CONSUMER_NOT_NOW. */
+/* Resumes deliveries after CONSUMER_BACKPRESSURE. */
 void consumer_resume(struct consumer *);
 
 /* ---- inputs from the API ---- */
@@ -237,15 +237,15 @@ bool consumer_counting(const struct consumer *);
 void consumer_info_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);
 /* Writes the info for the reply to a create request. If it is the first info of a new consumer, it shows
  * the state before any delivery, because clients compare num_pending with the messages that they receive. */
-void consumer_made_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);
+void consumer_create_info_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);
 /* Writes the info for monitoring, with the configuration only if `config` is set. */
-void consumer_view_write(struct codec_json_writer *, struct consumer *, int64_t now, bool config);
+void consumer_monitor_info_write(struct codec_json_writer *, struct consumer *, int64_t now, bool config);
 
 /* Writes the info of a consumer whose engine does not run on this server, from its replicated state.
  * `cluster` may be empty. */
-void consumer_rest_write(struct codec_json_writer *, slice stream, slice name, int64_t created,
-                         const struct consumer_config *, const struct consumer_state *, slice cluster,
-                         int64_t now, bool config);
+void consumer_follower_info_write(struct codec_json_writer *, slice stream, slice name, int64_t created,
+                                  const struct consumer_config *, const struct consumer_state *,
+                                  slice cluster, int64_t now, bool config);
 
 /* Publishes the CREATED or DELETED advisory, except for a direct consumer. It also publishes PAUSE for a
  * consumer that is created paused. */

@@ -56,7 +56,7 @@ struct request {
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
     bool no_wait;
     bool no_batch; /* it named no batch size: it gets one message, and statuses report 0 as left */
-    bool behind;   /* its last delivery met backpressure */
+    bool blocked;  /* its last delivery met backpressure */
     bool has_id;
     uint8_t id[PIN_ID]; /* its pin id; zeroed if that had the wrong length */
     slice group;        /* like `reply`, points into `text` */
@@ -103,7 +103,7 @@ struct consumer {
     struct consumer_position begun;
 
     int64_t timers[TIMERS];
-    int64_t told; /* the time last given to sink.wake */
+    int64_t wake_requested; /* the time last given to sink.wake */
 
     struct filter_index *filters; /* NULL: there are few filters, which are tried one by one */
     struct store_filter_index filters_for_store;
@@ -134,7 +134,7 @@ struct consumer {
 
     struct flow flow;
     bool bound;
-    bool behind;            /* a delivery met backpressure, and consumer_resume has not been called */
+    bool blocked;           /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;  /* STORE_TIME_NONE: none yet */
     int64_t last_ack;       /* STORE_TIME_NONE: none yet */
     int64_t last_use;       /* time of the last request, delivery or ack */
@@ -224,7 +224,8 @@ void used(struct consumer *, int64_t now);
 /* Derives the inactivity timeout from the configuration and starts it. */
 void set_inactive_after(struct consumer *, int64_t now);
 /* Logs a line that starts with the consumer's name. */
-void say(const struct consumer *, int level, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void consumer_log(const struct consumer *, int level, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */
@@ -257,9 +258,9 @@ bool has_filter(const struct consumer *);
  * raised. */
 uint64_t num_pending(const struct consumer *);
 /* Restarts the count from scratch and takes its first step. */
-void count_anew(struct consumer *);
+void count_restart(struct consumer *);
 /* Takes the next step of the count. Returns true if the count is complete. */
-bool count_on(struct consumer *);
+bool count_step(struct consumer *);
 /* Returns true if a stored message may match but cannot be delivered yet. */
 bool more_to_come(const struct consumer *);
 /* Adds the messages that were stored since the last count to `ahead`. */
@@ -376,7 +377,7 @@ void expect_ack(struct consumer *, uint64_t seq, int64_t delivered_at);
 void expect_all(struct consumer *, int64_t at);
 /* Retries a bounded number of messages whose ack has timed out. */
 void check_due(struct consumer *, int64_t now);
-void queue_again(struct consumer *, uint64_t seq);
+void queue_redelivery(struct consumer *, uint64_t seq);
 /* Queues a pending message for redelivery, or exhausts it after its last delivery. */
 void retry(struct consumer *, uint64_t seq, int64_t now);
 /* Applies a new max_deliver to queued and to exhausted messages. */
@@ -398,9 +399,9 @@ void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
 bool window_is_full(const struct consumer *);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
 void count_flow(struct consumer *, size_t size);
-void ask_flow(struct consumer *);
+void request_flow_control(struct consumer *);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
-void beat(struct consumer *, int64_t now);
+void push_heartbeat(struct consumer *, int64_t now);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
@@ -429,7 +430,7 @@ bool add_header(struct header_room *, slice *hdr, slice name, slice value);
 /* Sends the formatted header block as a status message. */
 void answer(const struct consumer *, slice to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* ---- advise.c: advisories and metrics, each built only if its subject has a subscriber ---- */
+/* ---- advisory.c: advisories and metrics, each built only if its subject has a subscriber ---- */
 void advise_nak(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, int64_t now);
 void advise_terminated(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, slice reason,
                        int64_t now);

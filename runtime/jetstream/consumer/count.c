@@ -7,7 +7,7 @@
  * included the message. */
 #include "jetstream/consumer/consumer_i.h"
 
-#define PIECE      65536 /* messages that one piece looks at */
+#define STEP_SIZE  65536 /* messages that one piece looks at */
 #define ONE_BY_ONE 256   /* so many new messages are counted by looking at them */
 
 static uint64_t last_of(const struct consumer *c)
@@ -28,30 +28,30 @@ uint64_t num_pending(const struct consumer *c)
     return c->ahead + c->lasts.left + seq_queue_count(&c->revived) + state_of(c)->waiting;
 }
 
-void count_anew(struct consumer *c)
+void count_restart(struct consumer *c)
 {
     store_abandon(c->stream->store, &c->cursor);
     c->cursor = (struct store_cursor){0};
     c->gap.before = 0;
     c->counting = true;
-    (void)count_on(c);
+    (void)count_step(c);
 }
 
-bool count_on(struct consumer *c)
+bool count_step(struct consumer *c)
 {
     if (!c->counting)
         return true;
     if (c->lasts.loading)
         return false;
     enum store_rc rc =
-        store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, PIECE, &c->cursor);
+        store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, STEP_SIZE, &c->cursor);
     if (rc == STORE_MORE)
         make_ready(c);
     c->fetching = rc == STORE_AGAIN;
     if (rc == STORE_MORE || rc == STORE_AGAIN)
         return false;
     if (rc != STORE_OK)
-        say(c, 3, "could not count what is pending: %s", store_rc_text(rc));
+        consumer_log(c, 3, "could not count what is pending: %s", store_rc_text(rc));
     c->ahead = rc == STORE_OK ? c->cursor.count : 0;
     c->counted = last_of(c);
     c->counting = false;

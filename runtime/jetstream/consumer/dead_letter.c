@@ -214,8 +214,8 @@ static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t no
     if (now < d->report_at)
         return;
     d->report_at = now + REPORT_APART;
-    say(c, 2, "keeps message %llu, its dead letter to '%.*s' failed: %s", (unsigned long long)seq,
-        (int)slice_first(to, 128).len, (const char *)slice_ptr(to), error);
+    consumer_log(c, 2, "keeps message %llu, its dead letter to '%.*s' failed: %s", (unsigned long long)seq,
+                 (int)slice_first(to, 128).len, (const char *)slice_ptr(to), error);
     advise_dead_letter_failed(c, seq, slice_str(error), count_marked(d), now);
 }
 
@@ -266,10 +266,11 @@ static const char *publish(struct consumer *c, const struct store_msg *m, bool t
     dead_copy_headers(&hdr, &origin, m);
     const struct consumer_message copy = {
         .to = c->settings.dead_letter, .hdr = codec_out_slice(&hdr), .data = m->data, .seq = m->seq};
-    enum consumer_verdict v = codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_NOT_NOW;
+    enum consumer_verdict v =
+        codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
     if (v != CONSUMER_TAKEN)
-        return v == CONSUMER_NOBODY ? "no stream listens on the subject" : "out of memory";
+        return v == CONSUMER_NO_INTEREST ? "no stream listens on the subject" : "out of memory";
     seq_queue_remove(&d->fresh, copy.seq);
     seq_queue_remove(&d->failed, copy.seq);
     d->flights[d->flight_count++] =
@@ -290,7 +291,7 @@ static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t no
         (void)decide(c, &exhausted, now);
     } else { /* max_deliver was raised meanwhile */
         (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, now}, now);
-        queue_again(c, seq);
+        queue_redelivery(c, seq);
     }
     dead_letters_forget(c, seq);
     make_ready(c);

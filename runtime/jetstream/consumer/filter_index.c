@@ -6,7 +6,7 @@
 
 struct holder {
     struct holder *next;
-    void *who;
+    void *owner;
 };
 
 /* A place in the tree: what its filters have said so far. It lives as long as filters end in it or behind it.
@@ -147,7 +147,7 @@ static struct node *walk(struct filter_index *x, slice pattern, bool add, struct
     return n;
 }
 
-bool filter_index_add(struct filter_index *x, slice pattern, void *who)
+bool filter_index_add(struct filter_index *x, slice pattern, void *owner)
 {
     struct holder **list, *h = malloc(sizeof(*h));
     struct node *n = h == NULL ? NULL : walk(x, pattern, true, &list);
@@ -155,17 +155,17 @@ bool filter_index_add(struct filter_index *x, slice pattern, void *who)
         free(h);
         return false;
     }
-    *h = (struct holder){*list, who};
+    *h = (struct holder){*list, owner};
     *list = h;
     n->uses++;
     return true;
 }
 
-void filter_index_remove(struct filter_index *x, slice pattern, void *who)
+void filter_index_remove(struct filter_index *x, slice pattern, void *owner)
 {
     struct holder **at;
     struct node *n = walk(x, pattern, false, &at);
-    while (n != NULL && *at != NULL && (*at)->who != who)
+    while (n != NULL && *at != NULL && (*at)->owner != owner)
         at = &(*at)->next;
     if (n == NULL || *at == NULL)
         return;
@@ -179,7 +179,7 @@ void filter_index_remove(struct filter_index *x, slice pattern, void *who)
 static bool tell(const struct holder *h, bool (*fn)(void *, void *), void *ctx)
 {
     for (; h != NULL; h = h->next) {
-        if (!fn(ctx, h->who))
+        if (!fn(ctx, h->owner))
             return false;
     }
     return true;
@@ -219,7 +219,7 @@ static size_t step(struct filter_index *x, size_t count, slice token)
     return n;
 }
 
-bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *ctx, void *who), void *ctx,
+bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *ctx, void *owner), void *ctx,
                        bool *failed)
 {
     size_t count = 1;

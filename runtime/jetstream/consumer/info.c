@@ -94,20 +94,20 @@ void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice 
     c->is_new = false;
 }
 
-void consumer_made_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
+void consumer_create_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
     write_members(w, c, cluster, now, true, c->is_new);
     c->is_new = false;
 }
 
-void consumer_view_write(struct codec_json_writer *w, struct consumer *c, int64_t now, bool config)
+void consumer_monitor_info_write(struct codec_json_writer *w, struct consumer *c, int64_t now, bool config)
 {
     write_members(w, c, SLICE_EMPTY, now, config, false);
 }
 
-void consumer_rest_write(struct codec_json_writer *w, slice stream, slice name, int64_t created,
-                         const struct consumer_config *c, const struct consumer_state *s, slice cluster,
-                         int64_t now, bool config)
+void consumer_follower_info_write(struct codec_json_writer *w, slice stream, slice name, int64_t created,
+                                  const struct consumer_config *c, const struct consumer_state *s,
+                                  slice cluster, int64_t now, bool config)
 {
     codec_json_put_string(w, "stream_name", stream);
     codec_json_put_string(w, "name", name);

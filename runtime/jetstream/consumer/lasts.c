@@ -51,7 +51,7 @@ enum store_rc lasts_load(struct consumer *c, uint64_t through)
     c->lasts.list = (struct store_lasts){.from = c->next, .through = through};
     enum store_rc rc = load_step(c);
     if (c->lasts.loading)
-        count_anew(c);
+        count_restart(c);
     return rc;
 }
 

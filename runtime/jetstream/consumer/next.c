@@ -25,7 +25,7 @@ void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
     c->fetching = rc == STORE_AGAIN;
     if (c->fetching)
         return;
-    say(c, 3, "could not read its stream: %s", store_rc_text(rc));
+    consumer_log(c, 3, "could not read its stream: %s", store_rc_text(rc));
     set_timer(c, TIMER_READY, now + SEC);
 }
 

@@ -10,7 +10,7 @@ void consumer_bound(struct consumer *c, bool bound, int64_t now)
     if (!is_push(c) || bound == c->bound)
         return;
     c->bound = bound;
-    c->behind = false;
+    c->blocked = false;
     if (bound) {
         set_timer(c, TIMER_INACTIVE, CONSUMER_IDLE);
         if (c->config.idle_heartbeat > 0)
@@ -24,9 +24,9 @@ void consumer_bound(struct consumer *c, bool bound, int64_t now)
 
 void consumer_resume(struct consumer *c)
 {
-    for (struct request *r = c->behind ? c->waiting.first : NULL; r != NULL; r = r->next)
-        r->behind = false;
-    c->behind = false;
+    for (struct request *r = c->blocked ? c->waiting.first : NULL; r != NULL; r = r->next)
+        r->blocked = false;
+    c->blocked = false;
     make_ready(c);
 }
 
@@ -44,13 +44,13 @@ void send_heartbeat(struct consumer *c, slice to)
         stalled.len > 0 ? "\r\n" : "");
 }
 
-void beat(struct consumer *c, int64_t now)
+void push_heartbeat(struct consumer *c, int64_t now)
 {
     if (!c->bound)
         return;
     send_heartbeat(c, c->config.deliver_subject);
     if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
-        ask_flow(c);
+        request_flow_control(c);
     set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
 }
 
@@ -61,7 +61,7 @@ bool window_is_full(const struct consumer *c)
     return c->flow.window > 0 && c->flow.bytes > c->flow.window;
 }
 
-void ask_flow(struct consumer *c)
+void request_flow_control(struct consumer *c)
 {
     uint8_t text[REPLY_MAX];
     random_text(c, c->flow.id, sizeof c->flow.id);
@@ -80,7 +80,7 @@ void count_flow(struct consumer *c, size_t size)
     bool acks_are_due = c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->config.max_ack_pending > 0 &&
                         state_of(c)->pending.count >= (uint64_t)c->config.max_ack_pending;
     if (!f->open && (f->bytes > f->window / 2 || acks_are_due))
-        ask_flow(c);
+        request_flow_control(c);
     else if (f->open && f->bytes - f->asked >= f->window)
         f->asked += (int64_t)size;
 }

@@ -2,8 +2,8 @@
  * has an entry in the heap, no later than its timeout. The message's own record has the exact time. */
 #include "jetstream/consumer/consumer_i.h"
 
-#define SLACK MS   /* messages that are due within it are taken together */
-#define PIECE 1024 /* due messages taken in one go */
+#define SLACK     MS   /* messages that are due within it are taken together */
+#define STEP_SIZE 1024 /* due messages taken in one go */
 
 uint64_t redeliveries_of(const struct consumer *c, uint64_t seq)
 {
@@ -36,7 +36,7 @@ void expect_all(struct consumer *c, int64_t at)
          e = seqmap_after(pending, e->key)) {
         if (!consumer_is_mark(e->b) && !seq_queue_has(&c->again, e->key) &&
             !due_heap_append(&c->due, (struct due){e->b + ack_wait_of(c, e->key), e->key}))
-            say(c, 3, "out of memory: some messages are delivered again only after a restart");
+            consumer_log(c, 3, "out of memory: some messages are delivered again only after a restart");
     }
     due_heap_order(&c->due);
     look_at(c, at);
@@ -48,17 +48,17 @@ void expect_ack(struct consumer *c, uint64_t seq, int64_t delivered_at)
         return;
     const struct due d = {delivered_at + ack_wait_of(c, seq), seq};
     /* Entries that acks have left behind are swept out as soon as they are the most. */
-    if (c->due.count > 2 * state_of(c)->pending.count + PIECE || !due_heap_push(&c->due, d))
+    if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE || !due_heap_push(&c->due, d))
         expect_all(c, d.at + SLACK);
     else
         look_at(c, d.at + SLACK);
 }
 
-void queue_again(struct consumer *c, uint64_t seq)
+void queue_redelivery(struct consumer *c, uint64_t seq)
 {
     if (!seq_queue_push(&c->again, seq))
-        say(c, 3, "out of memory: message %llu is delivered again only after a restart",
-            (unsigned long long)seq);
+        consumer_log(c, 3, "out of memory: message %llu is delivered again only after a restart",
+                     (unsigned long long)seq);
     make_ready(c);
 }
 
@@ -90,7 +90,7 @@ void retry(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t deliveries = redeliveries_of(c, seq) + 1;
     if (may_deliver_again(c, deliveries))
-        queue_again(c, seq);
+        queue_redelivery(c, seq);
     else
         exhaust(c, seq, deliveries + 1, now);
 }
@@ -117,17 +117,17 @@ void apply_max_deliver(struct consumer *c, int64_t now)
          e = seqmap_after(&s->redelivered, e->key)) {
         if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL &&
             !seq_queue_push(&c->revived, e->key))
-            say(c, 3, "out of memory: message %llu is delivered again only after a restart",
-                (unsigned long long)e->key);
+            consumer_log(c, 3, "out of memory: message %llu is delivered again only after a restart",
+                         (unsigned long long)e->key);
     }
 }
 
 void check_due(struct consumer *c, int64_t now)
 {
-    uint64_t due[PIECE];
+    uint64_t due[STEP_SIZE];
     size_t count = 0;
     const struct due *first;
-    for (unsigned looked = 0; looked < 4 * PIECE && count < PIECE; looked++) {
+    for (unsigned looked = 0; looked < 4 * STEP_SIZE && count < STEP_SIZE; looked++) {
         first = due_heap_first(&c->due);
         if (first == NULL || first->at > now)
             break;

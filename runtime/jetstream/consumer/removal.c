@@ -179,7 +179,7 @@ void consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, ui
     if (subtracted)
         make_ready(c);
     else
-        count_anew(c);
+        count_restart(c);
 }
 
 void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t last, int64_t now)
@@ -187,11 +187,11 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
     consumer_purged_listed(c, filter, first, last, NULL, now);
 }
 
-void consumer_thinned(struct consumer *c, int64_t now)
+void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
     forget_missing(c, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, now);
-    count_anew(c);
+    count_restart(c);
 }
 
 void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
@@ -200,8 +200,8 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
-        say(c, 2, "delivered sequence %llu past last stream sequence of %llu", (unsigned long long)delivered,
-            (unsigned long long)last);
+        consumer_log(c, 2, "delivered sequence %llu past last stream sequence of %llu",
+                     (unsigned long long)delivered, (unsigned long long)last);
     if (c->next > last + 1)
         c->next = last + 1;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
@@ -209,7 +209,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
     seqmap_remove_above(&c->revived.places, last);
     apply_settings(c);
     set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
-    count_anew(c);
+    count_restart(c);
     make_ready(c);
 }
 

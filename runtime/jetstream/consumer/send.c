@@ -9,7 +9,7 @@ static bool may_deliver(const struct consumer *c, int64_t now)
 {
     if (consumer_paused(c, now))
         return false;
-    return is_push(c) ? c->bound && !c->behind && !window_is_full(c) : c->waiting.count > 0;
+    return is_push(c) ? c->bound && !c->blocked && !window_is_full(c) : c->waiting.count > 0;
 }
 
 /* headers_only: the payload's length instead of the payload. */
@@ -54,8 +54,8 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
 {
     slice to = c->config.deliver_subject;
     enum consumer_verdict v = hand_over(c, to, reply, msg);
-    c->behind = v == CONSUMER_NOT_NOW;
-    if (v == CONSUMER_NOBODY)
+    c->blocked = v == CONSUMER_BACKPRESSURE;
+    if (v == CONSUMER_NO_INTEREST)
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;
@@ -94,16 +94,16 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
     size_t size = msg->subject.len + reply.len + msg->hdr.len + msg->data.len;
     struct request *r = choose_request(c, size, m->counted, now);
     if (r == NULL)
-        return c->behind ? SENT_WAIT : SENT_NONE;
+        return c->blocked ? SENT_WAIT : SENT_NONE;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
         return SENT_WAIT;
     enum consumer_verdict v = hand_over(c, r->reply, reply, msg);
-    if (v == CONSUMER_NOT_NOW) {
-        r->behind = c->behind = true;
+    if (v == CONSUMER_BACKPRESSURE) {
+        r->blocked = c->blocked = true;
         return SENT_ELSE;
     }
-    if (v == CONSUMER_NOBODY) {
+    if (v == CONSUMER_NO_INTEREST) {
         waiting_end(c, r);
         return SENT_ELSE;
     }
@@ -122,7 +122,7 @@ static void release(struct consumer *c, uint64_t seq)
 enum sent send_next(struct consumer *c, int64_t now)
 {
     struct candidate m;
-    if (!lasts_continue(c, now) || !count_on(c))
+    if (!lasts_continue(c, now) || !count_step(c))
         return SENT_WAIT;
     if (!may_deliver(c, now))
         return SENT_NONE;

@@ -7,7 +7,7 @@ static void unlink_request(struct waiting *w, struct request *r)
     *(r->next != NULL ? &r->next->prev : &w->last) = r->prev;
 }
 
-static void link_behind(struct waiting *w, struct request *r, struct request *before)
+static void link_after(struct waiting *w, struct request *r, struct request *before)
 {
     r->prev = before;
     r->next = before != NULL ? before->next : w->first;
@@ -22,7 +22,7 @@ static void link_request(struct consumer *c, struct request *r)
     while (c->config.priority_policy == PRIORITY_PRIORITIZED && before != NULL &&
            before->priority > r->priority)
         before = before->prev;
-    link_behind(&c->waiting, r, before);
+    link_after(&c->waiting, r, before);
 }
 
 static int64_t earlier(int64_t a, int64_t b)

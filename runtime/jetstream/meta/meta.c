@@ -25,7 +25,7 @@ static void account_free(struct meta_account *a)
     while (a->streams.count > 0)
         meta_stream_drop(stream_at(a, a->streams.count - 1));
     free(a->streams.items);
-    free(a->claims.items);
+    free(a->subject_owners.items);
     free(a);
 }
 

@@ -18,7 +18,7 @@
 
 #include "jetstream/config/consumer_config.h"
 #include "base/names.h"
-#include "jetstream/meta/claims.h"
+#include "jetstream/meta/subject_owners.h"
 
 struct meta;
 
@@ -54,7 +54,7 @@ struct meta_account {
     struct meta *meta;
     struct meta_limits limits;
     struct names streams;                         /* name -> struct meta_stream */
-    struct claims claims;                         /* the subjects of these streams */
+    struct subject_owners subject_owners;         /* the subjects of these streams */
     struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
     uint64_t requests;                            /* audited API requests */
     uint64_t errors;
@@ -80,7 +80,7 @@ struct meta_consumer {
     uint64_t serial;
     uint64_t revision;
     char *offline;
-    bool of_client; /* see meta_consumer_claim */
+    bool of_client; /* see meta_consumer_charge_client */
 };
 
 /* Creates an empty catalog. Returns NULL on allocation failure. */
@@ -116,13 +116,13 @@ struct stream_rules meta_stream_rules(const struct meta_account *, const struct 
 
 enum meta_verdict {
     META_REFUSED, /* the failure says why; the caller keeps the configuration */
-    META_MADE,    /* it was created */
+    META_CREATED, /* it was created */
     META_CHANGED, /* it existed and was updated */
     META_SAME,    /* it existed with the same configuration */
 };
 
-/* Validates a client's configuration and creates the stream. With META_MADE the catalog takes the
- * configuration and empties *config. With META_MADE or META_SAME it returns the stream through the
+/* Validates a client's configuration and creates the stream. With META_CREATED the catalog takes the
+ * configuration and empties *config. With META_CREATED or META_SAME it returns the stream through the
  * pointer. */
 enum meta_verdict meta_stream_create(struct meta_account *, struct stream_config *config, bool pedantic,
                                      int64_t now, struct meta_stream **, struct js_failure *);
@@ -157,7 +157,7 @@ struct meta_consumer *meta_consumer(const struct meta_stream *, slice name);
 enum consumer_action { ACTION_ANY, ACTION_CREATE, ACTION_UPDATE };
 
 /* Validates a client's configuration and creates or updates the consumer `name`, as the action allows.
- * With META_MADE the catalog takes the configuration. With META_CHANGED *config is the old one, for the
+ * With META_CREATED the catalog takes the configuration. With META_CHANGED *config is the old one, for the
  * caller to free or to revert to. */
 enum meta_verdict meta_consumer_put(struct meta_stream *, slice name, struct consumer_config *config,
                                     enum consumer_action, bool pedantic, int64_t now, struct meta_consumer **,
@@ -177,6 +177,6 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struc
 bool meta_consumer_is_public(const struct meta_consumer *);
 /* Notes that a client, not a server, has just created it. Then it counts against max_consumers even when it
  * is marked `direct` or `sourcing`. Returns false when it exceeds that limit; the caller drops it. */
-bool meta_consumer_claim(struct meta_consumer *, struct js_failure *);
+bool meta_consumer_charge_client(struct meta_consumer *, struct js_failure *);
 
 #endif

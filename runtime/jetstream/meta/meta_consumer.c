@@ -95,7 +95,7 @@ static enum meta_verdict change(struct meta_consumer *c, struct consumer_config 
     bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
     if (action == ACTION_CREATE) {
         if (o->clustered) /* a single Go server compares before it fills in the default threshold */
-            consumer_config_settle(config);
+            consumer_config_default_threshold(config);
         if (consumer_config_equal(&c->config, config))
             return META_SAME;
         js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);
@@ -105,7 +105,7 @@ static enum meta_verdict change(struct meta_consumer *c, struct consumer_config 
         return META_REFUSED;
     if (!consumer_config_check_update(&c->config, config, bound, f))
         return META_REFUSED;
-    consumer_config_settle(config);
+    consumer_config_default_threshold(config);
     swap_config(c, config);
     return META_CHANGED;
 }
@@ -136,10 +136,10 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
     }
     if (!meta_check_join(s, name, config, f) || !check_name(name, config->durable_name.len > 0, f))
         return META_REFUSED;
-    consumer_config_settle(config);
+    consumer_config_default_threshold(config);
     *consumer = meta_consumer_load(s, name, config, now, NULL);
     if (*consumer != NULL)
-        return META_MADE;
+        return META_CREATED;
     js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     return META_REFUSED;
 }
@@ -149,7 +149,7 @@ bool meta_consumer_pause(struct meta_consumer *c, int64_t until, struct consumer
     struct consumer_config next = c->config;
     next.has_pause_until = until != STORE_TIME_NONE;
     next.pause_until = js_time_at(until);
-    struct codec_json_pair *metadata = js_metadata_settle(&next.metadata, consumer_config_level(&next));
+    struct codec_json_pair *metadata = js_metadata_for_storage(&next.metadata, consumer_config_level(&next));
     bool ok = metadata != NULL && consumer_config_copy(old, &next);
     free(metadata);
     if (ok)

@@ -49,7 +49,7 @@ static bool received(struct walk *, const struct meta_stream *, slice subject);
 static bool published(struct walk *w, const struct meta_stream *by, slice subject)
 {
     const struct codec_json_strings one = {&subject, 1};
-    const struct meta_stream *s = claims_clash(&by->account->claims, &one, NULL);
+    const struct meta_stream *s = subject_owners_find_overlap(&by->account->subject_owners, &one, NULL);
     return s != NULL && received(w, s, subject);
 }
 

@@ -16,7 +16,7 @@ static uint64_t count_public(const struct meta_stream *s, bool claimed)
 }
 
 /* 0 or less: no limit. The stricter one of stream and account counts, the server's only without them. */
-static int64_t most_consumers(const struct meta_stream *s)
+static int64_t consumer_limit(const struct meta_stream *s)
 {
     const struct js_account_limits *l = meta_account_limits(s->account, s->config.num_replicas);
     int64_t most = s->config.max_consumers, account = l == NULL ? 0 : l->max_consumers;
@@ -64,11 +64,11 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
     return ok;
 }
 
-bool meta_consumer_claim(struct meta_consumer *c, struct js_failure *f)
+bool meta_consumer_charge_client(struct meta_consumer *c, struct js_failure *f)
 {
     if (meta_consumer_is_public(c))
         return true;
-    int64_t most = most_consumers(c->stream);
+    int64_t most = consumer_limit(c->stream);
     c->of_client = true;
     /* All count here: after a restart, and on other servers, it is not known who created them. */
     return most <= 0 || c->stream->consumers.count <= (uint64_t)most ||
@@ -80,7 +80,7 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
 {
     if (c->direct || c->sourcing)
         return true;
-    int64_t most = most_consumers(s);
+    int64_t most = consumer_limit(s);
     if (most > 0 && count_public(s, true) >= (uint64_t)most)
         return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
     if (s->config.retention != RETENTION_WORKQUEUE)

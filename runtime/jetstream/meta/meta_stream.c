@@ -54,7 +54,8 @@ static bool check_filters(const struct stream_config *c, struct js_failure *f)
 /* No message may belong to two streams of an account. */
 static bool check_overlap(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
-    const struct meta_stream *other = claims_clash(&a->claims, &c->subjects, meta_stream(a, c->name));
+    const struct meta_stream *other =
+        subject_owners_find_overlap(&a->subject_owners, &c->subjects, meta_stream(a, c->name));
     if (other == NULL)
         return true;
     f->error = JS_ERR_STREAM_SUBJECT_OVERLAP;
@@ -77,7 +78,7 @@ static bool check_source_count(const struct stream_config *c, size_t had, struct
 }
 
 /* No folder can have a name with a zero byte in it. */
-static bool check_folder(const struct stream_config *c, struct js_failure *f)
+static bool check_dir_name(const struct stream_config *c, struct js_failure *f)
 {
     return memchr(c->name.ptr, 0, c->name.len) == NULL ||
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
@@ -104,7 +105,8 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     if (s != NULL)
         s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
     if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL ||
-        !claims_reserve(&a->claims, c->subjects.count) || !names_put(&a->streams, s->name, s)) {
+        !subject_owners_reserve(&a->subject_owners, c->subjects.count) ||
+        !names_put(&a->streams, s->name, s)) {
         free(s);
         free(why);
         return NULL;
@@ -115,7 +117,7 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     s->serial = s->revision = ++a->meta->serials;
     s->offline = why;
     *c = (struct stream_config){0};
-    claims_add(&a->claims, &s->config.subjects, s);
+    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
     meta_count(s, 1);
     return s;
 }
@@ -134,11 +136,11 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
         return META_REFUSED;
     }
-    if (!meta_check_new(a, c, f) || !check_filters(c, f) || !check_overlap(a, c, f) || !check_folder(c, f))
+    if (!meta_check_new(a, c, f) || !check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
         return META_REFUSED;
     *stream = meta_stream_load(a, c, now, NULL);
     if (*stream != NULL)
-        return META_MADE;
+        return META_CREATED;
     js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     return META_REFUSED;
 }
@@ -154,7 +156,7 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return NULL;
     }
-    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_folder(c, f))
+    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
         return NULL;
     struct meta_stream *s = meta_stream_load(a, c, now, NULL);
     if (s == NULL)
@@ -165,7 +167,8 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
 }
 
 /* Consumers that are outside of what the stream would allow. */
-static bool check_members(const struct meta_stream *s, const struct stream_config *next, struct js_failure *f)
+static bool check_consumer_limits(const struct meta_stream *s, const struct stream_config *next,
+                                  struct js_failure *f)
 {
     const struct stream_consumer_limits *old = &s->config.consumer_limits, *now = &next->consumer_limits;
     bool threshold = now->inactive_threshold > 0 && now->inactive_threshold != old->inactive_threshold;
@@ -194,11 +197,11 @@ static void swap_config(struct meta_stream *s, struct stream_config *c)
     struct meta_account *a = s->account;
     struct stream_config old = s->config;
     meta_count(s, -1);
-    claims_remove(&a->claims, s);
+    subject_owners_remove(&a->subject_owners, s);
     s->config = *c;
     *c = old;
     s->revision = ++a->meta->serials;
-    claims_add(&a->claims, &s->config.subjects, s);
+    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
     meta_count(s, 1);
 }
 
@@ -209,11 +212,11 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
     const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
     if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
         !check_replicas(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
-        !meta_check_growth(a, &s->config, next, f) || !check_members(s, next, f) ||
+        !meta_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
         !check_overlap(a, next, f))
         return false;
     /* With room for the way back. */
-    if (!claims_reserve(&a->claims, next->subjects.count + s->config.subjects.count))
+    if (!subject_owners_reserve(&a->subject_owners, next->subjects.count + s->config.subjects.count))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     swap_config(s, next);
     return true;
@@ -228,7 +231,7 @@ void meta_stream_revert(struct meta_stream *s, uint64_t revision, struct stream_
 
 bool meta_stream_follow(struct meta_stream *s, struct stream_config *c)
 {
-    if (!claims_reserve(&s->account->claims, c->subjects.count))
+    if (!subject_owners_reserve(&s->account->subject_owners, c->subjects.count))
         return false;
     swap_config(s, c);
     stream_config_free(c);
@@ -240,7 +243,7 @@ void meta_stream_drop(struct meta_stream *s)
     while (s->consumers.count > 0)
         meta_consumer_drop(consumer_at(s, s->consumers.count - 1));
     meta_count(s, -1);
-    claims_remove(&s->account->claims, s);
+    subject_owners_remove(&s->account->subject_owners, s);
     names_take(&s->account->streams, s->name);
     free(s->consumers.items);
     stream_config_free(&s->config);

@@ -33,7 +33,7 @@ static enum store_rc remove_account_dir(const struct js_node *n, slice account)
 static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc rc)
 {
     struct js_failure why = {0};
-    struct js_answer answer = {.failure = NULL};
+    struct js_task_result answer = {.failure = NULL};
     if (rc == STORE_OK)
         rc = remove_account_dir(n, task->account);
     if (rc != STORE_OK) {

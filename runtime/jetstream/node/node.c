@@ -4,7 +4,7 @@
 #include "account/share.h"
 #include "base/arena.h"
 #include "base/container_of.h"
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/backup/restore.h"
 #include "jetstream/node/checks.h"
@@ -124,7 +124,7 @@ static bool make_engines(struct js_node *n)
                                                .usage = api_usage,
                                                .random = api_random,
                                                .log = api_log,
-                                               .whose = js_clustered_responder,
+                                               .disposition = js_clustered_responder,
                                                .alternates = js_clustered_put_alternates},
                                       .server = o->server,
                                       .version = o->version,

@@ -30,10 +30,10 @@ struct js_node_clustering {
     /* Once a minute, the meta group takes a snapshot if its log has more entries or bytes than these. With 0
      * for both, it does so whenever the log has grown. */
     int64_t meta_entries, meta_bytes;
-    bool tells_sources;  /* feature flag js_snapshot_sources */
-    bool no_ranges;      /* feature flag js_raft_delete_range is off, for the sake of older servers */
-    bool no_stale_reads; /* a replica without a leader refuses reads */
-    bool has_hub;        /* this server is a leaf node, and may extend its hub's JetStream */
+    bool snapshots_sources; /* feature flag js_snapshot_sources */
+    bool no_ranges;         /* feature flag js_raft_delete_range is off, for the sake of older servers */
+    bool no_stale_reads;    /* a replica without a leader refuses reads */
+    bool has_hub;           /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
     bool (*connected)(void *ctx);
     void *ctx;

@@ -102,7 +102,7 @@ static void free_work(struct work *w)
 }
 
 /* Nobody has asked the API for what the cluster wants. */
-static void complete_task(struct js_node *n, struct js_task *t, const struct js_answer *answer)
+static void complete_task(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     if (t->call == NULL)
         js_clustered_done(n, t, answer);
@@ -118,15 +118,15 @@ static void run_done(struct net_task *t, struct net_loop *l)
     struct work *w = work_of(t);
     if (w->cluster.len > 0)
         js_converge_add_info(w->node->clustered, w->task->account, w->task->stream, &w->cluster);
-    const struct js_answer answer = {.failure = w->failed ? &w->failure : NULL,
-                                     .state = codec_out_slice(&w->state),
-                                     .mirror = codec_out_slice(&w->mirror),
-                                     .sources = codec_out_slice(&w->sources),
-                                     .object = codec_out_slice(&w->object),
-                                     .cluster = codec_out_slice(&w->cluster),
-                                     .elsewhere = w->elsewhere,
-                                     .stale = w->stale,
-                                     .count = w->count};
+    const struct js_task_result answer = {.failure = w->failed ? &w->failure : NULL,
+                                          .state = codec_out_slice(&w->state),
+                                          .mirror = codec_out_slice(&w->mirror),
+                                          .sources = codec_out_slice(&w->sources),
+                                          .object = codec_out_slice(&w->object),
+                                          .cluster = codec_out_slice(&w->cluster),
+                                          .elsewhere = w->elsewhere,
+                                          .stale = w->stale,
+                                          .count = w->count};
     enum js_task_kind kind = w->task->kind;
     if (kind == JS_STREAM_CREATE && names_get(&w->account->streams, w->task->stream) == w->stream)
         w->stream->pending_creates--;
@@ -445,7 +445,7 @@ static void get_message(struct work *w)
     if (safe || w->failed)
         finish(w);
     else
-        stream_after(w->stream->engine, when_done, w, 0);
+        stream_when_durable(w->stream->engine, when_done, w, 0);
 }
 
 static void get_if_current(void *ctx, bool current)
@@ -484,7 +484,7 @@ static void write_consumer(struct work *w, struct hosted_consumer *c)
     if (c->replica != NULL)
         consumer_replica_write(c->replica, &cluster);
     codec_json_object(&json);
-    (asks ? consumer_info_write : consumer_made_write)(
+    (asks ? consumer_info_write : consumer_create_info_write)(
         &json, c->engine, c->replica != NULL ? codec_out_slice(&cluster) : js_clustered_r1_info(w->node),
         now_of(w));
     codec_json_object_end(&json);
@@ -517,7 +517,7 @@ static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
     if (restarts_sourcing(w->task, consumer_config(c->engine))) {
         uint64_t first;
         int64_t now = now_of(w);
-        stream_tell_removals(w->stream->engine, now);
+        stream_report_removals(w->stream->engine, now);
         if (!consumer_reset(c->engine, 0, now, &first, &w->failure)) {
             finish_as(w, false);
             return;
@@ -820,7 +820,7 @@ void js_task_run(void *ctx, struct js_task *t)
     JS_ASSERT_API_LOOP(n);
     struct js_account *a = js_account_find(n, t->account);
     struct js_failure f = {0};
-    const struct js_answer refused = {.failure = &f};
+    const struct js_task_result refused = {.failure = &f};
     if (t->kind == JS_ACCOUNT_PURGE) {
         js_account_purge(n, t);
         return;
@@ -833,7 +833,7 @@ void js_task_run(void *ctx, struct js_task *t)
         return;
     if (t->kind == JS_STREAM_DELETE && a != NULL && !n->options.clustering.on &&
         js_load_remove(a, t->stream)) {
-        complete_task(n, t, &(struct js_answer){0}); /* it could not run here */
+        complete_task(n, t, &(struct js_task_result){0}); /* it could not run here */
         return;
     }
     js_fail(&f, t->kind != JS_STREAM_CREATE ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_INSUFFICIENT_RESOURCES);
@@ -845,7 +845,7 @@ void js_task_create_restored(struct js_node *n, struct js_task *t, struct js_res
 {
     JS_ASSERT_API_LOOP(n);
     struct js_failure f = {0};
-    const struct js_answer refused = {.failure = &f};
+    const struct js_task_result refused = {.failure = &f};
     const struct attachments with = {.restore = restore, .consumers = consumers};
     if (start(n, js_account_find(n, t->account), t, &with) != NULL)
         return;
@@ -863,5 +863,5 @@ void js_task_snapshot(struct js_node *n, struct js_task *t, struct js_saved_cons
         return;
     js_saved_free(saved);
     js_fail(&f, JS_ERR_STREAM_NOT_FOUND);
-    complete_task(n, t, &(struct js_answer){.failure = &f});
+    complete_task(n, t, &(struct js_task_result){.failure = &f});
 }

@@ -243,7 +243,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
         if (is_direct(c) != direct)
             continue;
         begin_consumer(w, key, &any);
-        consumer_view_write(w, c->engine, now, config);
+        consumer_monitor_info_write(w, c->engine, now, config);
         if (h->shard->node->clustered != NULL)
             put_consumer_cluster(h, c->replica, w);
         codec_json_object_end(w);

@@ -1,6 +1,6 @@
 #include "jetstream/node/view_assignments.h"
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/checks.h"

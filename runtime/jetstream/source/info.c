@@ -19,7 +19,7 @@ static void write_transforms(struct codec_json_writer *w, const struct stream_so
     codec_json_array_end(w);
 }
 
-static void write_intake(struct codec_json_writer *w, const struct intake *in, int64_t now)
+static void write_upstream(struct codec_json_writer *w, const struct upstream *in, int64_t now)
 {
     const struct stream_source *c = in->config;
     slice identity;
@@ -34,11 +34,11 @@ static void write_intake(struct codec_json_writer *w, const struct intake *in, i
         codec_json_object_end(w);
     }
     codec_json_put_uint(w, "lag", in->lag);
-    if (!intake_is_mirror(in) && !in->recreated &&
+    if (!upstream_is_mirror(in) && !in->recreated &&
         stream_source_position(in->all->options.stream, codec_out_slice(&in->name), &seq, &identity) &&
         seq > 0)
         codec_json_put_uint(w, "seq", seq);
-    codec_json_put_int(w, "active", in->heard == STORE_TIME_NONE ? -1 : now - in->heard);
+    codec_json_put_int(w, "active", in->last_received == STORE_TIME_NONE ? -1 : now - in->last_received);
     if (in->error.error != JS_OK) {
         codec_json_key(w, SLICE_LIT("error"));
         js_failure_write(w, &in->error);
@@ -52,7 +52,7 @@ static void write_intake(struct codec_json_writer *w, const struct intake *in, i
 static bool has(const struct sourcing *s, bool mirror)
 {
     for (size_t i = 0; i < s->count; i++) {
-        if (s->slots[i] != NULL && intake_is_mirror(s->slots[i]) == mirror)
+        if (s->slots[i] != NULL && upstream_is_mirror(s->slots[i]) == mirror)
             return true;
     }
     return false;
@@ -61,8 +61,8 @@ static bool has(const struct sourcing *s, bool mirror)
 static void write_all(const struct sourcing *s, struct codec_json_writer *w, bool mirror, int64_t now)
 {
     for (size_t i = 0; i < s->count; i++) {
-        if (s->slots[i] != NULL && intake_is_mirror(s->slots[i]) == mirror)
-            write_intake(w, s->slots[i], now);
+        if (s->slots[i] != NULL && upstream_is_mirror(s->slots[i]) == mirror)
+            write_upstream(w, s->slots[i], now);
     }
 }
 

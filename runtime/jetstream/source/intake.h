@@ -12,19 +12,19 @@
 enum { HASH_LEN = 8 };
 
 /* The API level of the consumer request. An upstream lowers it when the origin's server is too old. */
-enum ask_level {
-    ASK_IDENTITY = 5, /* the origin also checks that the stream has not been recreated */
-    ASK_SOURCING = 4, /* the consumer also works on interest streams and work queues */
-    ASK_PLAIN = 0,
+enum request_level {
+    LEVEL_IDENTITY = 5, /* the origin also checks that the stream has not been recreated */
+    LEVEL_SOURCING = 4, /* the consumer also works on interest streams and work queues */
+    LEVEL_PLAIN = 0,
 };
 
-enum intake_state {
-    INTAKE_WAITS, /* requests a consumer at `at` */
-    INTAKE_ASKS,  /* awaits the reply to that request, which times out at `at` */
-    INTAKE_RUNS,  /* receives messages; checks for missed heartbeats at `at` */
+enum upstream_state {
+    UPSTREAM_WAITING,    /* requests a consumer at `at` */
+    UPSTREAM_REQUESTING, /* awaits the reply to that request, which times out at `at` */
+    UPSTREAM_RUNNING,    /* receives messages; checks for missed heartbeats at `at` */
 };
 
-struct intake {
+struct upstream {
     struct sourcing *all;
     uint32_t slot;
     uint16_t generation;                /* counts its subscriptions, and is the lower half of their tags */
@@ -37,16 +37,16 @@ struct intake {
     bool shares_origin;
     bool renamed; /* `shares_origin` changed: the old consumer is deleted once the new one exists */
     bool placed;  /* its position is known */
-    enum intake_state state;
+    enum upstream_state state;
     int64_t at;
 
     /* The consumer on the origin. */
     void *answers, *deliveries; /* subscriptions, or NULL */
     uint32_t answer_tag, delivery_tag;
-    enum ask_level level;
+    enum request_level level;
     struct codec_out consumer; /* the consumer's name */
     struct codec_out deliver;  /* its deliver subject */
-    int64_t asked;             /* time of the last request, or STORE_TIME_NONE */
+    int64_t requested_at;      /* time of the last request, or STORE_TIME_NONE */
     unsigned fails;            /* consecutive failures */
     unsigned unanswered;       /* consecutive requests that timed out */
 
@@ -55,7 +55,7 @@ struct intake {
     uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
     bool near;                 /* it has come within 10 messages of the origin's end */
-    int64_t heard;             /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
+    int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
     struct codec_out identity; /* of the origin; may be empty */
     /* A mirror that has messages but knew no identity: it reads its last message again and compares. */
     bool unverified;
@@ -72,7 +72,7 @@ struct intake {
 struct sourcing {
     struct sourcing_options options;
     struct stream_config *config; /* a copy of the stream's */
-    struct intake **slots;
+    struct upstream **slots;
     size_t count;
     size_t first_free;    /* no slot below this index is free */
     struct names by_name; /* name -> upstream */
@@ -80,10 +80,10 @@ struct sourcing {
     bool locating;        /* the positions of some upstreams are still being searched */
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
-    int64_t told_wake;
+    int64_t wake_requested;
 };
 
-static inline bool intake_is_mirror(const struct intake *in)
+static inline bool upstream_is_mirror(const struct upstream *in)
 {
     return in->name.len == 0;
 }
@@ -101,35 +101,35 @@ void source_api_subject(const struct stream_source *, slice subject, struct code
 /* Appends 8 random letters and digits. */
 void source_random(const struct sourcing *, struct codec_out *);
 
-/* ---- ask.c ---- */
+/* ---- request.c ---- */
 
 /* Requests a consumer from the origin, or resets the one that the configuration names. */
-void intake_ask(struct intake *, int64_t now);
+void upstream_request_consumer(struct upstream *, int64_t now);
 /* Handles the reply: starts receiving, falls back to a lower API level, or schedules a retry. */
-void intake_answered(struct intake *, const struct sourcing_letter *, int64_t now);
+void upstream_on_reply(struct upstream *, const struct sourcing_msg *, int64_t now);
 /* Handles the timeout of the request and schedules a retry. */
-void intake_unanswered(struct intake *, int64_t now);
+void upstream_on_timeout(struct upstream *, int64_t now);
 /* Requests that the origin delete the consumer of an upstream that ends, unless the user created that
  * consumer. `config` contains the source. */
-void intake_remove_consumer(const struct intake *, const struct stream_config *config);
+void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
 
 /* ---- receive.c ---- */
 
 /* Handles a message, heartbeat or flow control request. The result is that of sourcing_receive. */
-bool intake_receive(struct intake *, const struct sourcing_letter *, int64_t now);
+bool upstream_receive(struct upstream *, const struct sourcing_msg *, int64_t now);
 /* Sends the waiting flow control reply if all earlier messages are durable. */
-void intake_confirm(struct intake *);
+void upstream_confirm(struct upstream *);
 
 /* ---- source.c ---- */
 
 /* Unsubscribes and schedules a new consumer request. `failed` increases the exponential backoff. */
-void intake_retry(struct intake *, bool failed, int64_t now);
+void upstream_retry(struct upstream *, bool failed, int64_t now);
 /* Returns a fresh tag for a subscription. */
-uint32_t intake_tag(struct intake *);
+uint32_t upstream_tag(struct upstream *);
 /* Ends the subscription, if there is one, and sets it to NULL. */
-void intake_deaf(struct intake *, void **subscription);
+void upstream_unsubscribe(struct upstream *, void **subscription);
 /* Reads the upstream's position from the stream. */
-void intake_locate(struct intake *);
+void upstream_locate(struct upstream *);
 void source_log(const struct sourcing *, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -38,7 +38,7 @@ static slice without_foreign(struct sourcing *s, slice hdr)
 }
 
 /* Nats-Stream-Source: <stream> <seq> <filter> <destination> <subject>[ <identity>] */
-static slice with_source(struct intake *in, slice hdr, uint64_t seq, slice subject)
+static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice subject)
 {
     struct sourcing *s = in->all;
     struct codec_out *value = &s->text, *out = &s->hdr[1];
@@ -61,7 +61,7 @@ static slice with_source(struct intake *in, slice hdr, uint64_t seq, slice subje
     return codec_out_slice(out);
 }
 
-static slice transformed(struct intake *in, slice subject)
+static slice transformed(struct upstream *in, slice subject)
 {
     struct codec_out *out = &in->all->subject;
     uint64_t random;
@@ -84,11 +84,11 @@ static bool has_memory(const struct sourcing *s)
 
 /* ---- storing ---- */
 
-static enum stream_applied store(struct intake *in, const struct codec_ack_reply *r,
-                                 const struct sourcing_letter *l, struct js_failure *why, int64_t now)
+static enum stream_applied store(struct upstream *in, const struct codec_ack_reply *r,
+                                 const struct sourcing_msg *l, struct js_failure *why, int64_t now)
 {
     struct sourcing *s = in->all;
-    bool mirror = intake_is_mirror(in);
+    bool mirror = upstream_is_mirror(in);
     slice hdr = without_foreign(s, l->hdr);
     if (!mirror)
         hdr = with_source(in, hdr, r->stream_seq, l->subject);
@@ -104,7 +104,7 @@ static enum stream_applied store(struct intake *in, const struct codec_ack_reply
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
         return STREAM_REFUSED;
     }
-    return stream_take(s->options.stream, &e, now);
+    return stream_ingest(s->options.stream, &e, now);
 }
 
 /* A full stream that refuses new messages is no news: they are asked for again. */
@@ -118,31 +118,31 @@ static bool is_full(const struct js_failure *why)
     return false;
 }
 
-static void refused(struct intake *in, const struct js_failure *why, int64_t now)
+static void refused(struct upstream *in, const struct js_failure *why, int64_t now)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
     if (!is_full(why)) {
         in->error = *why;
         source_log(s, 2, "Error processing inbound %s '%.*s' for '%.*s' > '%.*s': %s",
-                   intake_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
+                   upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
                    (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                    (int)stream.len, (const char *)stream.ptr, why->text);
     }
-    intake_retry(in, false, now);
+    upstream_retry(in, false, now);
 }
 
 /* What the origin has no more, or does not send, has no place in the mirror either. */
-static bool skip_to(struct intake *in, uint64_t seq, int64_t now)
+static bool skip_to(struct upstream *in, uint64_t seq, int64_t now)
 {
     const struct stream_entry e = {.kind = STREAM_SKIP, .seq = in->seq + 1, .count = seq - 1 - in->seq};
-    if (e.count > 0 && stream_take(in->all->options.stream, &e, now) != STREAM_APPLIED)
+    if (e.count > 0 && stream_ingest(in->all->options.stream, &e, now) != STREAM_APPLIED)
         return false;
     in->seq = seq - 1;
     return true;
 }
 
-static void clear_stall(struct intake *in)
+static void clear_stall(struct upstream *in)
 {
     in->stalled.len = 0;
     in->stalls = 0;
@@ -153,7 +153,7 @@ static void clear_stall(struct intake *in)
 /* Compares the origin's message at the mirror's last sequence with the mirror's copy, if it still has one.
  * Another timestamp means another stream of that name. The mirror then asks for an identity that no stream
  * has, so the origin refuses it as if the old one were known. Returns false while the store fetches. */
-static bool verify_origin(struct intake *in, const struct codec_ack_reply *r, int64_t now)
+static bool verify_origin(struct upstream *in, const struct codec_ack_reply *r, int64_t now)
 {
     struct store_msg own;
     enum store_rc rc = store_load(stream_store(in->all->options.stream), r->stream_seq, &own);
@@ -163,12 +163,12 @@ static bool verify_origin(struct intake *in, const struct codec_ack_reply *r, in
     if (in->unverified) {
         in->identity.len = 0;
         codec_out_put(&in->identity, SLICE_LIT("unknown"));
-        intake_retry(in, true, now);
+        upstream_retry(in, true, now);
     }
     return true;
 }
 
-static bool take_message(struct intake *in, const struct codec_ack_reply *r, const struct sourcing_letter *l,
+static bool take_message(struct upstream *in, const struct codec_ack_reply *r, const struct sourcing_msg *l,
                          int64_t now)
 {
     struct js_failure why = {0};
@@ -181,12 +181,12 @@ static bool take_message(struct intake *in, const struct codec_ack_reply *r, con
         in->delivery += next;
         return true;
     }
-    if (!next && !(intake_is_mirror(in) && r->stream_seq == in->seq + 1)) {
-        intake_retry(in, false, now); /* a delivery is missing, or the consumer was reset */
+    if (!next && !(upstream_is_mirror(in) && r->stream_seq == in->seq + 1)) {
+        upstream_retry(in, false, now); /* a delivery is missing, or the consumer was reset */
         return true;
     }
-    if (intake_is_mirror(in) && !skip_to(in, r->stream_seq, now)) {
-        intake_retry(in, false, now);
+    if (upstream_is_mirror(in) && !skip_to(in, r->stream_seq, now)) {
+        upstream_retry(in, false, now);
         return true;
     }
     switch (store(in, r, l, &why, now)) {
@@ -217,7 +217,7 @@ static void put_number(struct codec_out *out, slice name, uint64_t value)
     codec_headers_field(out, name, slice_make(text, (size_t)snprintf(text, sizeof text, "%" PRIu64, value)));
 }
 
-void intake_confirm(struct intake *in)
+void upstream_confirm(struct upstream *in)
 {
     const struct sourcing *s = in->all;
     char block[160];
@@ -225,7 +225,7 @@ void intake_confirm(struct intake *in)
     if (in->flow_reply.len == 0)
         return;
     uint64_t coming =
-        stream_coming(s->options.stream); /* less than once thought, when something was refused */
+        stream_last_proposed(s->options.stream); /* less than once thought, when something was refused */
     if (stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe))
         return;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
@@ -238,7 +238,7 @@ void intake_confirm(struct intake *in)
     in->flow_reply.len = 0;
 }
 
-static void flow_asked(struct intake *in, slice reply)
+static void on_flow_request(struct upstream *in, slice reply)
 {
     in->flow_reply.len = 0;
     codec_out_put(&in->flow_reply, reply);
@@ -246,13 +246,13 @@ static void flow_asked(struct intake *in, slice reply)
         in->flow_reply.len = 0; /* it asks again by a heartbeat */
     in->flow_delivery = in->delivery;
     in->flow_seq = in->seq;
-    in->safe = stream_coming(in->all->options.stream);
-    intake_confirm(in);
+    in->safe = stream_last_proposed(in->all->options.stream);
+    upstream_confirm(in);
 }
 
 /* The origin waits for an answer that we have given. Another one opens its window again; when that does not
  * help, the operator hears of it: an import is missing. */
-static void stalled(struct intake *in, slice reply)
+static void stalled(struct upstream *in, slice reply)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
@@ -271,20 +271,20 @@ static void stalled(struct intake *in, slice reply)
                    "reaching the "
                    "consumer",
                    (int)s->account.len, (const char *)s->account.ptr, (int)stream.len,
-                   (const char *)stream.ptr, intake_is_mirror(in) ? "mirror" : "source",
+                   (const char *)stream.ptr, upstream_is_mirror(in) ? "mirror" : "source",
                    (int)in->config->name.len, (const char *)in->config->name.ptr);
     }
     s->options.sink.send(s->options.sink.ctx, &(struct stream_message){.subject = reply});
 }
 
-static void take_heartbeat(struct intake *in, slice hdr, int64_t now)
+static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
 {
     slice value;
     char last[24];
     int n = snprintf(last, sizeof last, "%" PRIu64, in->delivery);
     if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq_str(value, "0") && !slice_eq(value, slice_make(last, (size_t)n)))
-        intake_retry(in, false, now); /* something is missing */
+        upstream_retry(in, false, now); /* something is missing */
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         stalled(in, value);
     else {
@@ -293,13 +293,13 @@ static void take_heartbeat(struct intake *in, slice hdr, int64_t now)
     }
 }
 
-bool intake_receive(struct intake *in, const struct sourcing_letter *l, int64_t now)
+bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t now)
 {
     struct codec_ack_reply r;
-    in->heard = now;
+    in->last_received = now;
     if (l->data.len == 0 && slice_starts(l->hdr, SLICE_LIT("NATS/1.0 100 "))) {
         if (l->reply.len > 0)
-            flow_asked(in, l->reply);
+            on_flow_request(in, l->reply);
         else
             take_heartbeat(in, l->hdr, now);
         return true;

@@ -7,15 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND      INT64_C(1000000000)
-#define PACE        (2 * SECOND) /* between two requests */
-#define BACKOFF     (SECOND / 4) /* after the first failure; it doubles with each further one */
-#define MOST        (120 * SECOND)
-#define SILENCE     (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
-#define PATIENCE    (10 * SECOND) /* the same where the consumer is not of our making */
-#define JITTER_NS   UINT64_C(100000000)
-#define SLOTS_MAX   65535u
-#define ASKS_A_TURN 256
+#define SECOND            INT64_C(1000000000)
+#define PACE              (2 * SECOND) /* between two requests */
+#define BACKOFF           (SECOND / 4) /* after the first failure; it doubles with each further one */
+#define MOST              (120 * SECOND)
+#define SILENCE           (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
+#define DURABLE_SILENCE   (10 * SECOND) /* the same where the consumer is not of our making */
+#define JITTER_NS         UINT64_C(100000000)
+#define SLOTS_MAX         65535u
+#define REQUESTS_PER_TURN 256
 
 void source_log(const struct sourcing *s, int level, const char *fmt, ...)
 {
@@ -31,9 +31,9 @@ void source_log(const struct sourcing *s, int level, const char *fmt, ...)
 
 static void wake(struct sourcing *s, int64_t at)
 {
-    if (s->told_wake != STORE_TIME_NONE && at >= s->told_wake)
+    if (s->wake_requested != STORE_TIME_NONE && at >= s->wake_requested)
         return;
-    s->told_wake = at;
+    s->wake_requested = at;
     s->options.sink.wake_at(s->options.sink.ctx, at);
 }
 
@@ -45,9 +45,9 @@ static int64_t jitter(const struct sourcing *s)
     return (int64_t)(JITTER_NS + random % JITTER_NS);
 }
 
-static int64_t delay(const struct intake *in, int64_t now)
+static int64_t delay(const struct upstream *in, int64_t now)
 {
-    int64_t since = in->asked == STORE_TIME_NONE ? PACE : now - in->asked;
+    int64_t since = in->requested_at == STORE_TIME_NONE ? PACE : now - in->requested_at;
     if (in->fails == 0)
         return (since < PACE ? PACE - since : 0) + jitter(in->all);
     int64_t backoff = BACKOFF << (in->fails < 12 ? in->fails - 1 : 11);
@@ -56,12 +56,12 @@ static int64_t delay(const struct intake *in, int64_t now)
 
 /* ---- one intake ---- */
 
-uint32_t intake_tag(struct intake *in)
+uint32_t upstream_tag(struct upstream *in)
 {
     return in->slot << 16 | ++in->generation;
 }
 
-void intake_deaf(struct intake *in, void **subscription)
+void upstream_unsubscribe(struct upstream *in, void **subscription)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
     if (*subscription != NULL)
@@ -70,32 +70,32 @@ void intake_deaf(struct intake *in, void **subscription)
 }
 
 /* Nothing that still comes counts. */
-static void stop(struct intake *in)
+static void stop(struct upstream *in)
 {
-    intake_deaf(in, &in->answers);
-    intake_deaf(in, &in->deliveries);
+    upstream_unsubscribe(in, &in->answers);
+    upstream_unsubscribe(in, &in->deliveries);
     in->answer_tag = in->delivery_tag = 0;
     in->flow_reply.len = 0;
 }
 
-void intake_retry(struct intake *in, bool failed, int64_t now)
+void upstream_retry(struct upstream *in, bool failed, int64_t now)
 {
     stop(in);
     if (failed)
         in->fails++;
-    if (intake_is_mirror(in))
-        intake_locate(in);
-    in->state = INTAKE_WAITS;
+    if (upstream_is_mirror(in))
+        upstream_locate(in);
+    in->state = UPSTREAM_WAITING;
     in->at = now + delay(in, now);
     wake(in->all, in->at);
 }
 
-void intake_locate(struct intake *in)
+void upstream_locate(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
     struct store_state st;
     slice identity = SLICE_EMPTY;
-    if (intake_is_mirror(in)) {
+    if (upstream_is_mirror(in)) {
         store_state(stream_store(stream), &st);
         in->seq = st.last;
         return;
@@ -106,7 +106,7 @@ void intake_locate(struct intake *in)
         codec_out_put(&in->identity, identity);
 }
 
-static void free_intake(struct intake *in)
+static void free_upstream(struct upstream *in)
 {
     if (in == NULL)
         return;
@@ -123,7 +123,7 @@ static void free_intake(struct intake *in)
     free(in);
 }
 
-static bool make_transforms(struct intake *in, const struct stream_source *c)
+static bool make_transforms(struct upstream *in, const struct stream_source *c)
 {
     const struct subject_mapping *m = c->subject_transforms.items;
     char err[TRANSFORM_ERROR_MAX];
@@ -137,42 +137,43 @@ static bool make_transforms(struct intake *in, const struct stream_source *c)
     return in->transforms != NULL;
 }
 
-static struct intake *make_intake(struct sourcing *s, const struct stream_source *c, slice name, size_t slot)
+static struct upstream *make_upstream(struct sourcing *s, const struct stream_source *c, slice name,
+                                      size_t slot)
 {
-    struct intake *in = calloc(1, sizeof *in);
+    struct upstream *in = calloc(1, sizeof *in);
     if (in == NULL)
         return NULL;
-    *in = (struct intake){.all = s,
-                          .slot = (uint32_t)slot,
-                          .config = c,
-                          .name = js_out(),
-                          .at = STORE_TIME_NONE,
-                          .consumer = js_out(),
-                          .deliver = js_out(),
-                          .asked = STORE_TIME_NONE,
-                          .heard = STORE_TIME_NONE,
-                          .identity = js_out(),
-                          .flow_reply = js_out(),
-                          .stalled = js_out()};
+    *in = (struct upstream){.all = s,
+                            .slot = (uint32_t)slot,
+                            .config = c,
+                            .name = js_out(),
+                            .at = STORE_TIME_NONE,
+                            .consumer = js_out(),
+                            .deliver = js_out(),
+                            .requested_at = STORE_TIME_NONE,
+                            .last_received = STORE_TIME_NONE,
+                            .identity = js_out(),
+                            .flow_reply = js_out(),
+                            .stalled = js_out()};
     codec_out_put(&in->name, name);
-    if (intake_is_mirror(in))
+    if (upstream_is_mirror(in))
         codec_out_put(&in->identity, s->options.mirrored);
     if (codec_out_ok(&in->name) && codec_out_ok(&in->identity) && make_transforms(in, c))
         return in;
-    free_intake(in);
+    free_upstream(in);
     return NULL;
 }
 
 /* ---- all of them ---- */
 
-static struct intake *find(const struct sourcing *s, slice name)
+static struct upstream *find(const struct sourcing *s, slice name)
 {
     return names_get(&s->by_name, name);
 }
 
 slice sourcing_mirrored(const struct sourcing *s)
 {
-    const struct intake *in = s->config->has_mirror ? find(s, SLICE_EMPTY) : NULL;
+    const struct upstream *in = s->config->has_mirror ? find(s, SLICE_EMPTY) : NULL;
     return in != NULL && !in->unverified ? codec_out_slice(&in->identity) : SLICE_EMPTY;
 }
 
@@ -184,7 +185,7 @@ static bool free_slot(struct sourcing *s, size_t *slot)
     *slot = s->first_free;
     if (*slot < s->count)
         return true;
-    struct intake **more = s->count == SLOTS_MAX ? NULL : realloc(s->slots, (s->count + 1) * sizeof *more);
+    struct upstream **more = s->count == SLOTS_MAX ? NULL : realloc(s->slots, (s->count + 1) * sizeof *more);
     if (more == NULL)
         return false;
     s->slots = more;
@@ -193,13 +194,13 @@ static bool free_slot(struct sourcing *s, size_t *slot)
 }
 
 /* Returns NULL on allocation failure. */
-static struct intake *add(struct sourcing *s, const struct stream_source *c, slice name)
+static struct upstream *add(struct sourcing *s, const struct stream_source *c, slice name)
 {
     size_t slot;
-    struct intake *in = free_slot(s, &slot) ? make_intake(s, c, name, slot) : NULL;
+    struct upstream *in = free_slot(s, &slot) ? make_upstream(s, c, name, slot) : NULL;
     if (in != NULL && names_put(&s->by_name, codec_out_slice(&in->name), in))
         return s->slots[slot] = in;
-    free_intake(in);
+    free_upstream(in);
     return NULL;
 }
 
@@ -211,7 +212,7 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror)
         source_name(c, &name);
     bool ok = codec_out_ok(&name);
     slice known = ok ? codec_out_slice(&name) : SLICE_EMPTY;
-    struct intake *in = ok ? find(s, known) : NULL;
+    struct upstream *in = ok ? find(s, known) : NULL;
     if (ok && in == NULL)
         in = add(s, c, known);
     if (in != NULL && !in->wanted) {
@@ -235,7 +236,7 @@ static void drop(struct sourcing *s, size_t slot)
     if (s->slots[slot] == NULL)
         return;
     names_take(&s->by_name, codec_out_slice(&s->slots[slot]->name));
-    free_intake(s->slots[slot]);
+    free_upstream(s->slots[slot]);
     s->slots[slot] = NULL;
     if (slot < s->first_free)
         s->first_free = slot;
@@ -246,7 +247,7 @@ static bool track(struct sourcing *s)
     slice *names = calloc(s->count + 1, sizeof *names);
     size_t n = 0;
     for (size_t i = 0; names != NULL && i < s->count; i++) {
-        if (s->slots[i] != NULL && !intake_is_mirror(s->slots[i]))
+        if (s->slots[i] != NULL && !upstream_is_mirror(s->slots[i]))
             names[n++] = codec_out_slice(&s->slots[i]->name);
     }
     enum store_rc rc = names == NULL ? STORE_NO_MEMORY : stream_track_sources(s->options.stream, names, n);
@@ -277,12 +278,12 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
 {
     bool changed = false;
     for (size_t i = 0; i < s->count; i++) {
-        struct intake *in = s->slots[i];
+        struct upstream *in = s->slots[i];
         if (in == NULL)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
-            intake_remove_consumer(in, old);
+            upstream_remove_consumer(in, old);
             drop(s, i);
         }
     }
@@ -291,7 +292,8 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
 
 static int by_origin(const void *a, const void *b)
 {
-    return slice_cmp((*(struct intake *const *)a)->config->name, (*(struct intake *const *)b)->config->name);
+    return slice_cmp((*(struct upstream *const *)a)->config->name,
+                     (*(struct upstream *const *)b)->config->name);
 }
 
 /* Sets shares_origin of every intake. One whose consumer changes its name by that asks again. Returns false
@@ -299,20 +301,20 @@ static int by_origin(const void *a, const void *b)
 static bool find_shared_origins(struct sourcing *s, int64_t now)
 {
     size_t n = s->by_name.count;
-    struct intake **sorted = calloc(n + 1, sizeof(struct intake *));
+    struct upstream **sorted = calloc(n + 1, sizeof(struct upstream *));
     if (sorted == NULL)
         return false;
     for (size_t i = 0; i < n; i++)
         sorted[i] = s->by_name.items[i].value;
-    qsort(sorted, n, sizeof(struct intake *), by_origin);
+    qsort(sorted, n, sizeof(struct upstream *), by_origin);
     for (size_t i = 0; i < n; i++) {
-        struct intake *in = sorted[i];
+        struct upstream *in = sorted[i];
         bool shares = (i > 0 && by_origin(&sorted[i - 1], &in) == 0) ||
                       (i + 1 < n && by_origin(&sorted[i + 1], &in) == 0);
         if (shares != in->shares_origin && in->placed && !in->config->has_consumer) {
             in->renamed = true;
-            in->asked = STORE_TIME_NONE;
-            intake_retry(in, false, now);
+            in->requested_at = STORE_TIME_NONE;
+            upstream_retry(in, false, now);
         }
         in->shares_origin = shares;
     }
@@ -365,7 +367,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     if (s == NULL)
         return NULL;
     s->options = *o;
-    s->told_wake = STORE_TIME_NONE;
+    s->wake_requested = STORE_TIME_NONE;
     s->account = s->domain = s->hdr[0] = s->hdr[1] = s->subject = s->text = js_out();
     codec_out_put(&s->account, o->account);
     codec_out_put(&s->domain, o->domain);
@@ -379,7 +381,7 @@ void sourcing_leave(struct sourcing *s)
 {
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL)
-            intake_remove_consumer(s->slots[i], s->config);
+            upstream_remove_consumer(s->slots[i], s->config);
     }
 }
 
@@ -406,7 +408,7 @@ void sourcing_free(struct sourcing *s)
 /* The next piece of looking for those of which it is not known yet where they are. */
 static void locate(struct sourcing *s, int64_t now)
 {
-    enum store_rc rc = stream_track_more(s->options.stream);
+    enum store_rc rc = stream_track_step(s->options.stream);
     if (rc == STORE_MORE)
         wake(s, now);
     if (rc == STORE_MORE || rc == STORE_AGAIN) /* then the stream has another turn when it was fetched */
@@ -416,47 +418,47 @@ static void locate(struct sourcing *s, int64_t now)
                    (int)s->config->name.len, (const char *)s->config->name.ptr, store_rc_text(rc));
     s->locating = false;
     for (size_t i = 0; i < s->count; i++) {
-        struct intake *in = s->slots[i];
+        struct upstream *in = s->slots[i];
         if (in == NULL || in->placed)
             continue;
-        intake_locate(in);
+        upstream_locate(in);
         in->placed = true;
-        in->state = INTAKE_WAITS;
+        in->state = UPSTREAM_WAITING;
         in->at = s->options.at_once ? now : now + jitter(s);
     }
 }
 
-static void look_after(struct intake *in, int64_t now)
+static void look_after(struct upstream *in, int64_t now)
 {
-    int64_t silence = in->config->has_consumer ? PATIENCE : SILENCE;
-    intake_confirm(in);
+    int64_t silence = in->config->has_consumer ? DURABLE_SILENCE : SILENCE;
+    upstream_confirm(in);
     if (in->at > now)
         return;
-    if (in->state == INTAKE_WAITS)
-        intake_ask(in, now);
-    else if (in->state == INTAKE_ASKS)
-        intake_unanswered(in, now);
-    else if (now - in->heard >= silence)
-        intake_retry(in, false, now);
+    if (in->state == UPSTREAM_WAITING)
+        upstream_request_consumer(in, now);
+    else if (in->state == UPSTREAM_REQUESTING)
+        upstream_on_timeout(in, now);
+    else if (now - in->last_received >= silence)
+        upstream_retry(in, false, now);
     else
-        in->at = in->heard + silence;
+        in->at = in->last_received + silence;
 }
 
 void sourcing_run(struct sourcing *s, int64_t now)
 {
     int64_t next = STORE_TIME_NONE;
     unsigned asks = 0;
-    if (s->told_wake != STORE_TIME_NONE && s->told_wake <= now)
-        s->told_wake = STORE_TIME_NONE;
+    if (s->wake_requested != STORE_TIME_NONE && s->wake_requested <= now)
+        s->wake_requested = STORE_TIME_NONE;
     if (s->losses != stream_losses(s->options.stream))
         restart(s, now);
     if (s->locating)
         locate(s, now);
     for (size_t i = 0; i < s->count; i++) {
-        struct intake *in = s->slots[i];
+        struct upstream *in = s->slots[i];
         if (in == NULL || !in->placed)
             continue;
-        if (in->state != INTAKE_WAITS || in->at > now || asks++ < ASKS_A_TURN)
+        if (in->state != UPSTREAM_WAITING || in->at > now || asks++ < REQUESTS_PER_TURN)
             look_after(in, now);
         if (next == STORE_TIME_NONE || in->at < next)
             next = in->at;
@@ -467,35 +469,35 @@ void sourcing_run(struct sourcing *s, int64_t now)
 
 void sourcing_clock_stepped(struct sourcing *s, int64_t step)
 {
-    time_shift(&s->told_wake, step);
+    time_shift(&s->wake_requested, step);
     for (size_t i = 0; i < s->count; i++) {
-        struct intake *in = s->slots[i];
+        struct upstream *in = s->slots[i];
         if (in == NULL)
             continue;
         time_shift(&in->at, step);
-        time_shift(&in->asked, step);
-        time_shift(&in->heard, step);
+        time_shift(&in->requested_at, step);
+        time_shift(&in->last_received, step);
     }
 }
 
-bool sourcing_receive(struct sourcing *s, const struct sourcing_letter *l, int64_t now)
+bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t now)
 {
     size_t slot = l->tag >> 16;
-    struct intake *in = slot < s->count ? s->slots[slot] : NULL;
+    struct upstream *in = slot < s->count ? s->slots[slot] : NULL;
     if (in == NULL || !in->placed)
         return true;
-    if (in->state == INTAKE_ASKS && l->tag == in->answer_tag)
-        intake_answered(in, l, now);
-    else if (in->state == INTAKE_RUNS && l->tag == in->delivery_tag)
-        return intake_receive(in, l, now);
+    if (in->state == UPSTREAM_REQUESTING && l->tag == in->answer_tag)
+        upstream_on_reply(in, l, now);
+    else if (in->state == UPSTREAM_RUNNING && l->tag == in->delivery_tag)
+        return upstream_receive(in, l, now);
     return true;
 }
 
 bool sourcing_settled(const struct sourcing *s)
 {
     for (size_t i = 0; i < s->count; i++) {
-        const struct intake *in = s->slots[i];
-        if (in != NULL && (!in->placed || (in->state != INTAKE_RUNS && in->fails == 0)))
+        const struct upstream *in = s->slots[i];
+        if (in != NULL && (!in->placed || (in->state != UPSTREAM_RUNNING && in->fails == 0)))
             return false;
     }
     return true;
@@ -503,6 +505,6 @@ bool sourcing_settled(const struct sourcing *s)
 
 bool sourcing_caught_up(const struct sourcing *s)
 {
-    const struct intake *mirror = find(s, SLICE_EMPTY);
+    const struct upstream *mirror = find(s, SLICE_EMPTY);
     return mirror != NULL && mirror->near;
 }

@@ -72,7 +72,7 @@ void sourcing_run(struct sourcing *, int64_t now);
 void sourcing_clock_stepped(struct sourcing *, int64_t step);
 
 /* A message that arrived on a subscription of the engine. */
-struct sourcing_letter {
+struct sourcing_msg {
     uint32_t tag;
     slice subject; /* the subject under which the origin stores the message */
     slice reply;
@@ -81,7 +81,7 @@ struct sourcing_letter {
 };
 /* Handles a message, and ignores one with an outdated tag. Returns false if the stream cannot take it yet;
  * the caller then offers the same message again, before any other. */
-bool sourcing_receive(struct sourcing *, const struct sourcing_letter *, int64_t now);
+bool sourcing_receive(struct sourcing *, const struct sourcing_msg *, int64_t now);
 
 /* Returns the identity of the mirror's origin, to be saved for the next start. It is empty if the identity
  * is unknown or the stream is no mirror, and valid until the next call into the engine. */

@@ -4,7 +4,7 @@
 
 #include "store/msg_ttl.h"
 
-static enum verdict admit_ttl(struct draft *d)
+static enum verdict admit_ttl(struct incoming *d)
 {
     int64_t ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
     if (ttl != 0 && !d->s->config.allow_msg_ttl)
@@ -12,7 +12,7 @@ static enum verdict admit_ttl(struct draft *d)
     return ttl == MSG_TTL_INVALID ? refuse(d, JS_ERR_MESSAGE_TTL_INVALID) : VERDICT_PASS;
 }
 
-static enum verdict admit_id(struct draft *d)
+static enum verdict admit_id(struct incoming *d)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0)
@@ -24,12 +24,12 @@ static enum verdict admit_id(struct draft *d)
     return rule_duplicate(d);
 }
 
-static enum verdict admit_last_id(struct draft *d)
+static enum verdict admit_last_id(struct incoming *d)
 {
     return d->s->options.log.decides ? rule_expected_last_id(d) : VERDICT_PASS;
 }
 
-static enum verdict admit_last_seq(struct draft *d)
+static enum verdict admit_last_seq(struct incoming *d)
 {
     uint64_t want;
     struct store_state st;
@@ -43,7 +43,7 @@ static enum verdict admit_last_seq(struct draft *d)
 }
 
 /* A subject that is being written to has no last sequence that could be expected. */
-static enum verdict admit_subject_seq(struct draft *d)
+static enum verdict admit_subject_seq(struct incoming *d)
 {
     uint64_t want;
     slice other = header_value(&d->headers, HEADER_EXPECTED_SUBJECT),
@@ -54,7 +54,7 @@ static enum verdict admit_subject_seq(struct draft *d)
     return rule_expected_subject_seq(d);
 }
 
-static enum verdict admit_rollup(struct draft *d)
+static enum verdict admit_rollup(struct incoming *d)
 {
     enum verdict v = rule_rollup(d);
     if (v != VERDICT_PASS)
@@ -66,14 +66,14 @@ static enum verdict admit_rollup(struct draft *d)
     return VERDICT_PASS;
 }
 
-static uint64_t on_the_way(const struct inflight *f, slice subject)
+static uint64_t count_in_flight(const struct inflight *f, slice subject)
 {
     const struct inflight_subject *s = inflight_find(f, subject);
     return s == NULL ? 0 : s->msgs;
 }
 
 /* With discard new: would it be one too many? */
-static enum verdict admit_limits(struct draft *d)
+static enum verdict admit_limits(struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     struct store_state st;
@@ -92,7 +92,8 @@ static enum verdict admit_limits(struct draft *d)
     if (rc == STORE_OK && c->discard_new_per_subject && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
         store_subject_state(d->s->store, d->subject, &on);
-        msgs = on.msgs + on_the_way(&d->s->inflight, d->subject) + on_the_way(d->batch, d->subject) + 1;
+        msgs = on.msgs + count_in_flight(&d->s->inflight, d->subject) +
+               count_in_flight(d->batch, d->subject) + 1;
         rc = msgs > (uint64_t)c->max_msgs_per_subject ? STORE_MAX_PER_SUBJECT : STORE_OK;
     }
     return rc == STORE_OK ? VERDICT_PASS : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
@@ -118,23 +119,23 @@ static const struct rule rules[] = {
     {admit_last_id, RULE_HEADERS}, /* rule_expected_last_id */
 };
 
-static enum verdict admit_behind(struct draft *d, const struct inflight *batch)
+static enum verdict admit_after(struct incoming *d, const struct inflight *batch)
 {
     d->batch = batch;
-    enum verdict v = rules_ask(d, rules, sizeof(rules) / sizeof(rules[0]));
+    enum verdict v = rules_check(d, rules, sizeof(rules) / sizeof(rules[0]));
     d->batch = NULL;
     return v;
 }
 
-enum verdict stream_admit(struct draft *d)
+enum verdict stream_admit(struct incoming *d)
 {
     static const struct inflight nothing;
-    return admit_behind(d, &nothing);
+    return admit_after(d, &nothing);
 }
 
-enum verdict stream_admit_with(struct draft *d, struct inflight *batch)
+enum verdict stream_admit_with(struct incoming *d, struct inflight *batch)
 {
-    enum verdict v = admit_behind(d, batch);
+    enum verdict v = admit_after(d, batch);
     if (v != VERDICT_PASS)
         return v;
     const struct inflight_message m = {.subject = d->subject,
@@ -150,7 +151,7 @@ enum verdict stream_admit_with(struct draft *d, struct inflight *batch)
                : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_MEMORY));
 }
 
-enum verdict admit_quota(struct draft *d, uint64_t bytes)
+enum verdict admit_quota(struct incoming *d, uint64_t bytes)
 {
     const struct stream_quota *q = &d->s->options.quota;
     int64_t needed = (int64_t)(bytes + d->s->inflight.bytes);
@@ -164,7 +165,7 @@ enum verdict admit_quota(struct draft *d, uint64_t bytes)
     return VERDICT_PASS;
 }
 
-enum verdict batch_check_first(struct draft *d)
+enum verdict batch_check_first(struct incoming *d)
 {
     enum verdict v = rule_sealed(d);
     if (v == VERDICT_PASS)

@@ -50,7 +50,7 @@ static const struct rule rules[] = {
 
 /* ---- answers ---- */
 
-void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
+void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
 {
     struct stream *s = d->s;
     struct codec_out *out = &s->ack;
@@ -78,13 +78,13 @@ void answer_stored(const struct draft *d, uint64_t seq, bool duplicate)
     }
     codec_out_byte(out, '}');
     if (codec_out_ok(out))
-        tell_answer(s, d->entry->message.reply, codec_out_slice(out), tell_mark(s));
+        reply_to_publisher(s, d->entry->message.reply, codec_out_slice(out), reply_mark(s));
 }
 
 /* ---- storing ---- */
 
 /* Records what outlasts the message: its id, and how far its source has been read. */
-static void accepted(struct stream *s, const struct draft *d, uint64_t seq)
+static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     s->last_id_lost = !out_set(&s->last_id, id);
@@ -122,7 +122,8 @@ static void end_batch(struct stream *s)
 }
 
 /* Messages older than `seq` are replaced: now, or when the batch is complete. */
-static void replace(struct stream *s, const struct draft *d, uint64_t seq, enum rollup rollup, slice subject)
+static void replace(struct stream *s, const struct incoming *d, uint64_t seq, enum rollup rollup,
+                    slice subject)
 {
     if (d->entry->batch.len == 0) {
         if (rollup != ROLLUP_NONE)
@@ -136,7 +137,7 @@ static void replace(struct stream *s, const struct draft *d, uint64_t seq, enum 
 }
 
 /* What the message replaces, and the schedule that it ends. */
-static void roll_up(struct stream *s, const struct draft *d, uint64_t seq)
+static void roll_up(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     const struct stream_policy *policy = &s->policy.current;
     slice scheduler = header_value(&d->headers, HEADER_SCHEDULER);
@@ -149,16 +150,16 @@ static void roll_up(struct stream *s, const struct draft *d, uint64_t seq)
         end_batch(s);
 }
 
-void hide_until_safe(struct stream *s, uint64_t first, uint64_t last)
+void hide_until_durable(struct stream *s, uint64_t first, uint64_t last)
 {
-    if (tell_mark(s) == 0)
+    if (reply_mark(s) == 0)
         return;
     buf_u64(&s->hidden, first);
     buf_u64(&s->hidden, last);
 }
 
 /* Take what the message will need from the account; the store's report of it then changes nothing. */
-static enum verdict reserve(struct stream *s, struct draft *d)
+static enum verdict reserve(struct stream *s, struct incoming *d)
 {
     int64_t bytes = (int64_t)message_size(s->config.storage, d->subject, d->hdr, d->data);
     enum js_error error = d->admitted ? JS_OK : s->options.quota.reserve(s->options.quota.ctx, bytes);
@@ -177,10 +178,10 @@ static void give_back(struct stream *s)
     s->reserved = 0;
 }
 
-static enum stream_applied refused(struct stream *s, const struct draft *d)
+static enum stream_applied refused(struct stream *s, const struct incoming *d)
 {
     if (!is_replicated(s) || !fast_applied(d, 0))
-        tell_failure(s, d->entry->message.reply, d->why, d->tells_state ? tell_mark(s) : 0);
+        reply_error(s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(s) : 0);
     return STREAM_REFUSED;
 }
 
@@ -191,7 +192,7 @@ static bool is_limit(enum store_rc rc)
            rc == STORE_TOO_LARGE;
 }
 
-static enum stream_applied not_stored(struct stream *s, const struct draft *d, enum store_rc rc)
+static enum stream_applied not_stored(struct stream *s, const struct incoming *d, enum store_rc rc)
 {
     give_back(s);
     js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
@@ -202,7 +203,7 @@ static enum stream_applied not_stored(struct stream *s, const struct draft *d, e
     return is_limit(rc) ? STREAM_REFUSED : STREAM_BROKEN;
 }
 
-static enum stream_applied store_it(struct stream *s, struct draft *d, int64_t now, uint64_t *seq)
+static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
 {
     if (reserve(s, d) != VERDICT_PASS || rule_ttl(d) != VERDICT_PASS) {
         give_back(s);
@@ -226,17 +227,17 @@ static enum stream_applied store_it(struct stream *s, struct draft *d, int64_t n
         return not_stored(s, d, rc);
     accepted(s, d, *seq);
     expiry_stored(s, d->ttl, d->now < now ? d->now : now);
-    members_stored(&s->members, *seq, d->subject);
+    registry_stored(&s->consumer_registry, *seq, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, now);
     roll_up(s, d, *seq);
     if (copied)
         republish(s, copy_to, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, last);
-    answer_stored(d, *seq, false);
+    reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }
 
 /* Nobody wants it: it only takes a sequence (semantics 1.5). */
-static enum stream_applied skip_it(struct stream *s, const struct draft *d, uint64_t *seq)
+static enum stream_applied skip_it(struct stream *s, const struct incoming *d, uint64_t *seq)
 {
     struct store_state st;
     enum store_rc rc = store_pass_over(s->store, d->now);
@@ -248,28 +249,28 @@ static enum stream_applied skip_it(struct stream *s, const struct draft *d, uint
     if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
         schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, d->now);
     roll_up(s, d, *seq);
-    answer_stored(d, *seq, false);
+    reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }
 
 /* ---- entries ---- */
 
-bool draft_is_unwanted(const struct draft *d)
+bool incoming_is_unwanted(const struct incoming *d)
 {
     struct stream *s = d->s;
-    return s->config.retention == RETENTION_INTEREST && !members_interest(&s->members, d->subject) &&
-           !schedule_is_needed(s, d->hdr);
+    return s->config.retention == RETENTION_INTEREST &&
+           !registry_has_interest(&s->consumer_registry, d->subject) && !schedule_is_needed(s, d->hdr);
 }
 
 /* The leader's decision holds. If the last consumer of a kept message has left since, the message is removed
  * through the log like the others of that consumer. */
-static bool lacks_interest(const struct draft *d)
+static bool lacks_interest(const struct incoming *d)
 {
     struct stream *s = d->s;
     const struct stream_decision *decision = &d->entry->decision;
     if (decision->made && (decision->no_interest || !s->leads))
         return decision->no_interest;
-    bool none = draft_is_unwanted(d);
+    bool none = incoming_is_unwanted(d);
     if (none && decision->made) {
         struct store_state st;
         store_state(s->store, &st);
@@ -278,10 +279,10 @@ static bool lacks_interest(const struct draft *d)
     return none && !decision->made;
 }
 
-static enum stream_applied judge(struct draft *d, int64_t now, uint64_t *seq)
+static enum stream_applied validate_and_store(struct incoming *d, int64_t now, uint64_t *seq)
 {
     struct stream *s = d->s;
-    switch (rules_ask(d, rules, sizeof(rules) / sizeof(rules[0]))) {
+    switch (rules_check(d, rules, sizeof(rules) / sizeof(rules[0]))) {
     case VERDICT_PASS:
         d->checked = true;
         d->no_interest = lacks_interest(d);
@@ -290,7 +291,7 @@ static enum stream_applied judge(struct draft *d, int64_t now, uint64_t *seq)
         return d->no_interest ? skip_it(s, d, seq) : store_it(s, d, now, seq);
     case VERDICT_DUPLICATE:
         *seq = d->duplicate_of;
-        answer_stored(d, *seq, true);
+        reply_puback(d, *seq, true);
         return STREAM_DUPLICATE;
     case VERDICT_LATER:
         return STREAM_LATER;
@@ -304,27 +305,27 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
                                        uint64_t *seq)
 {
     struct js_failure why;
-    struct draft d = {.s = s,
-                      .entry = e,
-                      .now = e->ts == STORE_TIME_NONE ? now : e->ts,
-                      .admitted = is_replicated(s) || e->mirrored || e->admitted,
-                      .why = &why};
+    struct incoming d = {.s = s,
+                         .entry = e,
+                         .now = e->ts == STORE_TIME_NONE ? now : e->ts,
+                         .admitted = is_replicated(s) || e->mirrored || e->admitted,
+                         .why = &why};
     why.error = JS_OK; /* a kilobyte that need not be cleared for each message */
     why.text[0] = 0;
-    if (!draft_begin(&d))
+    if (!incoming_begin(&d))
         return not_stored(s, &d, STORE_NO_MEMORY);
     if (e->copied)
         return store_it(s, &d, now, seq);
     if (is_replicated(s)) {
-        inflight_landed(&d);
+        inflight_resolved(&d);
         policy_expire_before(s, d.now);
         d.total = counter_total(&d);
     }
-    enum stream_applied came = judge(&d, now, seq);
+    enum stream_applied came = validate_and_store(&d, now, seq);
     if (e->why != NULL && why.error != JS_OK)
         *e->why = why;
     if (came != STREAM_LATER)
-        trace_met(&d);
+        trace_outcome(&d);
     return came;
 }
 
@@ -332,9 +333,9 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
 {
     struct js_failure why;
     struct store_msg m;
-    struct draft d = {.s = s, .entry = e, .now = e->ts, .admitted = true, .why = &why};
+    struct incoming d = {.s = s, .entry = e, .now = e->ts, .admitted = true, .why = &why};
     bool found = store_load(s->store, seq, &m) == STORE_OK, same = found && m.ts == e->ts;
-    if (!draft_begin(&d))
+    if (!incoming_begin(&d))
         return STREAM_BROKEN;
     bool passes = rule_expected_last_id(&d) == VERDICT_PASS &&
                   (e->decision.no_interest || rule_ttl(&d) == VERDICT_PASS);
@@ -368,9 +369,9 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     bool removed = false;
     if (seq == NULL)
         seq = &number;
-    if (!stream_mend(s, now) && e->kind != STREAM_REMOVE) {
+    if (!stream_roll_back(s, now) && e->kind != STREAM_REMOVE) {
         struct js_failure why = {0};
-        return not_stored(s, &(struct draft){.s = s, .entry = e, .why = &why}, STORE_WRITE_FAILED);
+        return not_stored(s, &(struct incoming){.s = s, .entry = e, .why = &why}, STORE_WRITE_FAILED);
     }
     switch (e->kind) {
     case STREAM_STORE:
@@ -389,11 +390,11 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
 
 bool stream_submit(struct stream *s, const struct stream_entry *e, int64_t now)
 {
-    struct draft d = {.s = s, .entry = e, .now = now};
+    struct incoming d = {.s = s, .entry = e, .now = now};
     if (!is_replicated(s))
         stream_apply(s, e, now, NULL);
     else if (e->kind == STREAM_STORE)
-        return draft_begin(&d) && propose_message(&d, e);
+        return incoming_begin(&d) && propose_message(&d, e);
     else
         return s->options.log.propose(s->options.log.ctx, e);
     return true;

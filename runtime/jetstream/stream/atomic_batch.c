@@ -150,8 +150,8 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
         struct staged m = take_staged(&r);
         const struct stream_entry e = {
             .kind = STREAM_STORE, .ts = now, .message = {.subject = m.subject, .hdr = m.hdr, .data = m.data}};
-        struct draft d = {.s = s, .entry = &e, .now = now, .why = why};
-        if (!draft_begin(&d)) {
+        struct incoming d = {.s = s, .entry = &e, .now = now, .why = why};
+        if (!incoming_begin(&d)) {
             js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_NO_MEMORY));
             v = VERDICT_REFUSED;
         } else if (header_value(&d.headers, HEADER_EXPECTED_LAST_ID).len > 0) {
@@ -165,7 +165,7 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
         put_staged(out, &(struct staged){is_replicated(s) ? m.subject : d.subject, d.hdr, d.data});
     }
     if (v == VERDICT_PASS)
-        v = admit_quota(&(struct draft){.s = s, .now = now, .why = why}, batch.bytes);
+        v = admit_quota(&(struct incoming){.s = s, .now = now, .why = why}, batch.bytes);
     inflight_free(&batch);
     if (v == VERDICT_DUPLICATE)
         js_fail(why, JS_ERR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE);
@@ -187,14 +187,15 @@ static slice marked(struct stream *s, slice hdr)
 
 static bool store_or_propose(struct stream *s, const struct stream_entry *e, int64_t now)
 {
-    struct draft d = {.s = s, .entry = e, .now = now};
+    struct incoming d = {.s = s, .entry = e, .now = now};
     if (!is_replicated(s))
         return stream_apply(s, e, now, NULL) == STREAM_APPLIED;
-    return draft_begin(&d) && propose_message(&d, e);
+    return incoming_begin(&d) && propose_message(&d, e);
 }
 
 /* `d` is the message that ends the batch. */
-static void store_all(struct draft *d, const struct atomic_batch *b, const struct byte_buf *checked, bool eob)
+static void store_all(struct incoming *d, const struct atomic_batch *b, const struct byte_buf *checked,
+                      bool eob)
 {
     struct stream *s = d->s;
     slice reply = d->entry->message.reply;
@@ -219,16 +220,16 @@ static void store_all(struct draft *d, const struct atomic_batch *b, const struc
             continue;
         js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED));
         if (!last)
-            tell_failure(s, reply, d->why, 0);
-        return; /* what is there of it goes with the next call (stream_mend) */
+            reply_error(s, reply, d->why, 0);
+        return; /* what is there of it goes with the next call (stream_roll_back) */
     }
-    hide_until_safe(s, st.last + 1, st.last + b->count);
+    hide_until_durable(s, st.last + 1, st.last + b->count);
 }
 
 /* ---- a message of a batch ---- */
 
 /* What is asked of every message before its batch is looked at. */
-static enum verdict check_first(struct draft *d)
+static enum verdict check_first(struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     uint64_t seq;
@@ -244,14 +245,14 @@ static enum verdict check_first(struct draft *d)
     return VERDICT_PASS;
 }
 
-static enum verdict too_large(struct draft *d)
+static enum verdict too_large(struct incoming *d)
 {
     js_fail_text(d->why, JS_ERR_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%" PRIu64, msgs_max(d->s));
     return VERDICT_REFUSED;
 }
 
 /* Into its batch; *abandoned says why that is given up, with an advisory. */
-static enum verdict stage(struct draft *d, struct atomic_batch *b, uint64_t seq, bool eob,
+static enum verdict stage(struct incoming *d, struct atomic_batch *b, uint64_t seq, bool eob,
                           const char **abandoned)
 {
     struct stream *s = d->s;
@@ -263,7 +264,7 @@ static enum verdict stage(struct draft *d, struct atomic_batch *b, uint64_t seq,
         *abandoned = "unsupported";
         if (level > JS_API_LEVEL)
             return refuse(d, JS_ERR_REQUIRED_API_LEVEL);
-        if (!draft_remove_header(d, HEADER_API_LEVEL))
+        if (!incoming_remove_header(d, HEADER_API_LEVEL))
             return refuse(d, JS_ERR_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
     }
     *abandoned = "incomplete";
@@ -283,7 +284,7 @@ static enum verdict stage(struct draft *d, struct atomic_batch *b, uint64_t seq,
     return b->messages.failed ? refuse(d, JS_ERR_ATOMIC_PUBLISH_INCOMPLETE_BATCH) : VERDICT_PASS;
 }
 
-static enum verdict find_or_open(struct draft *d, uint64_t seq, bool eob, struct atomic_batch ***at)
+static enum verdict find_or_open(struct incoming *d, uint64_t seq, bool eob, struct atomic_batch ***at)
 {
     slice id = header_value(&d->headers, HEADER_BATCH_ID);
     *at = find(d->s, id);
@@ -299,7 +300,7 @@ static enum verdict find_or_open(struct draft *d, uint64_t seq, bool eob, struct
 }
 
 /* The batch is complete: VERDICT_LATER: it stays as it was before its last message. */
-static enum verdict commit(struct draft *d, struct atomic_batch *b, bool eob)
+static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob)
 {
     struct byte_buf checked = {0};
     enum verdict v = admit_all(d->s, b, d->now, d->why, &checked);
@@ -309,7 +310,7 @@ static enum verdict commit(struct draft *d, struct atomic_batch *b, bool eob)
     return v;
 }
 
-bool atomic_publish(struct draft *d)
+bool atomic_publish(struct incoming *d)
 {
     struct stream *s = d->s;
     struct atomic_batch **at = NULL;
@@ -322,8 +323,8 @@ bool atomic_publish(struct draft *d)
     if (v == VERDICT_PASS)
         v = find_or_open(d, seq, eob, &at);
     if (v != VERDICT_PASS) {
-        trace_met(d);
-        tell_failure(s, reply, d->why, 0);
+        trace_outcome(d);
+        reply_error(s, reply, d->why, 0);
         return true;
     }
     struct atomic_batch *b = *at;
@@ -331,7 +332,7 @@ bool atomic_publish(struct draft *d)
     size_t before = b->messages.len;
     v = stage(d, b, seq, eob, &abandoned);
     if (v == VERDICT_PASS && !ends) {
-        tell_answer(s, reply, SLICE_EMPTY, 0);
+        reply_to_publisher(s, reply, SLICE_EMPTY, 0);
         return true;
     }
     if (v == VERDICT_PASS) {
@@ -348,8 +349,8 @@ bool atomic_publish(struct draft *d)
         s->options.sink.batch_abandoned(s->options.sink.ctx, slice_make(b->id, b->id_len), abandoned);
     drop(s, at);
     if (v != VERDICT_PASS) {
-        trace_met(d);
-        tell_failure(s, reply, d->why, d->tells_state ? tell_mark(s) : 0);
+        trace_outcome(d);
+        reply_error(s, reply, d->why, d->reveals_state ? reply_mark(s) : 0);
     }
     return true;
 }

@@ -38,7 +38,7 @@ static void purged(void *c, const struct stream_purged *p, int64_t now)
 {
     const struct purge_report *report = CONTAINER_OF(p, struct purge_report, range); /* its first member */
     if (p->some)
-        consumer_thinned(c, now);
+        consumer_removed_unknown(c, now);
     else
         consumer_purged_listed(c, p->filter, p->first, p->last, report->list, now);
 }

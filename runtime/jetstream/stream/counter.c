@@ -24,7 +24,7 @@ static bool expects_something(const struct headers *h)
     return false;
 }
 
-enum verdict rule_increment(struct draft *d)
+enum verdict rule_increment(struct incoming *d)
 {
     struct decimal n;
     slice text = header_value(&d->headers, HEADER_INCR);
@@ -183,7 +183,7 @@ static bool read_total(slice json, struct arena *a, struct decimal *out)
 }
 
 /* What a source's message adds is what its total has grown by since the last one that came from there. */
-static enum verdict count_source(struct draft *d, struct origins *o, struct codec_out *incr)
+static enum verdict count_source(struct incoming *d, struct origins *o, struct codec_out *incr)
 {
     struct decimal total, before = {0};
     slice source = header_value(&d->headers, HEADER_STREAM_SOURCE), subject = field(source, 4);
@@ -201,13 +201,13 @@ static enum verdict count_source(struct draft *d, struct origins *o, struct code
     free(text.ptr);
     decimal_add(incr, total, decimal_negated(before));
     if (n.total.len == 0 || !codec_out_ok(incr) || !set_origin(o, n) ||
-        !draft_set_header(d, HEADER_INCR, codec_out_slice(incr)))
+        !incoming_set_header(d, HEADER_INCR, codec_out_slice(incr)))
         return refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
     return VERDICT_PASS;
 }
 
 /* The new payload, {"val":"N"}, in the stream's buffer. */
-static enum verdict write_total(struct draft *d, struct decimal last, struct decimal incr)
+static enum verdict write_total(struct incoming *d, struct decimal last, struct decimal incr)
 {
     struct codec_out *out = &d->s->data;
     out->len = 0;
@@ -225,7 +225,7 @@ static enum verdict write_total(struct draft *d, struct decimal last, struct dec
                : VERDICT_PASS;
 }
 
-static enum verdict count(struct draft *d, const struct store_msg *last, struct origins *o)
+static enum verdict count(struct incoming *d, const struct store_msg *last, struct origins *o)
 {
     struct decimal before = {0}, incr;
     struct codec_out grown = js_out(), json = js_out();
@@ -241,7 +241,7 @@ static enum verdict count(struct draft *d, const struct store_msg *last, struct 
         v = count_source(d, o, &grown);
     if (v == VERDICT_PASS && o->count > 0) {
         write_origins(o, &json);
-        if (!codec_out_ok(&json) || !draft_set_header(d, HEADER_COUNTER_SOURCES, codec_out_slice(&json)))
+        if (!codec_out_ok(&json) || !incoming_set_header(d, HEADER_COUNTER_SOURCES, codec_out_slice(&json)))
             v = refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
     }
     if (v == VERDICT_PASS) {
@@ -254,7 +254,7 @@ static enum verdict count(struct draft *d, const struct store_msg *last, struct 
 }
 
 /* The last message on the subject, be it on its way into the stream. */
-static enum store_rc load_last(const struct draft *d, struct store_msg *m)
+static enum store_rc load_last(const struct incoming *d, struct store_msg *m)
 {
     const struct inflight_subject *on = d->batch == NULL ? NULL : inflight_find(d->batch, d->subject);
     if (on == NULL)
@@ -265,7 +265,7 @@ static enum store_rc load_last(const struct draft *d, struct store_msg *m)
     return STORE_OK;
 }
 
-slice counter_total(const struct draft *d)
+slice counter_total(const struct incoming *d)
 {
     slice front = SLICE_LIT("{\"val\":\"");
     if (!d->s->config.allow_msg_counter || !slice_starts(d->data, front) || d->data.len < front.len + 2)
@@ -273,7 +273,7 @@ slice counter_total(const struct draft *d)
     return slice_make(d->data.ptr + front.len, d->data.len - front.len - 2);
 }
 
-enum verdict rule_counter(struct draft *d)
+enum verdict rule_counter(struct incoming *d)
 {
     struct store_msg last;
     if (!d->s->config.allow_msg_counter)

@@ -13,11 +13,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PIECE       64          /* messages that one turn sends for one get */
-#define PIECE_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
-#define OFFERS_MAX  20000       /* refusals by a full receiver that one get waits out: some seconds */
-#define MULTI_MAX   1024        /* subjects of one request */
-#define BYTES_MAX   (64 << 20)  /* of one answer, unless the request says less or the server more */
+#define STEP_SIZE  64          /* messages that one turn sends for one get */
+#define STEP_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
+#define OFFERS_MAX 20000       /* refusals by a full receiver that one get waits out: some seconds */
+#define MULTI_MAX  1024        /* subjects of one request */
+#define BYTES_MAX  (64 << 20)  /* of one answer, unless the request says less or the server more */
 
 /* ---- the request ---- */
 
@@ -113,13 +113,13 @@ static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, 
     const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
     g->queued |= !safe;
     if (g->queued)
-        tell_get(s, &m);
+        reply_to_get(s, &m);
     else
         s->options.sink.answer(s->options.sink.ctx, &m);
 }
 
 /* A batch waits for a receiver that is slower than the shard. Returns false if nothing was sent. */
-static bool send_patiently(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
+static bool send_with_backpressure(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
 {
     const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
     bool waits = g->request.batch > 0 && g->request.multi_last.count == 0 && g->refusals < OFFERS_MAX;
@@ -136,7 +136,7 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
 {
     char hdr[160];
     int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
-    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, tell_mark(s) == 0);
+    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, reply_mark(s) == 0);
 }
 
 /* Returns false if the message has to be sent again later. */
@@ -157,7 +157,8 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
         return true;
     }
     slice least = g->stale ? SLICE_LIT("NATS/1.0\r\nMidge-Stale: true\r\n\r\n") : SLICE_EMPTY;
-    if (!send_patiently(s, g, bare ? least : codec_out_slice(out), m->data, m->seq <= stream_visible(s)))
+    if (!send_with_backpressure(s, g, bare ? least : codec_out_slice(out), m->data,
+                                m->seq <= stream_visible(s)))
         return false;
     g->last = m->seq;
     g->sent++;
@@ -287,11 +288,11 @@ static enum store_rc count_pending(struct stream *s, struct direct_get *g, size_
 }
 
 /* STORE_OK: there is nothing more to send; STORE_MORE: not in this turn. */
-static enum store_rc send_piece(struct stream *s, struct direct_get *g)
+static enum store_rc send_step(struct stream *s, struct direct_get *g)
 {
     struct store_msg m;
     int64_t before = g->bytes;
-    for (int i = 0; i < PIECE && g->bytes - before < PIECE_BYTES; i++) {
+    for (int i = 0; i < STEP_SIZE && g->bytes - before < STEP_BYTES; i++) {
         enum store_rc rc = load_next(s, g, &m);
         if (rc == STORE_AGAIN)
             return rc;
@@ -327,7 +328,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
             rc = g->request.batch > 0 ? count_pending(s, g, budget) : STORE_OK;
             break;
         case STEP_SEND:
-            rc = send_piece(s, g);
+            rc = send_step(s, g);
             break;
         case STEP_COUNT_AGAIN: /* what came meanwhile counts, too */
             if (g->request.batch <= 0 || g->sent == 0)
@@ -398,7 +399,7 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
     struct direct_get *g = m->reply.len == 0 ? NULL : calloc(1, sizeof(*g) + m->reply.len + more);
     if (g == NULL)
         return;
-    stream_mend(s, now);
+    stream_roll_back(s, now);
     g->task = (struct long_task){.step = get_step, .cancel = free_get};
     g->stream = s;
     g->reply_len = m->reply.len;

@@ -50,7 +50,7 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
                              .as_stored = true,
                              .ts = now,
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
-    return stream_take(s, &e, now) != STREAM_REFUSED;
+    return stream_ingest(s, &e, now) != STREAM_REFUSED;
 }
 
 static void handle_expired(struct stream *s, int64_t now)

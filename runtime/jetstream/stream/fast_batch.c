@@ -92,7 +92,7 @@ static uint16_t first_flow(const struct stream *s, uint16_t max)
 }
 
 /* NULL: there are too many. */
-static struct fast_batch **open_batch(struct stream *s, const struct fast_place *p, int64_t now)
+static struct fast_batch **open_batch(struct stream *s, const struct fast_position *p, int64_t now)
 {
     size_t max = s->options.batches.fast_per_stream > 0 ? s->options.batches.fast_per_stream : OPEN_MAX;
     if (s->fast_open >= max || !ledger_reserve(s->options.fast_batches, 1))
@@ -118,23 +118,23 @@ static struct fast_batch **open_batch(struct stream *s, const struct fast_place 
 
 /* ---- what its publisher is told ---- */
 
-static void tell_ack(struct stream *s, slice reply, const struct fast_batch *b)
+static void send_ack(struct stream *s, slice reply, const struct fast_batch *b)
 {
     char text[100];
     int n =
         snprintf(text, sizeof(text), "{\"type\":\"ack\",\"seq\":%" PRIu64 ",\"msgs\":%u}", b->acked, b->flow);
-    tell_flow(s, reply, slice_make(text, (size_t)n), tell_mark(s));
+    reply_fast_batch(s, reply, slice_make(text, (size_t)n), reply_mark(s));
 }
 
-static void tell_gap(const struct draft *d, uint64_t expected, uint64_t seq)
+static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
 {
     char text[120];
     int n = snprintf(text, sizeof(text), "{\"type\":\"gap\",\"last_seq\":%" PRIu64 ",\"seq\":%" PRIu64 "}",
                      expected, seq);
-    tell_flow(d->s, d->entry->message.reply, slice_make(text, (size_t)n), 0);
+    reply_fast_batch(d->s, d->entry->message.reply, slice_make(text, (size_t)n), 0);
 }
 
-static void tell_error(const struct draft *d, uint64_t seq)
+static void send_error(const struct incoming *d, uint64_t seq)
 {
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
@@ -145,13 +145,14 @@ static void tell_error(const struct draft *d, uint64_t seq)
     js_failure_write(&w, d->why);
     codec_json_object_end(&w);
     if (codec_out_ok(&out))
-        tell_flow(d->s, d->entry->message.reply, codec_out_slice(&out), d->tells_state ? tell_mark(d->s) : 0);
+        reply_fast_batch(d->s, d->entry->message.reply, codec_out_slice(&out),
+                         d->reveals_state ? reply_mark(d->s) : 0);
     free(out.ptr);
 }
 
 /* The batch is over; `seq` is that of its last message in the stream. */
-static void tell_end(const struct draft *d, const struct fast_batch *b, uint64_t seq, bool duplicate,
-                     uint64_t count)
+static void send_batch_end(const struct incoming *d, const struct fast_batch *b, uint64_t seq, bool duplicate,
+                           uint64_t count)
 {
     struct codec_out *out = &d->s->ack;
     char text[60];
@@ -163,11 +164,11 @@ static void tell_end(const struct draft *d, const struct fast_batch *b, uint64_t
     codec_out_put(out,
                   slice_make(text, (size_t)snprintf(text, sizeof(text), ",\"count\":%" PRIu64 "}", count)));
     if (codec_out_ok(out))
-        tell_flow(d->s, d->entry->message.reply, codec_out_slice(out), tell_mark(d->s));
+        reply_fast_batch(d->s, d->entry->message.reply, codec_out_slice(out), reply_mark(d->s));
 }
 
 /* An ack when it is due; then the pace changes with the number of open batches. */
-static bool acknowledge(const struct draft *d, struct fast_batch *b)
+static bool acknowledge(const struct incoming *d, struct fast_batch *b)
 {
     if (b->landed < b->acked + b->flow)
         return false;
@@ -178,7 +179,7 @@ static bool acknowledge(const struct draft *d, struct fast_batch *b)
         b->flow = (uint16_t)(b->flow * 2u < target ? b->flow * 2u : target);
     else if (b->flow > target)
         b->flow = (uint16_t)(b->flow / 2u > target ? b->flow / 2u : target);
-    tell_ack(d->s, d->entry->message.reply, b);
+    send_ack(d->s, d->entry->message.reply, b);
     return true;
 }
 
@@ -190,16 +191,16 @@ static void settle(struct fast_batch *b)
 }
 
 /* true: it ends now, and is no more. */
-static bool end_when_landed(const struct draft *d, struct fast_batch **at)
+static bool end_when_landed(const struct incoming *d, struct fast_batch **at)
 {
     if (!(*at)->ends || (*at)->coming > 0)
         return false;
-    tell_end(d, *at, (*at)->stored, false, (*at)->last);
+    send_batch_end(d, *at, (*at)->stored, false, (*at)->last);
     drop(d->s, at);
     return true;
 }
 
-static bool finish(const struct draft *d, struct fast_batch **at)
+static bool finish(const struct incoming *d, struct fast_batch **at)
 {
     (*at)->ends = true;
     return end_when_landed(d, at);
@@ -207,7 +208,8 @@ static bool finish(const struct draft *d, struct fast_batch **at)
 
 /* ---- what became of a message ---- */
 
-static void stored(const struct draft *d, const struct fast_place *p, struct fast_batch **at, uint64_t seq)
+static void stored(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
+                   uint64_t seq)
 {
     struct fast_batch *b = *at;
     b->stored = seq;
@@ -218,16 +220,16 @@ static void stored(const struct draft *d, const struct fast_place *p, struct fas
         acknowledge(d, b);
 }
 
-static void refused(const struct draft *d, const struct fast_place *p, struct fast_batch **at)
+static void refused(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
     settle(b);
     if (!p->gap_ok && b->last == 1) {
-        tell_failure(d->s, d->entry->message.reply, d->why, d->tells_state ? tell_mark(d->s) : 0);
+        reply_error(d->s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(d->s) : 0);
         drop(d->s, at);
         return;
     }
-    tell_error(d, p->seq);
+    send_error(d, p->seq);
     if (!p->gap_ok || p->op == FAST_COMMIT) {
         b->last -= b->last == p->seq;
         b->ends = true;
@@ -236,7 +238,8 @@ static void refused(const struct draft *d, const struct fast_place *p, struct fa
 }
 
 /* It is in the stream, or (`of` 0) will soon be. */
-static void repeated(const struct draft *d, const struct fast_place *p, struct fast_batch **at, uint64_t of)
+static void repeated(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
+                     uint64_t of)
 {
     struct fast_batch *b = *at;
     settle(b);
@@ -249,9 +252,9 @@ static void repeated(const struct draft *d, const struct fast_place *p, struct f
         return;
     }
     if (of > 0)
-        tell_end(d, b, of, true, p->seq);
+        send_batch_end(d, b, of, true, p->seq);
     else
-        tell_failure(d->s, d->entry->message.reply, d->why, 0);
+        reply_error(d->s, d->entry->message.reply, d->why, 0);
     drop(d->s, at);
 }
 
@@ -259,7 +262,7 @@ static void repeated(const struct draft *d, const struct fast_place *p, struct f
 
 /* All replicas read from its reply subject where it stands in the batch: an import's says that in a header.
  */
-static bool propose(struct draft *d)
+static bool propose(struct incoming *d)
 {
     struct stream_entry e = {
         .kind = STREAM_STORE, .admitted = true, .ts = d->now, .message = d->entry->message};
@@ -278,7 +281,8 @@ static bool propose(struct draft *d)
 }
 
 /* Another replica leads, or did when it took the message in: we only keep up with the batch. */
-static void follow(const struct draft *d, const struct fast_place *p, struct fast_batch **at, uint64_t seq)
+static void follow(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
+                   uint64_t seq)
 {
     if (p->op == FAST_COMMIT) {
         if (*at != NULL)
@@ -294,11 +298,11 @@ static void follow(const struct draft *d, const struct fast_place *p, struct fas
     (void)out_set(&b->reply, d->entry->message.reply);
 }
 
-bool fast_applied(const struct draft *d, uint64_t seq)
+bool fast_applied(const struct incoming *d, uint64_t seq)
 {
     char text[FAST_REPLY_MAX];
-    struct fast_place p;
-    if (!fast_place_read(&d->entry->message, text, &p) || !p.good || p.id.len > ID_MAX)
+    struct fast_position p;
+    if (!fast_position_read(&d->entry->message, text, &p) || !p.good || p.id.len > ID_MAX)
         return false;
     struct fast_batch **at = find(d->s, p.id);
     if (seq == 0 && (*at == NULL || !d->s->leads))
@@ -315,11 +319,11 @@ bool fast_applied(const struct draft *d, uint64_t seq)
     return true;
 }
 
-void fast_lost(const struct draft *d)
+void fast_lost(const struct incoming *d)
 {
     char text[FAST_REPLY_MAX];
-    struct fast_place p;
-    if (!fast_place_read(&d->entry->message, text, &p) || !p.good)
+    struct fast_position p;
+    if (!fast_position_read(&d->entry->message, text, &p) || !p.good)
         return;
     struct fast_batch **at = find(d->s, p.id);
     if (*at != NULL)
@@ -336,17 +340,17 @@ void fast_batches_lead(struct stream *s, int64_t now)
         b->flow = first_flow(s, b->flow_max);
         b->touched = now;
         s->fast_at = sooner(s->fast_at, now + batch_timeout(s));
-        tell_ack(s, codec_out_slice(&b->reply), b);
+        send_ack(s, codec_out_slice(&b->reply), b);
     }
 }
 
 /* ---- a message of a batch ---- */
 
-static void ping(const struct draft *d, const struct fast_place *p, struct fast_batch **at)
+static void ping(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
     if (p->seq > b->last && !b->ends) {
-        tell_gap(d, b->last + 1, p->seq + 1);
+        send_gap(d, b->last + 1, p->seq + 1);
         if (b->gap_ok) {
             b->last = p->seq;
             settle(b);
@@ -356,12 +360,12 @@ static void ping(const struct draft *d, const struct fast_place *p, struct fast_
             return;
         }
     }
-    tell_ack(d->s, d->entry->message.reply, b);
+    send_ack(d->s, d->entry->message.reply, b);
 }
 
-static enum verdict admit(struct draft *d)
+static enum verdict admit(struct incoming *d)
 {
-    enum verdict v = header_found(&d->headers, HEADER_BATCH_ID) && !draft_remove_header(d, HEADER_BATCH_ID)
+    enum verdict v = header_found(&d->headers, HEADER_BATCH_ID) && !incoming_remove_header(d, HEADER_BATCH_ID)
                          ? refuse_no_memory(d)
                          : stream_admit(d);
     /* The first one of that id is on its way. */
@@ -370,7 +374,7 @@ static enum verdict admit(struct draft *d)
                : v;
 }
 
-static void store_one(struct draft *d, const struct fast_place *p, struct fast_batch **at)
+static void store_one(struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     uint64_t seq;
     enum verdict v = admit(d);
@@ -397,7 +401,7 @@ static void store_one(struct draft *d, const struct fast_place *p, struct fast_b
                                    .ts = d->now,
                                    .message = {.subject = d->subject, .hdr = d->hdr, .data = d->data},
                                    .why = d->why};
-    d->tells_state = true;
+    d->reveals_state = true;
     if (stream_apply(d->s, &e, d->now, &seq) == STREAM_APPLIED)
         stored(d, p, at, seq);
     else
@@ -405,13 +409,13 @@ static void store_one(struct draft *d, const struct fast_place *p, struct fast_b
 }
 
 /* In its order, or behind a gap that its publisher can live with. */
-static void take(struct draft *d, const struct fast_place *p, struct fast_batch **at)
+static void take(struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
     if (b->ends)
         return; /* its publisher is about to be told */
     if (p->seq != b->last + 1) {
-        tell_gap(d, b->last + 1, p->seq);
+        send_gap(d, b->last + 1, p->seq);
         if (!b->gap_ok || p->seq <= b->last) {
             finish(d, at);
             return;
@@ -425,11 +429,11 @@ static void take(struct draft *d, const struct fast_place *p, struct fast_batch 
     b->last = p->seq;
     b->ends = p->op == FAST_COMMIT;
     if (p->seq == 1 && !b->ends && !d->s->config.no_ack)
-        tell_ack(d->s, d->entry->message.reply, b);
+        send_ack(d->s, d->entry->message.reply, b);
     store_one(d, p, at);
 }
 
-static enum verdict find_or_open(struct draft *d, const struct fast_place *p, struct fast_batch ***at)
+static enum verdict find_or_open(struct incoming *d, const struct fast_position *p, struct fast_batch ***at)
 {
     enum verdict v = batch_check_first(d);
     uint64_t level;
@@ -451,13 +455,13 @@ static enum verdict find_or_open(struct draft *d, const struct fast_place *p, st
     }
     if (!header_number(&d->headers, HEADER_API_LEVEL, &level))
         return VERDICT_PASS;
-    if (level <= JS_API_LEVEL && draft_remove_header(d, HEADER_API_LEVEL))
+    if (level <= JS_API_LEVEL && incoming_remove_header(d, HEADER_API_LEVEL))
         return VERDICT_PASS;
     drop(d->s, *at);
     return refuse(d, JS_ERR_REQUIRED_API_LEVEL);
 }
 
-bool fast_publish(struct draft *d, const struct fast_place *p)
+bool fast_publish(struct incoming *d, const struct fast_position *p)
 {
     struct fast_batch **at = NULL;
     struct store_msg last;
@@ -467,7 +471,7 @@ bool fast_publish(struct draft *d, const struct fast_place *p)
     if (d->s->config.allow_msg_counter && store_load_last(d->s->store, d->subject, &last) == STORE_AGAIN)
         return false;
     if (find_or_open(d, p, &at) != VERDICT_PASS) {
-        tell_failure(d->s, d->entry->message.reply, d->why, 0);
+        reply_error(d->s, d->entry->message.reply, d->why, 0);
         return true;
     }
     /* find_or_open has found it: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */

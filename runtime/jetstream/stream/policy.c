@@ -131,7 +131,7 @@ enum store_rc stream_resume_policy(struct stream *s)
 static bool continue_change(struct stream *s, size_t budget)
 {
     struct limit_change *c = &s->policy.change;
-    if (!c->under_way)
+    if (!c->running)
         return false;
     if (store_update_piece(s->store, &s->policy.in_store, SLICE_EMPTY, c->began, budget, &c->cursor) ==
         STORE_MORE)
@@ -139,11 +139,11 @@ static bool continue_change(struct stream *s, size_t budget)
     struct limit_change ended = *c;
     *c = (struct limit_change){0};
     if (ended.done != NULL)
-        stream_after(s, ended.done, ended.ctx, 0);
+        stream_when_durable(s, ended.done, ended.ctx, 0);
     return false;
 }
 
-bool policy_change_piece(struct stream *s, size_t budget, int64_t now)
+bool policy_change_step(struct stream *s, size_t budget, int64_t now)
 {
     (void)now;
     return continue_change(s, budget / REMOVAL_COST);
@@ -152,8 +152,8 @@ bool policy_change_piece(struct stream *s, size_t budget, int64_t now)
 void policy_after_change(struct stream *s, stream_done_fn done, void *ctx)
 {
     struct limit_change *c = &s->policy.change;
-    if (!c->under_way) {
-        stream_after(s, done, ctx, 0);
+    if (!c->running) {
+        stream_when_durable(s, done, ctx, 0);
         return;
     }
     c->done = done;
@@ -170,8 +170,8 @@ static enum store_rc begin_change(struct stream *s, const struct store_limits *l
     continue_change(s, STORE_AT_ONCE);
     *c = (struct limit_change){.began = now};
     enum store_rc rc = store_update_piece(s->store, limits, meta, now, budget, &c->cursor);
-    c->under_way = rc == STORE_MORE;
-    return c->under_way ? STORE_OK : rc;
+    c->running = rc == STORE_MORE;
+    return c->running ? STORE_OK : rc;
 }
 
 enum store_rc policy_configure(struct stream *s, const struct stream_config *next, slice meta, int64_t now)
@@ -255,9 +255,9 @@ void stream_set_informed(struct stream *s, bool informed)
         stream_check_interest(s);
 }
 
-bool policy_passes_over(const struct draft *d)
+bool policy_skips(const struct incoming *d)
 {
-    return !d->s->policy.uninformed && draft_is_unwanted(d);
+    return !d->s->policy.uninformed && incoming_is_unwanted(d);
 }
 
 /* A leader waits until the log has made the stream an interest stream, so that limits which the same update

@@ -5,7 +5,7 @@
 
 #define NAMES_MAX 65536
 
-#define PIECE 4096 /* messages that one call looks at */
+#define STEP_SIZE 4096 /* messages that one call looks at */
 
 /* A new table in place of the present one, which is *old then. */
 static bool replace_table(struct stream *s, struct source_table **old)
@@ -32,10 +32,10 @@ enum store_rc positions_begin(struct stream *s)
     return ok ? STORE_OK : STORE_NO_MEMORY;
 }
 
-enum store_rc stream_track_more(struct stream *s)
+enum store_rc stream_track_step(struct stream *s)
 {
     uint64_t looked_at;
-    return s->sources == NULL ? STORE_OK : source_table_piece(s->sources, s->store, PIECE, &looked_at);
+    return s->sources == NULL ? STORE_OK : source_table_piece(s->sources, s->store, STEP_SIZE, &looked_at);
 }
 
 enum store_rc stream_track_sources(struct stream *s, const slice *names, size_t count)
@@ -81,7 +81,7 @@ uint64_t stream_losses(const struct stream *s)
     return s->losses;
 }
 
-void stream_lend_sources(struct stream *s, slice sources)
+void stream_set_saved_sources(struct stream *s, slice sources)
 {
     s->options.sources = sources;
 }

@@ -4,13 +4,13 @@
 
 #include <midge/headers.h>
 
-static uint64_t size_of(const struct draft *d)
+static uint64_t size_of(const struct incoming *d)
 {
     return message_size(d->s->config.storage, d->subject, d->hdr, d->data);
 }
 
 /* With several replicas: ask, then give it to the log. It counts as on its way until that gives it back. */
-static bool propose(struct draft *d)
+static bool propose(struct incoming *d)
 {
     struct stream *s = d->s;
     slice reply = d->entry->message.reply;
@@ -21,13 +21,13 @@ static bool propose(struct draft *d)
         v = stream_admit(d);
     if (d->entry->trace != NULL && v != VERDICT_LATER) {
         d->checked = v == VERDICT_PASS;
-        d->no_interest = policy_passes_over(d);
-        trace_met(d);
+        d->no_interest = policy_skips(d);
+        trace_outcome(d);
     }
     if (v == VERDICT_REFUSED)
-        tell_failure(s, reply, d->why, 0);
+        reply_error(s, reply, d->why, 0);
     if (v == VERDICT_DUPLICATE)
-        answer_stored(d, d->duplicate_of, true);
+        reply_puback(d, d->duplicate_of, true);
     if (v != VERDICT_PASS || d->entry->trace_only)
         return v != VERDICT_LATER;
     struct stream_entry e = *d->entry;
@@ -39,7 +39,7 @@ static bool propose(struct draft *d)
     return true;
 }
 
-bool propose_message(const struct draft *d, const struct stream_entry *e)
+bool propose_message(const struct incoming *d, const struct stream_entry *e)
 {
     struct stream *s = d->s;
     const struct inflight_message m = {.subject = d->subject,
@@ -52,7 +52,7 @@ bool propose_message(const struct draft *d, const struct stream_entry *e)
     struct stream_entry timed = *e;
     timed.ts = e->ts == STORE_TIME_NONE ? d->now : e->ts;
     timed.decision = (struct stream_decision){
-        .made = s->options.log.decides, .no_interest = policy_passes_over(d), .subject = d->subject};
+        .made = s->options.log.decides, .no_interest = policy_skips(d), .subject = d->subject};
     if (!inflight_add(&s->inflight, &m))
         return false;
     if (s->options.log.propose(s->options.log.ctx, &timed)) {
@@ -63,7 +63,7 @@ bool propose_message(const struct draft *d, const struct stream_entry *e)
     return false;
 }
 
-static enum stream_applied take_message(struct draft *d)
+static enum stream_applied take_message(struct incoming *d)
 {
     static const enum stream_applied came[] = {[VERDICT_PASS] = STREAM_APPLIED,
                                                [VERDICT_REFUSED] = STREAM_REFUSED,
@@ -83,10 +83,10 @@ static enum stream_applied take_message(struct draft *d)
     return propose_message(d, &e) ? STREAM_APPLIED : STREAM_LATER;
 }
 
-enum stream_applied stream_take(struct stream *s, const struct stream_entry *e, int64_t now)
+enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e, int64_t now)
 {
     struct js_failure why = {0};
-    struct draft d = {.s = s, .entry = e, .now = now, .why = e->why != NULL ? e->why : &why};
+    struct incoming d = {.s = s, .entry = e, .now = now, .why = e->why != NULL ? e->why : &why};
     if (!s->leads)
         return STREAM_LATER;
     /* A mirror skips the stream's rules, but not the quota. */
@@ -97,35 +97,35 @@ enum stream_applied stream_take(struct stream *s, const struct stream_entry *e, 
     if (s->options.log.propose == NULL)
         return stream_apply(s, e, now, NULL);
     if (e->kind == STREAM_STORE)
-        return draft_begin(&d) ? take_message(&d) : STREAM_LATER;
+        return incoming_begin(&d) ? take_message(&d) : STREAM_LATER;
     return s->options.log.propose(s->options.log.ctx, e) ? STREAM_APPLIED : STREAM_LATER;
 }
 
-uint64_t stream_coming(const struct stream *s)
+uint64_t stream_last_proposed(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
     return st.last + s->inflight.msgs;
 }
 
-void inflight_landed(struct draft *d)
+void inflight_resolved(struct incoming *d)
 {
     if (d->s->inflight.msgs > 0)
         inflight_remove(&d->s->inflight, d->subject, header_value(&d->headers, HEADER_MSG_ID), size_of(d));
 }
 
-void stream_refused(struct stream *s, const struct stream_entry *e)
+void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
 {
-    struct draft d = {.s = s, .entry = e};
-    if (e->kind != STREAM_STORE || !draft_begin(&d))
+    struct incoming d = {.s = s, .entry = e};
+    if (e->kind != STREAM_STORE || !incoming_begin(&d))
         return;
-    inflight_landed(&d);
+    inflight_resolved(&d);
     s->proposed_id.len =
         0; /* that of an earlier proposal is not kept: no expected id matches until it lands */
     fast_lost(&d);
 }
 
-void stream_lead(struct stream *s, bool leads, int64_t now)
+void stream_set_leader(struct stream *s, bool leads, int64_t now)
 {
     s->leads = leads;
     inflight_free(&s->inflight);
@@ -140,7 +140,7 @@ void stream_lead(struct stream *s, bool leads, int64_t now)
 }
 
 /* Half of a purge would be in the log, and half not. */
-bool stream_follow_log(struct stream *s, struct stream_log log, int64_t now)
+bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
 {
     if (s->purges != NULL)
         return false;
@@ -149,13 +149,13 @@ bool stream_follow_log(struct stream *s, struct stream_log log, int64_t now)
         return false;
     s->options.log = log;
     s->policy.uninformed &= log.propose != NULL;
-    stream_lead(s, log.propose == NULL, now);
+    stream_set_leader(s, log.propose == NULL, now);
     return true;
 }
 
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
-    if (s->policy.change.under_way) /* the append would have to complete that work in one call */
+    if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = now,
@@ -163,19 +163,19 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
                                    .trace = p->trace,
                                    .trace_only = p->trace_only};
     struct js_failure why;
-    struct draft d = {.s = s, .entry = &e, .now = now, .why = &why};
+    struct incoming d = {.s = s, .entry = &e, .now = now, .why = &why};
     char text[FAST_REPLY_MAX];
-    struct fast_place place;
+    struct fast_position place;
     why.error = JS_OK;
     why.text[0] = 0;
     headers_read(&d.headers, e.message.hdr);
-    bool fast = !p->trace_only && e.message.reply.len > 0 && fast_place_read(&e.message, text, &place);
+    bool fast = !p->trace_only && e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
     bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0 &&
                  !(p->trace_only && s->config.allow_atomic); /* nothing is to be staged */
     if (!fast && !batch && s->options.log.propose == NULL)
         return stream_apply(s, &e, now, NULL) != STREAM_LATER;
-    stream_mend(s, now);
-    if (!draft_begin(&d))
+    stream_roll_back(s, now);
+    if (!incoming_begin(&d))
         return true;
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }

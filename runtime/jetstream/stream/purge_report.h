@@ -14,7 +14,7 @@ struct purge_report {
 
 /* Records what store_hooks.changed reports during a step of a purge. */
 void purge_note_change(struct stream *, int64_t msgs, uint64_t seq, slice subject);
-/* Reports a purge like members_purged, with the list of the removed messages if it is known. */
-void members_report_purge(struct stream *, struct purge_report, int64_t now);
+/* Reports a purge like registry_purged, with the list of the removed messages if it is known. */
+void registry_report_purge(struct stream *, struct purge_report, int64_t now);
 
 #endif

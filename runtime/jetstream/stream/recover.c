@@ -5,8 +5,8 @@
 
 #include <inttypes.h>
 
-#define PIECE  256 /* messages that one turn looks at, times PIECES */
-#define PIECES 16
+#define STEP_SIZE 256 /* messages that one turn looks at, times PIECES */
+#define STEPS     16
 
 void recover_last_id(struct stream *s, uint64_t last)
 {
@@ -39,7 +39,7 @@ void stream_ids_read(struct stream *s, slice bytes)
 
 void stream_ids_write(const struct stream *s, struct byte_buf *out)
 {
-    if (s->ids.count > 0 && s->ids.count <= STREAM_IDS_MOST)
+    if (s->ids.count > 0 && s->ids.count <= STREAM_IDS_MAX)
         msg_ids_write(&s->ids, stream_visible(s), out);
 }
 
@@ -91,9 +91,9 @@ static bool note_id(struct stream *s, const struct store_msg *m)
     return id.len == 0 || msg_ids_add(&s->ids, id, m->seq, m->ts);
 }
 
-void recover_piece(struct stream *s, int64_t now)
+void recover_step(struct stream *s, int64_t now)
 {
-    struct store_msg m[PIECE];
+    struct store_msg m[STEP_SIZE];
     struct store_state st;
     if (!s->tail_checked) {
         enum store_rc rc = recover_tail(s, now);
@@ -107,10 +107,10 @@ void recover_piece(struct stream *s, int64_t now)
                        (const char *)s->config.name.ptr, store_rc_text(rc));
         find_window(s, now);
     }
-    for (int piece = 0; piece < PIECES; piece++) {
+    for (int piece = 0; piece < STEPS; piece++) {
         size_t count = 0;
         enum store_rc rc =
-            store_batch(s->store, STORE_ALL, s->recover_from, m, PIECE, &count, &s->recover_from);
+            store_batch(s->store, STORE_ALL, s->recover_from, m, STEP_SIZE, &count, &s->recover_from);
         for (size_t i = 0; i < count; i++) {
             if (!note_id(s, &m[i]))
                 stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");

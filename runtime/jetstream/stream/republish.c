@@ -110,9 +110,9 @@ void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t l
         stream_log(s, 3, "Out of memory: a message is not republished");
         return;
     }
-    tell_republish(s,
-                   &(struct stream_message){.subject = to,
-                                            .hdr = codec_out_slice(out),
-                                            .data = headers_only ? SLICE_EMPTY : m->data},
-                   tell_mark(s));
+    reply_republish(s,
+                    &(struct stream_message){.subject = to,
+                                             .hdr = codec_out_slice(out),
+                                             .data = headers_only ? SLICE_EMPTY : m->data},
+                    reply_mark(s));
 }

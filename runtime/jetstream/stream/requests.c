@@ -55,13 +55,13 @@ static void purge_free(struct purge *p)
 static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
 {
     struct js_failure why = {0};
-    if (s->members.count > 0) {
+    if (s->consumer_registry.count > 0) {
         const struct stream_purged gone = purge_result(s, slice_make(p->filter, p->filter_len));
         bool listed = rc == STORE_OK && !p->unlisted && p->list.count == p->cursor.count;
-        members_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);
+        registry_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);
     }
     if (rc == STORE_OK) {
-        stream_after(s, p->done, p->ctx, p->cursor.count);
+        stream_when_durable(s, p->done, p->ctx, p->cursor.count);
     } else {
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(rc));
         p->done(p->ctx, &why, 0);
@@ -69,12 +69,12 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
     purge_free(p);
 }
 
-bool purge_piece(struct stream *s, size_t budget, int64_t now)
+bool purge_step(struct stream *s, size_t budget, int64_t now)
 {
     struct purge *p = s->purges;
     if (p == NULL)
         return false;
-    stream_tell_removals(s, now); /* queued removals would make the list useless */
+    stream_report_removals(s, now); /* queued removals would make the list useless */
     s->purging = true;
     enum store_rc rc = store_purge_piece(s->store, slice_make(p->filter, p->filter_len), p->below, p->keep,
                                          budget, &p->cursor);
@@ -111,7 +111,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
 {
     struct js_failure why = {0};
     struct purge *p = malloc(sizeof(*p) + r->filter.len), **end = &s->purges;
-    stream_mend(s, now);
+    stream_roll_back(s, now);
     bool allowed = r->decided || may(s, s->config.deny_purge, JS_ERR_STREAM_PURGE_FAILED,
                                      "stream purge not permitted", &why);
     if (allowed && p == NULL)
@@ -127,7 +127,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     while (*end != NULL)
         end = &(*end)->next;
     *end = p;
-    purge_piece(s, LONG_STEP_BUDGET, now);
+    purge_step(s, LONG_STEP_BUDGET, now);
 }
 
 enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_failure *why, bool *removed)
@@ -152,11 +152,11 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
 {
     struct js_failure why = {0};
     bool removed = false;
-    stream_mend(s, now);
+    stream_roll_back(s, now);
     if (may(s, s->config.deny_delete, JS_ERR_STREAM_MSG_DELETE_FAILED, "message delete not permitted", &why))
         (void)remove_one(s, seq, erase, &why, &removed);
     if (removed)
-        stream_after(s, done, ctx, 1);
+        stream_when_durable(s, done, ctx, 1);
     else
         done(ctx, &why, 0);
 }
@@ -191,7 +191,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     struct js_failure why = {0};
     struct stream_config config;
     struct mappings mappings = {0};
-    stream_mend(s, now);
+    stream_roll_back(s, now);
     enum store_rc rc =
         stream_config_copy(&config, next) && mappings_make(&mappings, &config) ? STORE_OK : STORE_NO_MEMORY;
     if (rc == STORE_OK)
@@ -211,7 +211,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     s->forget_at = STORE_TIME_NONE;
     s->expire_at = now;
     if (other_retention)
-        members_retention_changed(s);
+        registry_retention_changed(s);
     s->schedules_scan |= config.allow_msg_schedules && s->schedules == NULL;
     if (!config.allow_atomic)
         atomic_batches_drop(s);

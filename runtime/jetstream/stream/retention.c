@@ -2,8 +2,8 @@
  * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_impl.h"
 
-#define SWEEP_PIECE  256  /* messages that one turn looks at */
-#define SETTLE_PIECE 4096 /* acknowledged ones that one turn looks at */
+#define SWEEP_STEP  256  /* messages that one turn looks at */
+#define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */
 
 struct need {
     uint64_t seq;
@@ -13,7 +13,7 @@ struct need {
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
-    const struct stream_member *m = who;
+    const struct stream_consumer *m = who;
     n->matched = true;
     return !m->ops->needs(m->consumer, n->seq);
 }
@@ -23,7 +23,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
 {
     struct need n = {.seq = seq};
     bool failed = false;
-    if (!filter_index_each(s->members.filters, subject, does_not_need, &n, &failed) || failed)
+    if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
     return !n.matched && !consumed && s->config.retention == RETENTION_WORKQUEUE;
 }
@@ -55,12 +55,12 @@ void stream_settled(struct stream *s, uint64_t seq)
     if (s->config.retention == RETENTION_LIMITS || !s->leads) /* a new leader looks at all of them */
         return;
     if (seq == 0)
-        members_sweep(s, 1);
+        retention_sweep(s, 1);
     else
-        buf_u64(&s->members.settled, seq);
-    if (s->members.settled.failed) { /* then all are looked at, some time */
-        buf_free(&s->members.settled);
-        members_sweep(s, 1);
+        buf_u64(&s->consumer_registry.settled, seq);
+    if (s->consumer_registry.settled.failed) { /* then all are looked at, some time */
+        buf_free(&s->consumer_registry.settled);
+        retention_sweep(s, 1);
     }
     stream_wake(s, STREAM_NOW);
 }
@@ -68,7 +68,7 @@ void stream_settled(struct stream *s, uint64_t seq)
 /* With several replicas an ack may come before its message, which is looked at when it is there. */
 static bool is_early(struct stream *s, uint64_t seq)
 {
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     struct store_state st;
     store_state(s->store, &st);
     if (seq <= st.last)
@@ -80,36 +80,36 @@ static bool is_early(struct stream *s, uint64_t seq)
 
 static void look_at_early(struct stream *s)
 {
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     struct store_state st;
     store_state(s->store, &st);
     if (m->early_from == 0 || m->early_from > st.last)
         return;
-    members_sweep(s, m->early_from);
+    retention_sweep(s, m->early_from);
     m->early_from = m->early_to > st.last ? st.last + 1 : 0;
 }
 
 /* What consumers are done with, in the order in which they were. true: there is more. */
 static bool settle(struct stream *s)
 {
-    struct byte_buf todo = s->members.settled;
+    struct byte_buf todo = s->consumer_registry.settled;
     struct byte_reader r = byte_reader_of(buf_view(&todo));
-    s->members.settled = (struct byte_buf){0};
-    for (size_t i = 0; i < SETTLE_PIECE && reader_left(&r) > 0; i++) {
+    s->consumer_registry.settled = (struct byte_buf){0};
+    for (size_t i = 0; i < SETTLE_STEP && reader_left(&r) > 0; i++) {
         uint64_t seq = take_u64(&r);
         if (!is_early(s, seq) && remove_settled(s, seq) != STORE_OK)
-            members_sweep(s, seq);
+            retention_sweep(s, seq);
     }
     while (reader_left(&r) > 0)
-        buf_u64(&s->members.settled, take_u64(&r));
+        buf_u64(&s->consumer_registry.settled, take_u64(&r));
     buf_free(&todo);
-    return s->members.settled.len > 0;
+    return s->consumer_registry.settled.len > 0;
 }
 
-void members_sweep(struct stream *s, uint64_t from)
+void retention_sweep(struct stream *s, uint64_t from)
 {
     struct store_state st;
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     store_state(s->store, &st);
     m->sweep_from = m->sweep_from == 0 || from < m->sweep_from ? from : m->sweep_from;
     m->sweep_to = st.last;
@@ -119,13 +119,13 @@ void members_sweep(struct stream *s, uint64_t from)
 /* The next messages of a sweep. true: there is more. */
 static bool sweep(struct stream *s)
 {
-    struct members *m = &s->members;
-    struct store_msg msg[SWEEP_PIECE];
-    uint64_t go[SWEEP_PIECE], next = m->sweep_from;
+    struct consumer_registry *m = &s->consumer_registry;
+    struct store_msg msg[SWEEP_STEP];
+    uint64_t go[SWEEP_STEP], next = m->sweep_from;
     size_t count = 0, gone = 0;
     if (m->sweep_from == 0)
         return false;
-    enum store_rc rc = store_batch(s->store, STORE_ALL, m->sweep_from, msg, SWEEP_PIECE, &count, &next);
+    enum store_rc rc = store_batch(s->store, STORE_ALL, m->sweep_from, msg, SWEEP_STEP, &count, &next);
     for (size_t i = 0; i < count; i++) {
         if (msg[i].seq <= m->sweep_to && !schedule_is_needed(s, msg[i].hdr) &&
             !is_needed(s, msg[i].seq, msg[i].subject, false))
@@ -141,21 +141,21 @@ static bool sweep(struct stream *s)
 void stream_check_interest(struct stream *s)
 {
     if (s->config.retention != RETENTION_LIMITS)
-        members_sweep(s, 1);
+        retention_sweep(s, 1);
 }
 
 /* An update to limits retention cancels the removals that are still owed. They would go by the consumers of
  * now, and so take messages that were stored, or lost their consumer, after the update. */
-static void cancel_removals(struct members *m)
+static void cancel_removals(struct consumer_registry *m)
 {
     buf_free(&m->settled);
     m->sweep_from = m->early_from = m->early_to = 0;
 }
 
-bool members_retain(struct stream *s)
+bool retention_step(struct stream *s)
 {
     if (s->config.retention == RETENTION_LIMITS) {
-        cancel_removals(&s->members);
+        cancel_removals(&s->consumer_registry);
         return false;
     }
     bool more = settle(s);

@@ -13,32 +13,32 @@
 #define HEADER_BLOCK_MAX 65535
 #define NS_PER_S         1000000000LL
 
-enum verdict refuse(struct draft *d, enum js_error error)
+enum verdict refuse(struct incoming *d, enum js_error error)
 {
     js_fail(d->why, error);
     return VERDICT_REFUSED;
 }
 
-enum verdict refuse_text(struct draft *d, enum js_error error, const char *text)
+enum verdict refuse_text(struct incoming *d, enum js_error error, const char *text)
 {
     js_fail_text(d->why, error, "%s", text);
     return VERDICT_REFUSED;
 }
 
-enum verdict refuse_no_memory(struct draft *d)
+enum verdict refuse_no_memory(struct incoming *d)
 {
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_MEMORY));
 }
 
-enum verdict refuse_sequence(struct draft *d, enum header said, uint64_t actual)
+enum verdict refuse_sequence(struct incoming *d, enum header said, uint64_t actual)
 {
     d->unmet = said;
     js_fail_text(d->why, JS_ERR_STREAM_WRONG_LAST_SEQUENCE, "%" PRIu64, actual);
-    d->tells_state = true;
+    d->reveals_state = true;
     return VERDICT_REFUSED;
 }
 
-enum verdict rules_ask(struct draft *d, const struct rule *rules, size_t count)
+enum verdict rules_check(struct incoming *d, const struct rule *rules, size_t count)
 {
     int unasked = (d->admitted ? RULE_ONCE : 0) | (d->entry->sourced ? RULE_CLIENTS : 0);
     for (const struct rule *r = rules; r < rules + count; r++) {
@@ -51,7 +51,7 @@ enum verdict rules_ask(struct draft *d, const struct rule *rules, size_t count)
     return VERDICT_PASS;
 }
 
-enum verdict rule_record_size(struct draft *d)
+enum verdict rule_record_size(struct incoming *d)
 {
     if (d->s->config.storage != STORE_FILE ||
         message_size(STORE_FILE, d->subject, d->hdr, d->data) <= STORE_RECORD_MAX)
@@ -59,12 +59,12 @@ enum verdict rule_record_size(struct draft *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
 }
 
-enum verdict rule_sealed(struct draft *d)
+enum verdict rule_sealed(struct incoming *d)
 {
     return d->s->config.sealed ? refuse(d, JS_ERR_STREAM_SEALED) : VERDICT_PASS;
 }
 
-enum verdict rule_size(struct draft *d)
+enum verdict rule_size(struct incoming *d)
 {
     int32_t max = d->s->config.max_msg_size;
     if (max >= 0 && d->hdr.len + d->data.len > (size_t)max)
@@ -72,12 +72,12 @@ enum verdict rule_size(struct draft *d)
     return rule_header_size(d);
 }
 
-enum verdict rule_header_size(struct draft *d)
+enum verdict rule_header_size(struct incoming *d)
 {
     return d->hdr.len > HEADER_BLOCK_MAX ? refuse(d, JS_ERR_STREAM_HEADER_EXCEEDS_MAXIMUM) : VERDICT_PASS;
 }
 
-enum verdict rule_expected_stream(struct draft *d)
+enum verdict rule_expected_stream(struct incoming *d)
 {
     slice name = header_value(&d->headers, HEADER_EXPECTED_STREAM);
     return name.len == 0 || slice_eq(name, d->s->config.name) ? VERDICT_PASS
@@ -85,7 +85,7 @@ enum verdict rule_expected_stream(struct draft *d)
 }
 
 /* An invalid one is refused later, by rule_ttl. */
-enum verdict rule_ttl_allowed(struct draft *d)
+enum verdict rule_ttl_allowed(struct incoming *d)
 {
     int64_t ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
     return ttl == 0 || ttl == MSG_TTL_INVALID || d->s->config.allow_msg_ttl
@@ -93,7 +93,7 @@ enum verdict rule_ttl_allowed(struct draft *d)
                : refuse(d, JS_ERR_MESSAGE_TTL_DISABLED);
 }
 
-enum verdict rule_expected_subject_seq(struct draft *d)
+enum verdict rule_expected_subject_seq(struct incoming *d)
 {
     uint64_t want, last = 0;
     slice subject = header_value(&d->headers, HEADER_EXPECTED_SUBJECT);
@@ -105,7 +105,7 @@ enum verdict rule_expected_subject_seq(struct draft *d)
                                           : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);
 }
 
-enum verdict rule_expected_last_seq(struct draft *d)
+enum verdict rule_expected_last_seq(struct incoming *d)
 {
     uint64_t want;
     struct store_state st;
@@ -115,14 +115,14 @@ enum verdict rule_expected_last_seq(struct draft *d)
     return refuse_sequence(d, HEADER_EXPECTED_LAST_SEQ, st.last);
 }
 
-enum verdict rule_no_source(struct draft *d)
+enum verdict rule_no_source(struct incoming *d)
 {
     return header_value(&d->headers, HEADER_STREAM_SOURCE).len > 0
                ? refuse(d, JS_ERR_MESSAGE_SOURCE_HDR_NOT_ALLOWED)
                : VERDICT_PASS;
 }
 
-enum verdict rule_duplicate(struct draft *d)
+enum verdict rule_duplicate(struct incoming *d)
 {
     const struct stream *s = d->s;
     slice id = header_value(&d->headers, HEADER_MSG_ID);
@@ -134,7 +134,7 @@ enum verdict rule_duplicate(struct draft *d)
 
 /* A midge leader checks this before it proposes, against the last message in flight. A Go leader leaves it to
  * each replica; one that has lost the id cannot refuse the message, because the others may have stored it. */
-enum verdict rule_expected_last_id(struct draft *d)
+enum verdict rule_expected_last_id(struct incoming *d)
 {
     const struct stream *s = d->s;
     bool from_log = d->admitted && is_replicated(s);
@@ -143,12 +143,12 @@ enum verdict rule_expected_last_id(struct draft *d)
     if (want.len == 0 || slice_eq(want, last) || (from_log && (d->entry->decision.made || s->last_id_lost)))
         return VERDICT_PASS;
     js_fail_two(d->why, JS_ERR_STREAM_WRONG_LAST_MSG_ID, last, SLICE_EMPTY);
-    d->tells_state = true;
+    d->reveals_state = true;
     return VERDICT_REFUSED;
 }
 
 /* In lower case, as far as it is ASCII, and quoted. */
-static enum verdict bad_rollup(struct draft *d, slice value)
+static enum verdict bad_rollup(struct incoming *d, slice value)
 {
     struct codec_out lower = js_out(), text = js_out();
     for (size_t i = 0; i < value.len; i++)
@@ -168,7 +168,7 @@ static bool is_word(slice text, const char *word)
     return text.len == strlen(word) && strncasecmp((const char *)text.ptr, word, text.len) == 0;
 }
 
-enum verdict rule_rollup(struct draft *d)
+enum verdict rule_rollup(struct incoming *d)
 {
     slice value = header_value(&d->headers, HEADER_ROLLUP);
     bool allowed = d->admitted ? d->s->policy.current.rollups : stream_policy_of(&d->s->config).rollups;
@@ -185,13 +185,13 @@ enum verdict rule_rollup(struct draft *d)
     return VERDICT_PASS;
 }
 
-enum verdict rule_server_room(struct draft *d)
+enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
     return q->server_has_room(q->ctx) ? VERDICT_PASS : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-enum verdict rule_ttl(struct draft *d)
+enum verdict rule_ttl(struct incoming *d)
 {
     const struct store_limits *limits = &d->s->policy.current.limits;
     d->ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
@@ -204,5 +204,6 @@ enum verdict rule_ttl(struct draft *d)
     char text[24];
     int n = snprintf(text, sizeof(text), "%" PRId64, least);
     d->ttl = least;
-    return draft_set_header(d, HEADER_TTL, slice_make(text, (size_t)n)) ? VERDICT_PASS : refuse_no_memory(d);
+    return incoming_set_header(d, HEADER_TTL, slice_make(text, (size_t)n)) ? VERDICT_PASS
+                                                                           : refuse_no_memory(d);
 }

@@ -17,7 +17,7 @@
 #define UNREADABLE (60 * NS_PER_S)   /* until an unreadable schedule is read again */
 #define WARN_APART (60 * NS_PER_S)
 #define FIRE_COST  40   /* of one schedule, in the units of a budget */
-#define SCAN_PIECE 4096 /* messages that one turn reads */
+#define SCAN_STEP  4096 /* messages that one turn reads */
 /* A leader pauses while so many messages are proposed and not yet applied. */
 #define PROPOSED_MAX   8192
 #define PROPOSED_PAUSE (5 * NS_PER_MS)
@@ -63,7 +63,7 @@ static bool of_stream(const struct stream *s, slice subject)
     return false;
 }
 
-static enum js_error check_schedule(const struct draft *d)
+static enum js_error check_schedule(const struct incoming *d)
 {
     const struct headers *h = &d->headers;
     slice ttl = header_value(h, HEADER_SCHEDULE_TTL), rollup = header_value(h, HEADER_SCHEDULE_ROLLUP);
@@ -85,14 +85,14 @@ static enum js_error check_schedule(const struct draft *d)
 }
 
 /* Would max_age remove the schedule before it fires for the first time? */
-static bool expires_unfired(const struct draft *d, int64_t due)
+static bool expires_unfired(const struct incoming *d, int64_t due)
 {
     const struct stream_config *c = &d->s->config;
     return c->max_age > 0 && due >= time_after(d->now, c->max_age) &&
            !(c->allow_msg_ttl && msg_ttl_parse(header_value(&d->headers, HEADER_TTL)) == STORE_TTL_NEVER);
 }
 
-enum verdict rule_schedule(struct draft *d)
+enum verdict rule_schedule(struct incoming *d)
 {
     int64_t due;
     bool allowed = d->s->config.allow_msg_schedules;
@@ -113,12 +113,12 @@ enum verdict rule_schedule(struct draft *d)
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED,
                            "schedule would be removed by max_age before it is due; set Nats-TTL: never");
     /* One message a schedule: the next one on its subject replaces it. */
-    return rollup.len > 0 || draft_set_header(d, HEADER_ROLLUP, SLICE_LIT("sub")) ? VERDICT_PASS
-                                                                                  : refuse_no_memory(d);
+    return rollup.len > 0 || incoming_set_header(d, HEADER_ROLLUP, SLICE_LIT("sub")) ? VERDICT_PASS
+                                                                                     : refuse_no_memory(d);
 }
 
 /* Does this subject hold something else than a schedule? */
-static bool is_no_schedule(const struct draft *d, slice subject)
+static bool is_no_schedule(const struct incoming *d, slice subject)
 {
     uint64_t seq;
     int64_t next;
@@ -132,7 +132,7 @@ static bool is_no_schedule(const struct draft *d, slice subject)
            (d->s->schedules == NULL || !schedule_table_find(d->s->schedules, subject, &seq, &next));
 }
 
-enum verdict rule_scheduler(struct draft *d)
+enum verdict rule_scheduler(struct incoming *d)
 {
     slice next = header_value(&d->headers, HEADER_SCHEDULE_NEXT),
           subject = header_value(&d->headers, HEADER_SCHEDULER);
@@ -297,7 +297,7 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
         return STORE_OK;
     if ((!s->schedules_scan || s->schedules_void || s->schedules == NULL) && !begin_scan(s))
         return STORE_NO_MEMORY;
-    enum store_rc rc = schedule_table_piece(s->schedules, s->store, SCAN_PIECE, read_message, &r);
+    enum store_rc rc = schedule_table_piece(s->schedules, s->store, SCAN_STEP, read_message, &r);
     s->schedules_scan = rc == STORE_MORE || rc == STORE_AGAIN;
     schedules_plan(s, now);
     return rc;
@@ -400,7 +400,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
                                                .hdr = codec_out_slice(&s->copy_hdr),
                                                .data = codec_out_slice(&s->fired)},
                                    .why = &why};
-    enum stream_applied came = stream_take(s, &e, now);
+    enum stream_applied came = stream_ingest(s, &e, now);
     if (came == STREAM_REFUSED) { /* by a limit or the quota, which may have room later */
         warn_kept(s, schedule->subject, "could not fire", why.text, now);
         put_back(s, schedule->subject, schedule->seq, (now + REFUSED) / NS_PER_S * NS_PER_S);
@@ -466,7 +466,7 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
 }
 
 /* Fires a bounded number of due schedules. Returns true when more may be due now. */
-static bool fire_piece(struct stream *s, size_t budget, int64_t now)
+static bool fire_step(struct stream *s, size_t budget, int64_t now)
 {
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; i < budget / FIRE_COST && rc == STORE_OK && !s->rewound; i++)
@@ -493,11 +493,11 @@ bool schedules_fire(struct stream *s, size_t budget, int64_t now)
     if (s->schedule_at == STORE_TIME_NONE || s->schedule_at > now)
         return false;
     if (s->schedules == NULL || !s->leads) {
-        s->schedule_at = STORE_TIME_NONE; /* stream_lead plans again */
+        s->schedule_at = STORE_TIME_NONE; /* stream_set_leader plans again */
         return false;
     }
     if (s->inflight.msgs < PROPOSED_MAX)
-        return fire_piece(s, budget, now);
+        return fire_step(s, budget, now);
     s->schedule_at = now + PROPOSED_PAUSE;
     return false;
 }

@@ -9,13 +9,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NS_PER_MS     1000000LL
-#define NS_PER_S      (1000 * NS_PER_MS)
-#define FORGET_PIECE  1000 /* ids that one turn forgets */
-#define FORGET_APART  (50 * NS_PER_MS)
-#define MAINTAIN_MOST (60 * NS_PER_S)
-#define TURN_STEPS    4 /* of long work */
-#define NOT_TOLD      INT64_MAX
+#define NS_PER_MS       1000000LL
+#define NS_PER_S        (1000 * NS_PER_MS)
+#define FORGET_STEP     1000 /* ids that one turn forgets */
+#define FORGET_APART    (50 * NS_PER_MS)
+#define MAINTAIN_MAX    (60 * NS_PER_S)
+#define TURN_STEPS      4 /* of long work */
+#define NO_WAKE_REQUEST INT64_MAX
 
 void stream_log(struct stream *s, int level, const char *fmt, ...)
 {
@@ -49,7 +49,7 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
     else if (msgs < 0)
-        members_gone(&s->members, seq, subject);
+        registry_removed(&s->consumer_registry, seq, subject);
     if (msgs > 0) {
         bytes -= s->reserved;
         s->reserved = 0;
@@ -64,7 +64,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
     if (s->ended)
         return;
     if (rc != STORE_OK) {
-        mark_queue_fail(&s->waiting, p.durable, rc);
+        reply_queue_fail(&s->waiting, p.durable, rc);
         msg_ids_undo(&s->ids, p.durable_seq);
         s->rewound = s->schedules_void = true;
     }
@@ -123,7 +123,7 @@ static enum long_step chore_step(struct long_task *task, size_t budget, int64_t 
 static void make_chores(struct stream *s)
 {
     static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {expire, schedules_fire,
-                                                                            policy_change_piece, purge_piece};
+                                                                            policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -201,14 +201,14 @@ struct stream *stream_new(const struct stream_options *o)
     s->options = *o;
     s->options.config = NULL;
     s->leads = o->log.propose == NULL;
-    s->expire_at = s->forget_at = s->maintain_at = s->told_wake = s->atomic_at = s->schedule_at = s->fast_at =
-        STORE_TIME_NONE;
+    s->expire_at = s->forget_at = s->maintain_at = s->wake_requested = s->atomic_at = s->schedule_at =
+        s->fast_at = STORE_TIME_NONE;
     memcpy(&s->ids.seed, o->hash_seed, sizeof(s->ids.seed));
     memcpy(&s->ids.other_seed, o->hash_seed + sizeof(s->ids.seed), sizeof(s->ids.other_seed));
     s->inflight.seed = s->ids.seed;
     if (!stream_config_copy(&s->config, o->config) || !out_set(&s->domain, o->domain) ||
         !out_set(&s->account, o->account) || !out_set(&s->account_hash, o->account_hash) ||
-        !write_ack_head(s) || !members_start(&s->members, s->ids.seed) ||
+        !write_ack_head(s) || !registry_init(&s->consumer_registry, s->ids.seed) ||
         !mappings_make(&s->mappings, &s->config)) {
         stream_free(s);
         return NULL;
@@ -255,9 +255,9 @@ void stream_free(struct stream *s)
     buf_free(&s->expired);
     buf_free(&s->unreadable_subject);
     mappings_free(&s->mappings);
-    members_free(&s->members);
+    registry_free(&s->consumer_registry);
     msg_ids_free(&s->ids);
-    mark_queue_free(&s->waiting);
+    reply_queue_free(&s->waiting);
     stream_config_free(&s->config);
     free(s);
 }
@@ -328,13 +328,13 @@ uint64_t stream_visible(const struct stream *s)
 
 void stream_wake(struct stream *s, int64_t at)
 {
-    if (at == s->told_wake)
+    if (at == s->wake_requested)
         return;
-    s->told_wake = at;
+    s->wake_requested = at;
     s->options.sink.wake_at(s->options.sink.ctx, at);
 }
 
-bool stream_mend(struct stream *s, int64_t now)
+bool stream_roll_back(struct stream *s, int64_t now)
 {
     struct store_state st;
     if (!s->rewound)
@@ -354,9 +354,9 @@ bool stream_mend(struct stream *s, int64_t now)
     s->rewound = false;
     s->losses++;
     if (is_replicated(s)) /* the log brings the lost messages again, so consumers keep their positions */
-        members_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
+        registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
     else
-        members_rewound(s, st.last, now);
+        registry_rewound(s, st.last, now);
     return true;
 }
 
@@ -369,13 +369,13 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
     return !s->rewound && p.durable >= mark;
 }
 
-enum store_rc stream_cut(struct stream *s, uint64_t last, int64_t now)
+enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
     enum store_rc rc = store_truncate(s->store, last, now);
     s->rewound = s->schedules_void = true;
-    if (rc != STORE_OK || !stream_mend(s, now))
+    if (rc != STORE_OK || !stream_roll_back(s, now))
         return rc != STORE_OK ? rc : STORE_NO_MEMORY;
-    members_rewound(s, last, now);
+    registry_rewound(s, last, now);
     return STORE_OK;
 }
 
@@ -397,7 +397,7 @@ static void forget_ids(struct stream *s, int64_t now)
 {
     if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > now))
         return;
-    msg_ids_expire(&s->ids, now, s->config.duplicate_window, FORGET_PIECE, &s->forget_at);
+    msg_ids_expire(&s->ids, now, s->config.duplicate_window, FORGET_STEP, &s->forget_at);
     if (s->forget_at != STORE_TIME_NONE && s->forget_at < now + FORGET_APART)
         s->forget_at = now + FORGET_APART;
 }
@@ -431,7 +431,7 @@ static void maintain(struct stream *s, int64_t now)
         return;
     store_commit(s->store);
     store_maintain(s->store, now); /* what fails is tried again, and has been logged */
-    s->maintain_every = s->maintain_every < MAINTAIN_MOST ? s->maintain_every * 2 : MAINTAIN_MOST;
+    s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     s->maintain_at = now + s->maintain_every;
 }
 
@@ -449,7 +449,7 @@ void stream_when_ready(struct stream *s, stream_done_fn fn, void *ctx)
 }
 
 /* Those who wait for the store ask again, and perhaps wait again. */
-static void tell_fetched(struct stream *s)
+static void notify_fetched(struct stream *s)
 {
     struct fetcher *list = s->fetchers;
     size_t count = s->fetcher_count;
@@ -462,31 +462,31 @@ static void tell_fetched(struct stream *s)
     for (size_t i = 0; i < count; i++)
         list[i].fn(list[i].ctx, NULL, 0);
     free(list);
-    members_fetched(&s->members);
+    registry_fetched(&s->consumer_registry);
 }
 
 void stream_turn(struct stream *s, int64_t now)
 {
-    s->told_wake = NOT_TOLD;
+    s->wake_requested = NO_WAKE_REQUEST;
     s->in_turn = true;
-    stream_mend(s, now);
+    stream_roll_back(s, now);
     if (!s->ready)
-        recover_piece(s, now);
-    tell_fetched(s);
+        recover_step(s, now);
+    notify_fetched(s);
     forget_ids(s, now);
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
     bool more = run_long_work(s, now);
-    more |= members_retain(s);
+    more |= retention_step(s);
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */
-    stream_mend(s, now);
-    tell_due(s);
-    members_tell(s, now);
+    stream_roll_back(s, now);
+    reply_send_due(s);
+    registry_notify(s, now);
     maintain(s, now);
     show_safe(s);
     s->in_turn = false;
-    if (s->told_wake != STREAM_NOW) /* else something has come up meanwhile */
+    if (s->wake_requested != STREAM_NOW) /* else something has come up meanwhile */
         stream_wake(s,
                     more || !s->ready
                         ? STREAM_NOW

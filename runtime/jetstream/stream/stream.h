@@ -129,27 +129,27 @@ extern const struct stream_consumer_ops stream_consumer_engine;
 /* Returns the value for consumer_options.stream. It is valid for the stream's lifetime. */
 const struct consumer_stream *stream_for_consumers(const struct stream *);
 
-struct stream_member;
+struct stream_consumer;
 
 /* Registers a consumer and returns its handle, or NULL on allocation failure. The configuration must be
  * validated and contain the consumer's name. The stream borrows it until the consumer leaves or is
  * updated. */
-struct stream_member *stream_consumer_join(struct stream *, const struct consumer_config *,
-                                           const struct stream_consumer_ops *, void *consumer);
+struct stream_consumer *stream_consumer_join(struct stream *, const struct consumer_config *,
+                                             const struct stream_consumer_ops *, void *consumer);
 /* Replaces the borrowed configuration; the old one must still be valid during the call. With interest
  * retention, messages that no consumer needs any more are then removed. Returns false and keeps the old
  * configuration on allocation failure. */
-bool stream_consumer_update(struct stream *, struct stream_member *, const struct consumer_config *);
+bool stream_consumer_update(struct stream *, struct stream_consumer *, const struct consumer_config *);
 /* Unregisters a consumer and frees the handle. With `deleted`, interest retention removes the messages
  * that only this consumer needed. Pass false at shutdown, so that they stay. */
-void stream_consumer_leave(struct stream *, struct stream_member *, bool deleted);
+void stream_consumer_leave(struct stream *, struct stream_consumer *, bool deleted);
 /* Starts removing the messages that no consumer needs. Call it after a restart, once all consumers have
  * joined. It does nothing under limits retention. */
 void stream_check_interest(struct stream *);
 
 /* Reports all queued removals to the consumers now. Call it before a consumer is created, updated or
  * reset, because the consumer then counts the stored messages. */
-void stream_tell_removals(struct stream *, int64_t now);
+void stream_report_removals(struct stream *, int64_t now);
 
 /* Returns the `consumer` that was registered under this name, or NULL. */
 void *stream_consumer_find(const struct stream *, slice name);
@@ -186,7 +186,7 @@ struct stream_log {
     /* Proposes an entry on the leader. Returns false if it cannot be proposed now; the publisher then gets
      * no reply. Entries with `more` and the entry that follows them form a batch, of which the log takes
      * all or none. The owner passes each committed entry to stream_apply on every replica, and each entry
-     * that will never be committed to stream_refused. */
+     * that will never be committed to stream_proposal_dropped. */
     bool (*propose)(void *ctx, const struct stream_entry *);
     bool decides; /* the log keeps each entry's struct stream_decision */
     /* The log may replay entries that the store already has, so the stream opens with its policy suspended
@@ -247,10 +247,10 @@ bool stream_has_long_work(const struct stream *);
 
 /* Sets whether this replica is the leader, and forgets the entries in flight and the open atomic batches.
  * A stream that is not replicated always leads. */
-void stream_lead(struct stream *, bool leads, int64_t now);
+void stream_set_leader(struct stream *, bool leads, int64_t now);
 /* Attaches the stream to a log as a follower. If `propose` is NULL, detaches it and makes it lead. Returns
  * false if a purge is running or the store fails; the caller tries again later. */
-bool stream_follow_log(struct stream *, struct stream_log, int64_t now);
+bool stream_set_log(struct stream *, struct stream_log, int64_t now);
 /* Sets whether this server is the group's only member. Such a group may be dissolved while the server is
  * down, which leaves the store as the only copy. The stream therefore commits the store in every turn, as
  * it does without a log. */
@@ -264,9 +264,9 @@ void stream_sources_write(const struct stream *, struct byte_buf *);
 bool stream_schedules_write(const struct stream *, struct byte_buf *);
 /* Loads what stream_schedules_write saved. Call it between stream_new and stream_open. */
 void stream_schedules_read(struct stream *, slice bytes);
-#define STREAM_IDS_MOST 2000000
+#define STREAM_IDS_MAX 2000000
 /* Appends the ids of the duplicate window, including those of removed messages. Appends nothing if there
- * are none, or more than STREAM_IDS_MOST. */
+ * are none, or more than STREAM_IDS_MAX. */
 void stream_ids_write(const struct stream *, struct byte_buf *);
 /* Loads what stream_ids_write saved, and ignores damaged bytes. Call it between stream_new and
  * stream_open. */
@@ -274,7 +274,7 @@ void stream_ids_read(struct stream *, slice bytes);
 /* Returns the number of ids in the window. Sets *newest to the sequence of the last one, or to 0. */
 size_t stream_ids_count(const struct stream *, uint64_t *newest);
 /* Replaces stream_options.sources. The stream borrows the bytes until the next stream_track_sources. */
-void stream_lend_sources(struct stream *, slice sources);
+void stream_set_saved_sources(struct stream *, slice sources);
 
 /* Stops the stream after all consumers have left. Waiting requests get no reply, and open batches are
  * discarded. Returns the store, or NULL if there was none. The caller must close or destroy the store
@@ -298,7 +298,7 @@ bool stream_publish(struct stream *, const struct stream_publish *, int64_t now)
 #define STREAM_FAILURE_MAX (6 * (JS_FAILURE_TEXT + JS_NAME_MAX) + 100) /* every byte may be escaped */
 /* [any thread] Builds the 429 reply (error 10167) for a publish that was dropped because the stream's
  * queue was full. The reply's data points into `text`, and the caller sets its subject. */
-struct stream_message stream_dropped(slice stream, uint8_t text[STREAM_FAILURE_MAX]);
+struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FAILURE_MAX]);
 
 /* The kinds of change that a stream applies, and that its log carries. */
 enum stream_entry_kind {
@@ -349,9 +349,9 @@ bool stream_submit(struct stream *, const struct stream_entry *, int64_t now);
 /* Validates and applies a message from a mirror, source, schedule or expiry, and returns the outcome so
  * that the caller can retry. On a replicated stream, STREAM_APPLIED means that the entry was proposed.
  * Returns STREAM_LATER also on a follower, and if the entry cannot be proposed now. */
-enum stream_applied stream_take(struct stream *, const struct stream_entry *, int64_t now);
+enum stream_applied stream_ingest(struct stream *, const struct stream_entry *, int64_t now);
 /* Returns the last sequence that the stream will have once all entries in flight are applied. */
-uint64_t stream_coming(const struct stream *);
+uint64_t stream_last_proposed(const struct stream *);
 /* Applies an entry: a committed one on each replica, or any entry if the stream is not replicated. The
  * leader replies to the publisher. `seq` may be NULL. It receives the message's sequence or, for
  * STREAM_REMOVE and STREAM_PURGE, the number of removed messages. */
@@ -363,11 +363,11 @@ enum stream_applied stream_apply(struct stream *, const struct stream_entry *, i
  * STREAM_BROKEN. */
 enum stream_applied stream_replay(struct stream *, const struct stream_entry *, uint64_t seq, bool finish);
 /* Forgets a proposed entry that will never be committed. */
-void stream_refused(struct stream *, const struct stream_entry *);
+void stream_proposal_dropped(struct stream *, const struct stream_entry *);
 
 /* Truncates a store that contradicts the log after `last`. Consumers are rewound. The stream must be ready.
  */
-enum store_rc stream_cut(struct stream *, uint64_t last, int64_t now);
+enum store_rc stream_truncate(struct stream *, uint64_t last, int64_t now);
 /* Removes what another replica no longer has: all messages below `first`, and those that `blocks` lists
  * (store_sync_deletes). Returns the store's result. */
 enum store_rc stream_trim(struct stream *, uint64_t first, slice blocks);
@@ -380,7 +380,7 @@ typedef void (*stream_done_fn)(void *ctx, const struct js_failure *failure, uint
 
 /* Calls the function, with `count`, once every change so far is durable, or with a failure if they were
  * rolled back. Use it to reply from the stream's state or to acknowledge to another server. */
-void stream_after(struct stream *, stream_done_fn, void *ctx, uint64_t count);
+void stream_when_durable(struct stream *, stream_done_fn, void *ctx, uint64_t count);
 
 struct stream_purge_request {
     slice filter; /* empty: all */
@@ -410,7 +410,7 @@ struct stream_get_request {
 /* Loads one message into *m, which is valid until the next call into the stream or its store. Returns
  * STORE_OK, STORE_NOT_FOUND or STORE_EOF if there is none, STORE_AGAIN (see stream_when_ready), or the
  * store's error. If *safe is false, the result depends on writes that are not durable, and the caller must
- * delay its reply with stream_after. */
+ * delay its reply with stream_when_durable. */
 enum store_rc stream_get(struct stream *, const struct stream_get_request *, struct store_msg *m, bool *safe);
 /* Calls `fn` after the store's next completed read from disk, so that it can repeat a call that returned
  * STORE_AGAIN. On allocation failure it calls `fn` at once with the error. */
@@ -457,7 +457,7 @@ void stream_state_write(struct stream *, struct codec_json_writer *, const struc
 enum store_rc stream_track_sources(struct stream *, const slice *names, size_t count);
 /* Takes a step in finding those positions, by reading the stream backward. Returns STORE_OK when all are
  * known. Call it again after STORE_MORE, and in a later turn after STORE_AGAIN. */
-enum store_rc stream_track_more(struct stream *);
+enum store_rc stream_track_step(struct stream *);
 /* Returns how often the stream has lost its last messages to a failed write or a truncation. After each
  * loss the source positions must be found again. */
 uint64_t stream_losses(const struct stream *);

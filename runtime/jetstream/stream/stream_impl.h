@@ -10,7 +10,7 @@
 #include "jetstream/config/stream_store.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/inflight.h"
-#include "jetstream/stream/members.h"
+#include "jetstream/stream/consumer_registry.h"
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/policy.h"
 #include "base/hash.h"
@@ -18,7 +18,7 @@
 #include "interest/transform.h"
 #include "store/schedule_table.h"
 #include "store/source_table.h"
-#include "jetstream/stream/mark_queue.h"
+#include "jetstream/stream/reply_queue.h"
 
 /* The stream's subject transforms. Each is NULL if it is not configured. */
 struct mappings {
@@ -34,7 +34,7 @@ struct fetcher {
 
 /* An update of a stream without replicas whose new limits are still being enforced. */
 struct limit_change {
-    bool under_way;
+    bool running;
     int64_t began;
     struct store_cursor cursor;
     stream_done_fn done; /* the update's; may be NULL */
@@ -83,7 +83,7 @@ struct stream {
     bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
     struct codec_out proposed_id;     /* of the last message in `inflight` */
     uint64_t losses;                  /* see stream_losses */
-    bool rewound;                     /* a write has failed, and stream_mend has yet to succeed */
+    bool rewound;                     /* a write has failed, and stream_roll_back has yet to succeed */
     struct schedule_table *schedules; /* NULL: the stream has none */
     bool schedules_stale;             /* a bulk removal may have removed schedules */
     bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
@@ -92,8 +92,8 @@ struct stream {
     struct source_table *sources;
     struct byte_buf source_names; /* a u32 length before each */
 
-    struct members members;
-    struct mark_queue waiting;
+    struct consumer_registry consumer_registry;
+    struct reply_queue waiting;
     struct inflight inflight;    /* proposed and not yet applied */
     struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
@@ -120,7 +120,7 @@ struct stream {
     int64_t maintain_at;
     int64_t maintain_every;
     uint64_t maintained; /* the store's write position at the last check */
-    int64_t told_wake;
+    int64_t wake_requested;
     bool tail_checked;     /* recovery has cut off any partial batch */
     uint64_t recover_from; /* during recovery: the next message to read */
 
@@ -141,31 +141,31 @@ struct stream {
     struct codec_out data;
 };
 
-/* ---- tell.c: replies, which wait in a mark_queue for durability ---- */
+/* ---- reply.c: replies, which wait in a reply_queue for durability ---- */
 
 /* Returns the mark that covers all changes so far, or 0 if they are durable already. */
-uint64_t tell_mark(const struct stream *);
+uint64_t reply_mark(const struct stream *);
 /* Sends a reply to a publisher once `mark` is durable and all earlier replies are sent. Does nothing on a
  * follower, with no_ack, or for an empty subject. Like the functions below, it copies what has to wait. */
-void tell_answer(struct stream *, slice reply, slice payload, uint64_t mark);
+void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends a republished message once `mark` is durable. */
-void tell_republish(struct stream *, const struct stream_message *, uint64_t mark);
-/* Sends a PubAck with an error, like tell_answer. */
-void tell_failure(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
-/* Sends a control message of a fast batch, like tell_answer but even with no_ack. */
-void tell_flow(struct stream *, slice reply, slice payload, uint64_t mark);
+void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
+/* Sends a PubAck with an error, like reply_to_publisher. */
+void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
+/* Sends a control message of a fast batch, like reply_to_publisher but even with no_ack. */
+void reply_fast_batch(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends the reply to a direct get once all changes so far are durable. */
-void tell_get(struct stream *, const struct stream_message *);
+void reply_to_get(struct stream *, const struct stream_message *);
 /* Sends the queued replies whose mark is durable, and errors for those that were rolled back. */
-void tell_due(struct stream *);
+void reply_send_due(struct stream *);
 
-/* ---- draft.c: an incoming message while it is validated and rewritten ---- */
+/* ---- incoming.c: an incoming message while it is validated and rewritten ---- */
 
 enum rollup { ROLLUP_NONE, ROLLUP_SUBJECT, ROLLUP_ALL };
 
 /* An incoming message. Its slices point into the entry or into the stream's scratch buffers, so only one
  * message can be rewritten at a time. */
-struct draft {
+struct incoming {
     struct stream *s;
     const struct stream_entry *entry;
     int64_t now;
@@ -182,8 +182,8 @@ struct draft {
     struct js_failure *why;
     bool checked; /* validation has passed */
     bool no_interest;
-    enum header unmet; /* with error 10071: the header whose expectation failed */
-    bool tells_state;  /* the error reveals the stream's state, so it waits for durability */
+    enum header unmet;  /* with error 10071: the header whose expectation failed */
+    bool reveals_state; /* the error reveals the stream's state, so it waits for durability */
 };
 
 enum verdict {
@@ -195,11 +195,11 @@ enum verdict {
 
 /* Fills in the subject, headers and data from the entry. Applies the subject transform, and drops a status
  * line and the header that an import adds. Returns false on allocation failure. */
-bool draft_begin(struct draft *);
+bool incoming_begin(struct incoming *);
 /* Set or remove a header. Both return false on allocation failure, and the caller then refuses the
  * message. */
-bool draft_set_header(struct draft *, enum header, slice value);
-bool draft_remove_header(struct draft *, enum header);
+bool incoming_set_header(struct incoming *, enum header, slice value);
+bool incoming_remove_header(struct incoming *, enum header);
 
 /* ---- rules.c ---- */
 
@@ -209,58 +209,58 @@ enum {
     RULE_CLIENTS = 4, /* skipped for a message from a source, a schedule or the stream itself */
 };
 struct rule {
-    enum verdict (*check)(struct draft *);
+    enum verdict (*check)(struct incoming *);
     int when;
 };
 /* Runs the rules that apply, in order. Returns the first verdict other than VERDICT_PASS, if there is one. */
-enum verdict rules_ask(struct draft *, const struct rule *, size_t count);
+enum verdict rules_check(struct incoming *, const struct rule *, size_t count);
 
 /* These record the error in the message's `why` and return VERDICT_REFUSED. */
-enum verdict refuse(struct draft *, enum js_error);
-enum verdict refuse_text(struct draft *, enum js_error, const char *text);
-enum verdict refuse_sequence(struct draft *, enum header said, uint64_t actual); /* 10071 */
-enum verdict refuse_no_memory(struct draft *);
+enum verdict refuse(struct incoming *, enum js_error);
+enum verdict refuse_text(struct incoming *, enum js_error, const char *text);
+enum verdict refuse_sequence(struct incoming *, enum header said, uint64_t actual); /* 10071 */
+enum verdict refuse_no_memory(struct incoming *);
 
 /* Each rule checks one condition of semantics 1.4. Some also fill in or rewrite the message. */
-enum verdict rule_record_size(struct draft *);
-enum verdict rule_sealed(struct draft *);
-enum verdict rule_size(struct draft *);
-enum verdict rule_header_size(struct draft *);
-enum verdict rule_expected_stream(struct draft *);
-enum verdict rule_ttl_allowed(struct draft *);
-enum verdict rule_expected_subject_seq(struct draft *);
-enum verdict rule_expected_last_seq(struct draft *);
-enum verdict rule_no_source(struct draft *);
-enum verdict rule_duplicate(struct draft *);
-enum verdict rule_expected_last_id(struct draft *);
-enum verdict rule_rollup(struct draft *);
-enum verdict rule_server_room(struct draft *);
-enum verdict rule_ttl(struct draft *);
-enum verdict rule_increment(struct draft *); /* counter.c */
-enum verdict rule_counter(struct draft *);
+enum verdict rule_record_size(struct incoming *);
+enum verdict rule_sealed(struct incoming *);
+enum verdict rule_size(struct incoming *);
+enum verdict rule_header_size(struct incoming *);
+enum verdict rule_expected_stream(struct incoming *);
+enum verdict rule_ttl_allowed(struct incoming *);
+enum verdict rule_expected_subject_seq(struct incoming *);
+enum verdict rule_expected_last_seq(struct incoming *);
+enum verdict rule_no_source(struct incoming *);
+enum verdict rule_duplicate(struct incoming *);
+enum verdict rule_expected_last_id(struct incoming *);
+enum verdict rule_rollup(struct incoming *);
+enum verdict rule_server_room(struct incoming *);
+enum verdict rule_ttl(struct incoming *);
+enum verdict rule_increment(struct incoming *); /* counter.c */
+enum verdict rule_counter(struct incoming *);
 /* Returns the value in a counter message that was already summed, or an empty slice. */
-slice counter_total(const struct draft *);
-enum verdict rule_schedule(struct draft *); /* scheduler.c */
-enum verdict rule_scheduler(struct draft *);
+slice counter_total(const struct incoming *);
+enum verdict rule_schedule(struct incoming *); /* scheduler.c */
+enum verdict rule_scheduler(struct incoming *);
 
 /* ---- admit.c ---- */
 
 /* Validates a message against the stream and the entries in flight, before the leader proposes it. */
-enum verdict stream_admit(struct draft *);
+enum verdict stream_admit(struct incoming *);
 /* Validates a message like stream_admit, also against the earlier messages of its batch. Adds it to
  * `batch` if it passes. */
-enum verdict stream_admit_with(struct draft *, struct inflight *batch);
+enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
 /* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
  * applied. Reserves nothing. */
-enum verdict admit_quota(struct draft *, uint64_t bytes);
+enum verdict admit_quota(struct incoming *, uint64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
-enum verdict batch_check_first(struct draft *);
+enum verdict batch_check_first(struct incoming *);
 
 /* ---- atomic_batch.c ---- */
 
 /* Adds a message to its atomic batch, and stores or proposes the batch at its commit. Returns false if the
  * message must be offered again (VERDICT_LATER). */
-bool atomic_publish(struct draft *);
+bool atomic_publish(struct incoming *);
 /* Abandons the batches that have timed out, each with an advisory. */
 void atomic_batches_expire(struct stream *, int64_t now);
 /* Discards all open batches without a reply or an advisory. */
@@ -269,11 +269,11 @@ void atomic_batches_clock_stepped(struct stream *, int64_t step);
 /* Returns the inactivity timeout of both kinds of batch, in nanoseconds. */
 int64_t batch_timeout(const struct stream *);
 
-/* ---- fast_place.c ---- */
+/* ---- fast_position.c ---- */
 
 enum fast_operation { FAST_START, FAST_APPEND, FAST_COMMIT, FAST_END, FAST_PING };
 /* The position of a message in its fast batch, as its reply subject encodes it. */
-struct fast_place {
+struct fast_position {
     bool good; /* false: the reply subject is malformed, and the other fields are invalid */
     bool gap_ok;
     enum fast_operation op;
@@ -284,18 +284,18 @@ struct fast_place {
 #define FAST_REPLY_MAX 4096
 /* Returns true and fills in the position if the reply subject makes the message part of a fast batch. If
  * an import has moved that subject into a header, it is decoded into `text`. */
-bool fast_place_read(const struct stream_message *, char text[FAST_REPLY_MAX], struct fast_place *);
+bool fast_position_read(const struct stream_message *, char text[FAST_REPLY_MAX], struct fast_position *);
 
 /* ---- fast_batch.c ---- */
 
 /* Handles a message of a fast batch. Returns false if it must be offered again (VERDICT_LATER). */
-bool fast_publish(struct draft *, const struct fast_place *);
+bool fast_publish(struct incoming *, const struct fast_position *);
 /* Updates the fast batch of a committed message that was stored as `seq`, or refused if that is 0. Returns
  * true if the batch has dealt with the reply, so that the caller sends no PubAck. */
-bool fast_applied(const struct draft *, uint64_t seq);
+bool fast_applied(const struct incoming *, uint64_t seq);
 /* Abandons the batch of a proposal that will never be committed. Its publisher gets an error for its next
  * message. */
-void fast_lost(const struct draft *);
+void fast_lost(const struct incoming *);
 /* Resets the open batches after a change of leader. A new leader sends each publisher its position. */
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
@@ -305,19 +305,19 @@ void fast_batches_clock_stepped(struct stream *, int64_t step);
 /* ---- publish.c ---- */
 
 /* Proposes a message and counts it as in flight. Returns false if it cannot be proposed now. */
-bool propose_message(const struct draft *, const struct stream_entry *);
+bool propose_message(const struct incoming *, const struct stream_entry *);
 /* Stops counting a message as in flight, because it was committed or dropped. */
-void inflight_landed(struct draft *);
+void inflight_resolved(struct incoming *);
 
 /* ---- apply.c ---- */
 
 /* Returns true if the stream has interest retention and no consumer on this server wants the message. */
-bool draft_is_unwanted(const struct draft *);
+bool incoming_is_unwanted(const struct incoming *);
 
 /* Sends the PubAck once the message is durable. */
-void answer_stored(const struct draft *, uint64_t seq, bool duplicate);
+void reply_puback(const struct incoming *, uint64_t seq, bool duplicate);
 /* Reports the outcome to sink.trace if the message is traced. */
-void trace_met(const struct draft *);
+void trace_outcome(const struct incoming *);
 
 /* Returns true if the stream has a Raft log. */
 static inline bool is_replicated(const struct stream *s)
@@ -326,7 +326,7 @@ static inline bool is_replicated(const struct stream *s)
 }
 
 /* Keeps the messages of an atomic batch invisible until the last of them is durable. */
-void hide_until_safe(struct stream *, uint64_t first, uint64_t last);
+void hide_until_durable(struct stream *, uint64_t first, uint64_t last);
 
 /* The bytes that a message takes in a store (semantics 3.1). */
 uint64_t message_size(enum store_kind, slice subject, slice hdr, slice data);
@@ -338,7 +338,7 @@ enum store_rc stream_last_of(struct stream *, slice subject, uint64_t *last);
 void stream_log(struct stream *, int level, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Rolls back the derived state after a failed write, and does nothing otherwise. Call it before any
  * change. Returns false if the rollback is incomplete; nothing may be stored then. */
-bool stream_mend(struct stream *, int64_t now);
+bool stream_roll_back(struct stream *, int64_t now);
 /* Returns the earlier of two times, ignoring STORE_TIME_NONE. */
 static inline int64_t sooner(int64_t a, int64_t b)
 {
@@ -362,13 +362,13 @@ enum store_rc policy_configure(struct stream *, const struct stream_config *, sl
 /* Calls `done` when the limits of the last policy_configure are enforced and that is durable. */
 void policy_after_change(struct stream *, stream_done_fn done, void *ctx);
 /* Enforces new limits for a turn. Returns true if more remains. */
-bool policy_change_piece(struct stream *, size_t budget, int64_t now);
+bool policy_change_step(struct stream *, size_t budget, int64_t now);
 /* Call when `expire_at` has come. Returns false, and clears `expire_at`, if expiry is left to the log. */
 bool policy_expires_by_clock(struct stream *);
 /* In local mode, removes what had expired when the leader took a message at `ts`. */
 void policy_expire_before(struct stream *, int64_t ts);
 /* Returns true if the leader may skip the message: no consumer wants it, and this server knows them all. */
-bool policy_passes_over(const struct draft *);
+bool policy_skips(const struct incoming *);
 /* Returns true if this replica may remove, or propose to remove, a message that no consumer needs. */
 bool policy_may_release(struct stream *);
 
@@ -408,7 +408,7 @@ bool out_set(struct codec_out *, slice bytes);
  * may be NULL. */
 enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
 /* Takes one step of the oldest purge. Returns true if more work is ready. */
-bool purge_piece(struct stream *, size_t budget, int64_t now);
+bool purge_step(struct stream *, size_t budget, int64_t now);
 void purges_free(struct stream *);
 
 /* ---- scheduler.c ---- */
@@ -435,7 +435,7 @@ enum store_rc positions_begin(struct stream *);
 /* ---- recover.c ---- */
 
 /* Takes one step of recovery after stream_open, and sets `ready` after the last. */
-void recover_piece(struct stream *, int64_t now);
+void recover_step(struct stream *, int64_t now);
 /* Truncates an atomic batch that lacks its commit at the end of the store. Does nothing on a replicated
  * stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);

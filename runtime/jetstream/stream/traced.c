@@ -12,7 +12,7 @@ static void put_text(struct codec_out *out, const char *text)
     codec_out_put(out, slice_str(text));
 }
 
-static void put_unmet_seq(struct codec_out *out, const struct draft *d)
+static void put_unmet_seq(struct codec_out *out, const struct incoming *d)
 {
     char text[64];
     uint64_t want = 0;
@@ -24,7 +24,7 @@ static void put_unmet_seq(struct codec_out *out, const struct draft *d)
     put_text(out, actual == NULL ? "" : actual);
 }
 
-static void put_unmet_id(struct codec_out *out, const struct draft *d)
+static void put_unmet_id(struct codec_out *out, const struct incoming *d)
 {
     put_text(out, "last msgid mismatch: ");
     codec_quote(out, header_value(&d->headers, HEADER_EXPECTED_LAST_ID));
@@ -32,7 +32,7 @@ static void put_unmet_id(struct codec_out *out, const struct draft *d)
     codec_quote(out, codec_out_slice(&d->s->last_id));
 }
 
-static void put_error(struct codec_out *out, const struct draft *d)
+static void put_error(struct codec_out *out, const struct incoming *d)
 {
     char number[16];
     switch (d->why->error) {
@@ -63,7 +63,7 @@ static void put_error(struct codec_out *out, const struct draft *d)
     }
 }
 
-void trace_met(const struct draft *d)
+void trace_outcome(const struct incoming *d)
 {
     const struct stream_sink *sink = &d->s->options.sink;
     if (d->entry->trace == NULL || sink->trace == NULL)

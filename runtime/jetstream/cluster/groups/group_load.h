@@ -5,7 +5,7 @@
 #ifndef JETSTREAM_CLUSTER_GROUP_LOAD_H
 #define JETSTREAM_CLUSTER_GROUP_LOAD_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 
 struct js_group_load;
 struct storage;

@@ -1,5 +1,5 @@
 /* host_i.h: the state of the Raft group manager and the functions that its source files share. Private to
- * this directory. host.h defines the thread marks; [its loop] is the loop of the transport or group that
+ * this directory. manager.h defines the thread marks; [its loop] is the loop of the transport or group that
  * is passed. */
 #ifndef JETSTREAM_CLUSTER_HOST_I_H
 #define JETSTREAM_CLUSTER_HOST_I_H
@@ -7,16 +7,16 @@
 #include "base/log.h"
 #include "base/table.h"
 #include "delivery/letters.h"
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "raft/log.h"
 #include <midge/json.h>
 
-/* ---- host_wire.c: the transport of one loop's groups, over $NRG subjects ---- */
+/* ---- transport.c: the transport of one loop's groups, over $NRG subjects ---- */
 
 enum { WIRE_BUCKETS = 1024 };
 
-struct ear;  /* a subscription of a group */
-struct seat; /* a group and the account that carries its traffic (host_traffic.c) */
+struct group_sub; /* a subscription of a group */
+struct traffic;   /* a group and the account that carries its traffic (traffic_account.c) */
 
 struct js_group_load;
 
@@ -25,12 +25,12 @@ struct js_wire {
     struct js_cluster *cluster;
     struct delivery *delivery;
     struct account *account;       /* a reference to the system account */
-    struct ear *ears;              /* indexed by the tag of their messages */
+    struct group_sub *subs;        /* indexed by the tag of their messages */
     uint32_t count, free;          /* the size of that array, and its first unused slot */
     uint32_t groups[WIRE_BUCKETS]; /* by hash of the group: its first subscription */
-    struct table seats;            /* keyed by the group's address; the meta group has none */
-    struct raft_group **deaf;      /* groups that were opened before the server was online */
-    size_t deaf_count, deaf_cap;
+    struct table traffics;         /* keyed by the group's address; the meta group has none */
+    struct raft_group **offline;   /* groups that were opened before the server was online */
+    size_t offline_count, offline_cap;
     bool open;
     int64_t read_through;          /* the arrival time of the last message that was read */
     struct js_group_load *offered; /* see js_group_load_offer; may be NULL */
@@ -49,62 +49,62 @@ void js_wire_join(struct js_wire *, struct raft_group *);
 /* [its loop] Releases the groups that waited for the server to come online. */
 void js_wire_online(struct js_wire *);
 
-/* ---- host_traffic.c: which account carries a group's traffic ---- */
+/* ---- traffic_account.c: which account carries a group's traffic ---- */
 
 /* Allocates the record for a group whose stream belongs to the account `owner`. Returns NULL on allocation
  * failure. */
-struct seat *js_seat_new(slice owner);
+struct traffic *js_traffic_new(slice owner);
 /* [its loop] Attaches the record to the group, takes ownership of it, and chooses the account. */
-void js_wire_sit(struct js_wire *, struct seat *, struct raft_group *);
+void js_traffic_attach(struct js_wire *, struct traffic *, struct raft_group *);
 /* [its loop] Frees the group's record, if it has one. */
-void js_wire_rise(struct js_wire *, const struct raft_group *);
+void js_traffic_detach(struct js_wire *, const struct raft_group *);
 /* [its loop] Returns the account that carries the group's traffic. */
 struct account *js_wire_account(const struct js_wire *, const struct raft_group *);
 /* [any] Makes all loops choose their groups' accounts again, after a server's capabilities have changed. */
-void js_traffic_look(struct js_cluster *);
+void js_traffic_recheck(struct js_cluster *);
 
 /* ---- peers.c: the table of servers ---- */
 
-struct peer_book;
+struct peer_table;
 
 /* Creates a table that contains only this server. Returns NULL on allocation failure. */
-struct peer_book *js_peers_new(struct js_cluster *);
+struct peer_table *js_peers_new(struct js_cluster *);
 /* [API loop] Subscribes to the servers' events. Returns false on allocation failure; some subscriptions
  * may exist then. */
-bool js_peers_listen(struct peer_book *, struct account *system);
-void js_peers_close(struct peer_book *); /* [API loop] Unsubscribes. */
+bool js_peers_listen(struct peer_table *, struct account *system);
+void js_peers_close(struct peer_table *); /* [API loop] Unsubscribes. */
 /* Frees the table after all loops have ended. */
-void js_peers_free(struct peer_book *);
+void js_peers_free(struct peer_table *);
 /* [any] Returns the current version of the table, which is valid until the end of the turn. */
-const struct js_peers *js_peers_now(const struct peer_book *);
+const struct js_peers *js_peers_now(const struct peer_table *);
 /* [API loop] Marks a known server as online or offline, because its connection was established or closed. */
-void js_peers_linked(struct peer_book *, raft_id, bool there);
+void js_peers_linked(struct peer_table *, raft_id, bool there);
 
-/* A server's parsed STATSZ, SHUTDOWN or LAMEDUCK event (peers_told.c). */
-struct told_peer {
+/* A server's parsed STATSZ, SHUTDOWN or LAMEDUCK event (peer_event.c). */
+struct peer_event {
     struct epoch_node dead; /* retired through the epoch, because other loops read its strings */
-    struct told_document {
+    struct event_document {
         void *memory;
-        struct told_server {
+        struct event_server {
             slice name, id, cluster, domain, version;
             struct codec_json_strings tags;
             bool jetstream;
             uint64_t flags;
         } server;
-        struct told_stats {
+        struct event_stats {
             bool has_jetstream;
-            struct told_jetstream {
+            struct event_jetstream {
                 bool has_config, has_stats;
-                struct told_config {
+                struct event_config {
                     int64_t max_memory, max_storage;
                 } config;
-                struct told_use {
+                struct event_usage {
                     uint64_t memory, storage, reserved_memory, reserved_storage, ha_assets;
-                    struct told_api {
+                    struct event_api {
                         uint64_t level;
                     } api;
                 } stats;
-                struct told_limits {
+                struct event_limits {
                     int64_t max_ha_assets;
                 } limits;
             } jetstream;
@@ -113,18 +113,18 @@ struct told_peer {
 };
 /* Parses an event. `bare` means that the JSON is only the server object, as in SHUTDOWN and LAMEDUCK.
  * Returns NULL if it is invalid or an allocation fails. */
-struct told_peer *told_peer_read(slice json, bool bare);
-void told_peer_free(struct told_peer *);
+struct peer_event *peer_event_read(slice json, bool bare);
+void peer_event_free(struct peer_event *);
 /* Fills in a struct js_peer whose strings point into the event. */
-void told_peer_show(const struct told_peer *, struct js_peer *out);
+void peer_event_to_peer(const struct peer_event *, struct js_peer *out);
 
-/* ---- host_meta.c: the meta group; all on the API loop ---- */
+/* ---- meta_group.c: the meta group; all on the API loop ---- */
 
 struct js_meta_group {
     struct raft_group *group;
-    struct net_timer watch; /* fires once a second */
-    struct net_task news;   /* handles a change of leader outside the Raft callback */
-    bool news_posted;
+    struct net_timer watch;      /* fires once a second */
+    struct net_task leader_task; /* handles a change of leader outside the Raft callback */
+    bool leader_task_posted;
     raft_id leader;            /* the leader that was last logged */
     bool led;                  /* `leader` and `leads` are valid */
     bool leads;                /* this server leads */
@@ -141,15 +141,15 @@ int js_meta_open(struct js_cluster *, unsigned expected);
  * server comes online. */
 void js_meta_online(struct js_cluster *);
 /* Sends a heartbeat, so that a leader adds a new server to the group at once. */
-void js_meta_greet(struct js_cluster *);
+void js_meta_heartbeat(struct js_cluster *);
 void js_meta_close(struct js_cluster *);
 /* Schedules a few quick campaigns, which stop once the group has had a leader. */
 void js_meta_campaign(struct js_cluster *);
 
-/* ---- host_hub.c: whether a leaf node belongs to its hub's meta group ---- */
+/* ---- leaf_hub.c: whether a leaf node belongs to its hub's meta group ---- */
 
 struct js_hub {
-    atomic_int known;     /* an enum hub of host_hub.c */
+    atomic_int known;     /* an enum hub of leaf_hub.c */
     atomic_bool unsaved;  /* `known` is not on disk yet */
     struct net_task free; /* lets this server campaign, once the hub is known to be separate */
     struct net_task joined;
@@ -162,17 +162,17 @@ void js_hub_save(struct js_cluster *);
 /* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
 bool js_hub_leads(const struct js_cluster *);
 
-/* ---- host.c ---- */
+/* ---- manager.c ---- */
 
 struct js_cluster {
     struct js_cluster_options options; /* its strings are in `arena` */
     struct arena *arena;
     raft_id self;
-    struct net_loop *home;
+    struct net_loop *api_loop;
     struct js_wire *wires; /* indexed by loop */
     struct raft_shard **shards;
     unsigned count;
-    struct peer_book *peers;
+    struct peer_table *peers;
     struct js_meta_group meta;
     struct js_hub hub;
     atomic_bool online;        /* another server has been connected, so groups may vote */
@@ -195,6 +195,6 @@ int js_group_load_take(struct js_wire *, slice group, struct raft_node **node);
 /* Opens a group for js_group_open, or the meta group, whose traffic record is NULL. The caller keeps the
  * record on failure. Returns 0 or -errno. */
 int js_cluster_open_group(struct js_cluster *, unsigned loop, struct raft_node_config *,
-                          const struct raft_upper *, void *ctx, struct seat *, struct raft_group **out);
+                          const struct raft_upper *, void *ctx, struct traffic *, struct raft_group **out);
 
 #endif

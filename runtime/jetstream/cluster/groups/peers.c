@@ -26,11 +26,11 @@ struct shown {
 
 struct known {
     struct js_peer peer;
-    struct told_peer *told;
+    struct peer_event *told;
     int64_t heard;
 };
 
-struct peer_book {
+struct peer_table {
     struct letterbox box; /* first */
     struct js_cluster *cluster;
     struct account *account;
@@ -67,7 +67,7 @@ const struct js_peer *js_peers_named(const struct js_peers *all, slice name_or_i
                                              : NULL;
 }
 
-const struct js_peers *js_peers_now(const struct peer_book *b)
+const struct js_peers *js_peers_now(const struct peer_table *b)
 {
     return &atomic_load_explicit(&b->shown, memory_order_acquire)->peers;
 }
@@ -81,13 +81,13 @@ static void free_shown(struct epoch_node *n)
 
 static void free_told(struct epoch_node *n)
 {
-    told_peer_free(CONTAINER_OF(n, struct told_peer, dead));
+    peer_event_free(CONTAINER_OF(n, struct peer_event, dead));
 }
 
 /* false without memory: they see what was before. */
-static bool show(struct peer_book *b)
+static bool show(struct peer_table *b)
 {
-    struct epoch_reader *r = &b->cluster->home->reader;
+    struct epoch_reader *r = &b->cluster->api_loop->reader;
     struct shown *s = malloc(sizeof *s + b->count * sizeof s->list[0]);
     if (s == NULL)
         return false;
@@ -102,7 +102,7 @@ static bool show(struct peer_book *b)
 
 /* ---- what is known ---- */
 
-static struct known *find(struct peer_book *b, raft_id id)
+static struct known *find(struct peer_table *b, raft_id id)
 {
     for (size_t i = 0; i < b->count; i++) {
         if (b->list[i].peer.id == id)
@@ -111,7 +111,7 @@ static struct known *find(struct peer_book *b, raft_id id)
     return NULL;
 }
 
-static struct known *add(struct peer_book *b)
+static struct known *add(struct peer_table *b)
 {
     if (b->count == b->cap) {
         size_t cap = b->cap == 0 ? 8 : 2 * b->cap;
@@ -125,92 +125,92 @@ static struct known *add(struct peer_book *b)
     return &b->list[b->count++];
 }
 
-static void tell_meta(struct peer_book *b)
+static void notify_meta(struct peer_table *b)
 {
     const struct js_cluster_options *o = &b->cluster->options;
     if (o->meta != NULL && o->meta->peers_changed != NULL)
         o->meta->peers_changed(o->meta_ctx);
 }
 
-static bool same_domain(const struct peer_book *b, slice domain)
+static bool same_domain(const struct peer_table *b, slice domain)
 {
     slice ours = b->cluster->options.domain;
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
-static void on_stats(struct peer_book *b, const struct letter *l)
+static void on_stats(struct peer_table *b, const struct letter *l)
 {
-    struct told_peer *told = told_peer_read(l->data, false);
+    struct peer_event *told = peer_event_read(l->data, false);
     if (told == NULL || !same_domain(b, told->doc.server.domain)) {
         if (told != NULL)
-            told_peer_free(told);
+            peer_event_free(told);
         return;
     }
     struct js_peer peer;
-    told_peer_show(told, &peer);
+    peer_event_to_peer(told, &peer);
     struct known *k = find(b, peer.id);
     bool news = k == NULL || k->peer.selectable != peer.selectable || !k->peer.online;
     bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
     if (k == NULL && (k = add(b)) == NULL) {
-        told_peer_free(told);
+        peer_event_free(told);
         return;
     }
     struct known before = *k;
-    *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->home->now};
+    *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
     if (!show(b)) { /* what readers may still see has to stay */
         *k = before;
         b->count -= before.peer.id == 0;
-        told_peer_free(told);
+        peer_event_free(told);
         return;
     }
     if (before.told != NULL)
-        epoch_retire(&b->cluster->home->reader, &before.told->dead, free_told);
+        epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_told);
     if (other_traffic)
-        js_traffic_look(b->cluster);
+        js_traffic_recheck(b->cluster);
     if (news) {
-        tell_meta(b);
-        js_meta_greet(b->cluster);
+        notify_meta(b);
+        js_meta_heartbeat(b->cluster);
     }
 }
 
-static void set_offline(struct peer_book *b, struct known *k)
+static void set_offline(struct peer_table *b, struct known *k)
 {
     if (k == NULL || !k->peer.online || k->peer.id == b->cluster->self)
         return;
     k->peer.online = false;
     if (show(b))
-        tell_meta(b);
+        notify_meta(b);
     else
         k->peer.online = true; /* its silence tells it later */
 }
 
-void js_peers_linked(struct peer_book *b, raft_id id, bool there)
+void js_peers_linked(struct peer_table *b, raft_id id, bool there)
 {
     struct known *k = find(b, id);
     if (!there) {
         set_offline(b, k);
     } else if (k != NULL && !k->peer.online) {
         k->peer.online = true;
-        k->heard = b->cluster->home->now;
+        k->heard = b->cluster->api_loop->now;
         if (show(b))
-            tell_meta(b);
+            notify_meta(b);
         else
             k->peer.online = false; /* its statistics tell it later */
     }
 }
 
-static void on_gone(struct peer_book *b, const struct letter *l)
+static void on_gone(struct peer_table *b, const struct letter *l)
 {
-    struct told_peer *told = told_peer_read(l->data, true);
+    struct peer_event *told = peer_event_read(l->data, true);
     if (told == NULL)
         return;
     set_offline(b, find(b, js_peer_id(told->doc.server.name)));
-    told_peer_free(told);
+    peer_event_free(told);
 }
 
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
-    struct peer_book *b = CONTAINER_OF(box, struct peer_book, box);
+    struct peer_table *b = CONTAINER_OF(box, struct peer_table, box);
     if (l->tag == TAG_STATS)
         on_stats(b, l);
     else
@@ -220,19 +220,19 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
 
 static void check(void *ctx)
 {
-    struct peer_book *b = ctx;
-    struct net_loop *home = b->cluster->home;
+    struct peer_table *b = ctx;
+    struct net_loop *api_loop = b->cluster->api_loop;
     for (size_t i = 0; i < b->count; i++) {
-        if (home->now - b->list[i].heard > SILENT)
+        if (api_loop->now - b->list[i].heard > SILENT)
             set_offline(b, &b->list[i]);
     }
-    net_arm(home, &b->check, home->now + CHECK_EVERY, check, b);
+    net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
 }
 
 /* ---- life ---- */
 
 /* Ourselves, until our own statistics come by. */
-static bool add_self(struct peer_book *b)
+static bool add_self(struct peer_table *b)
 {
     const struct js_cluster_options *o = &b->cluster->options;
     struct known *k = add(b);
@@ -250,7 +250,7 @@ static bool add_self(struct peer_book *b)
     return true;
 }
 
-static bool listen_to_servers(struct peer_book *b)
+static bool listen_to_servers(struct peer_table *b)
 {
     static const char *const subjects[TAGS] = {
         [TAG_STATS] = "$SYS.SERVER.*.STATSZ",
@@ -265,9 +265,9 @@ static bool listen_to_servers(struct peer_book *b)
     return true;
 }
 
-struct peer_book *js_peers_new(struct js_cluster *c)
+struct peer_table *js_peers_new(struct js_cluster *c)
 {
-    struct peer_book *b = calloc(1, sizeof *b);
+    struct peer_table *b = calloc(1, sizeof *b);
     if (b == NULL)
         return NULL;
     b->cluster = c;
@@ -277,13 +277,13 @@ struct peer_book *js_peers_new(struct js_cluster *c)
     return NULL;
 }
 
-bool js_peers_listen(struct peer_book *b, struct account *system)
+bool js_peers_listen(struct peer_table *b, struct account *system)
 {
-    struct net_loop *home = b->cluster->home;
+    struct net_loop *api_loop = b->cluster->api_loop;
     b->account = account_ref(system);
-    letterbox_init(&b->box, delivery_on(b->cluster->options.delivery, home), LETTERS_MAX, LETTERS_BYTES,
+    letterbox_init(&b->box, delivery_on(b->cluster->options.delivery, api_loop), LETTERS_MAX, LETTERS_BYTES,
                    read_letter);
-    net_arm(home, &b->check, home->now + CHECK_EVERY, check, b);
+    net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
     return listen_to_servers(b);
 }
 
@@ -292,25 +292,25 @@ static void box_gone(struct letterbox *box)
     (void)box; /* its memory stays until the end */
 }
 
-void js_peers_close(struct peer_book *b)
+void js_peers_close(struct peer_table *b)
 {
     if (b->account == NULL)
         return;
-    net_disarm(b->cluster->home, &b->check);
+    net_disarm(b->cluster->api_loop, &b->check);
     for (size_t i = 0; i < TAGS; i++) {
         if (b->subs[i] != NULL)
             letterbox_unsubscribe(&b->box, b->account, b->subs[i]);
     }
     letterbox_close(&b->box, box_gone);
-    account_unref(b->account, &b->cluster->home->reader);
+    account_unref(b->account, &b->cluster->api_loop->reader);
     b->account = NULL;
 }
 
-void js_peers_free(struct peer_book *b)
+void js_peers_free(struct peer_table *b)
 {
     for (size_t i = 0; i < b->count; i++) {
         if (b->list[i].told != NULL)
-            told_peer_free(b->list[i].told);
+            peer_event_free(b->list[i].told);
     }
     free(atomic_load(&b->shown));
     free(b->list);

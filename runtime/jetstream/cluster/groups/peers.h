@@ -5,7 +5,7 @@
  * shutdown, its last connection closes, or it has been silent for 150 seconds. The table includes servers
  * without JetStream, omits those of other domains, and holds at most 4096.
  *
- * js_cluster_peers (host.h) returns the current table. It is immutable, so any loop may read it until the
+ * js_cluster_peers (manager.h) returns the current table. It is immutable, so any loop may read it until the
  * end of its turn. */
 #ifndef JETSTREAM_CLUSTER_PEERS_H
 #define JETSTREAM_CLUSTER_PEERS_H

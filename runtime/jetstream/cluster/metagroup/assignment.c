@@ -115,7 +115,8 @@ static const struct codec_json_table consumer_table =
 
 /* Why it can not run here: what its configuration has that we do not know, or asks for. *why is NULL when it
  * can; false without memory. */
-static bool judge(const struct js_failure *strict, const struct codec_json_map *metadata, char **why)
+static bool check_supported(const struct js_failure *strict, const struct codec_json_map *metadata,
+                            char **why)
 {
     static const char prefix[] = "json: ";
     char text[JS_FAILURE_TEXT + 64];
@@ -150,7 +151,7 @@ static bool read_stream_config(struct stream_assignment *a, struct js_failure *w
         a->config.duplicate_window = 0;
     return (a->config.name.len > 0 ||
             js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name")) &&
-           (judge(&strict, &a->config.metadata, &a->unsupported) ||
+           (check_supported(&strict, &a->config.metadata, &a->unsupported) ||
             js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
 
@@ -179,7 +180,7 @@ static bool read_consumer_config(struct consumer_assignment *a, struct js_failur
     return ((a->name.len > 0 && a->name.len <= JS_NAME_MAX && a->consumer.len > 0) ||
             js_fail_text(why, JS_ERR_INVALID_JSON, "%s",
                          "consumer without a possible name, or without a configuration")) &&
-           (judge(&strict, &a->config.metadata, &a->unsupported) ||
+           (check_supported(&strict, &a->config.metadata, &a->unsupported) ||
             js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
 
@@ -203,7 +204,7 @@ struct consumer_assignment *consumer_assignment_read(enum meta_op op, slice body
 {
     uint8_t *json;
     size_t len;
-    if (op != META_ASSIGN_CONSUMER_PACKED)
+    if (op != META_ASSIGN_CONSUMER_COMPRESSED)
         return read_consumer(body, why);
     enum s2_rc rc = s2_stream_decode(body, META_ENTRY_MAX, &json, &len);
     if (rc != S2_OK) {
@@ -225,16 +226,16 @@ bool stream_assignment_config(const struct stream_assignment *a, struct stream_c
     return true;
 }
 
-struct stream_assignment *stream_assignment_share(struct stream_assignment *a)
+struct stream_assignment *stream_assignment_ref(struct stream_assignment *a)
 {
     if (a != NULL)
-        a->sharers++;
+        a->extra_refs++;
     return a;
 }
 
 void stream_assignment_free(struct stream_assignment *a)
 {
-    if (a == NULL || a->sharers-- > 0)
+    if (a == NULL || a->extra_refs-- > 0)
         return;
     stream_config_free(&a->config);
     free(a->unsupported);
@@ -242,16 +243,16 @@ void stream_assignment_free(struct stream_assignment *a)
     free(a);
 }
 
-struct consumer_assignment *consumer_assignment_share(struct consumer_assignment *a)
+struct consumer_assignment *consumer_assignment_ref(struct consumer_assignment *a)
 {
     if (a != NULL)
-        a->sharers++;
+        a->extra_refs++;
     return a;
 }
 
 void consumer_assignment_free(struct consumer_assignment *a)
 {
-    if (a == NULL || a->sharers-- > 0)
+    if (a == NULL || a->extra_refs-- > 0)
         return;
     consumer_config_free(&a->config);
     free(a->unsupported);
@@ -292,7 +293,7 @@ void stream_assignment_write(struct codec_out *out, enum meta_op op, const struc
 }
 
 /* What was written behind `from` as an S2 stream in its place. */
-static void pack(struct codec_out *out, slice json)
+static void compress_entry(struct codec_out *out, slice json)
 {
     size_t room = s2_stream_bound(S2_FAST, json.len);
     struct s2_table *t = malloc(sizeof(*t));
@@ -310,7 +311,7 @@ void consumer_assignment_write(struct codec_out *out, enum meta_op op, const str
     struct consumer_assignment shown = *a;
     struct codec_out config = js_out(), json = js_out();
     hide_secrets(&shown.client);
-    if (op != META_ASSIGN_CONSUMER_PACKED) /* later it is somewhere else by far */
+    if (op != META_ASSIGN_CONSUMER_COMPRESSED) /* later it is somewhere else by far */
         shown.state = SLICE_EMPTY;
     if (a->consumer.len == 0) {
         struct codec_json_writer w = codec_json_writer_on(&config);
@@ -318,9 +319,9 @@ void consumer_assignment_write(struct codec_out *out, enum meta_op op, const str
         shown.consumer = codec_out_slice(&config);
     }
     codec_out_byte(out, (char)op);
-    if (op == META_ASSIGN_CONSUMER_PACKED) {
+    if (op == META_ASSIGN_CONSUMER_COMPRESSED) {
         write_line(&json, &consumer_table, &shown);
-        pack(out, codec_out_slice(&json));
+        compress_entry(out, codec_out_slice(&json));
     } else {
         write_line(out, &consumer_table, &shown);
     }

@@ -22,7 +22,7 @@ enum meta_op {
     META_ASSIGN_CONSUMER = 1,
     META_REMOVE_STREAM = 2,
     META_REMOVE_CONSUMER = 3,
-    META_ASSIGN_CONSUMER_PACKED = 9, /* compressed as an S2 stream, for a consumer with its state */
+    META_ASSIGN_CONSUMER_COMPRESSED = 9, /* compressed as an S2 stream, for a consumer with its state */
     META_UPDATE_STREAM = 11,
 };
 
@@ -72,7 +72,7 @@ struct asset_group {
 
 struct stream_assignment {
     void *memory;
-    unsigned sharers;          /* the number of references, minus one */
+    unsigned extra_refs;       /* the number of references, minus one */
     struct client_info client; /* the requester, without `jwt` and `issuer_key` */
     struct js_time created;
     slice stream; /* the configuration's original JSON */
@@ -96,7 +96,7 @@ struct stream_assignment {
 
 struct consumer_assignment {
     void *memory;
-    unsigned sharers;
+    unsigned extra_refs;
     struct client_info client;
     struct js_time created;
     slice name;
@@ -135,8 +135,8 @@ void consumer_assignment_free(struct consumer_assignment *);
  * changes the retention, the copy has limits retention. Returns false on allocation failure. */
 bool stream_assignment_config(const struct stream_assignment *, struct stream_config *to);
 /* Add a reference and return the argument, which may be NULL. */
-struct stream_assignment *stream_assignment_share(struct stream_assignment *);
-struct consumer_assignment *consumer_assignment_share(struct consumer_assignment *);
+struct stream_assignment *stream_assignment_ref(struct stream_assignment *);
+struct consumer_assignment *consumer_assignment_ref(struct consumer_assignment *);
 
 /* Append a whole entry. If `stream` or `consumer` is empty, they write the JSON from `config`. The caller
  * checks codec_out_ok for allocation failure. */

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-struct way {
-    const struct converge_scene *s;
+struct plan {
+    const struct converge_input *s;
     struct converge_step *step;
     struct peer_set assigned, desired, members; /* `members`: of the raft group */
     bool lingers; /* one that is not assigned any more is a member until others have its data */
@@ -46,7 +46,7 @@ static bool same(const struct peer_set *a, const struct peer_set *b)
 }
 
 /* Always true: the step is found. */
-static bool take(struct way *w, enum converge_act act, const char *type, const char *text)
+static bool take(struct plan *w, enum converge_act act, const char *type, const char *text)
 {
     w->step->act = act;
     w->step->type = type;
@@ -54,7 +54,7 @@ static bool take(struct way *w, enum converge_act act, const char *type, const c
     return true;
 }
 
-static bool take_peer(struct way *w, enum converge_act act, slice peer, const char *text)
+static bool take_peer(struct plan *w, enum converge_act act, slice peer, const char *text)
 {
     w->step->peer = peer;
     return take(w, act, "membership", text);
@@ -63,7 +63,7 @@ static bool take_peer(struct way *w, enum converge_act act, slice peer, const ch
 /* ---- who is worth most ---- */
 
 /* The leader, then who is up, then who is known at all; among equals who is the least behind. */
-static uint64_t worth(const struct converge_scene *s, slice id, bool leader_first)
+static uint64_t worth(const struct converge_input *s, slice id, bool leader_first)
 {
     const struct converge_peer *p = find(s->view, id);
     uint64_t behind = p == NULL ? 0 : p->lag < UINT32_MAX ? p->lag : UINT32_MAX;
@@ -74,7 +74,7 @@ static uint64_t worth(const struct converge_scene *s, slice id, bool leader_firs
     return (tier << 32) + (UINT32_MAX - behind);
 }
 
-static struct peer_set best(const struct converge_scene *s, struct peer_set from, size_t count)
+static struct peer_set best(const struct converge_input *s, struct peer_set from, size_t count)
 {
     struct peer_set out = {0};
     while (out.count < count && from.count > 0) {
@@ -90,7 +90,7 @@ static struct peer_set best(const struct converge_scene *s, struct peer_set from
 }
 
 /* Who goes first: the leader goes last, so that the lead changes once at the most. */
-static slice least(const struct converge_scene *s, const struct peer_set *from)
+static slice least(const struct converge_input *s, const struct peer_set *from)
 {
     slice low = from->count == 0 ? SLICE_EMPTY : from->ids[0];
     for (size_t i = 1; i < from->count; i++) {
@@ -102,9 +102,9 @@ static slice least(const struct converge_scene *s, const struct peer_set *from)
 
 /* ---- who has the data ---- */
 
-static bool has_data(const struct way *w, const struct converge_peer *p)
+static bool has_data(const struct plan *w, const struct converge_peer *p)
 {
-    const struct converge_scene *s = w->s;
+    const struct converge_input *s = w->s;
     if (slice_eq(id_of(p), s->self))
         return true;
     return s->stream != NULL ? p->caught_up
@@ -112,7 +112,7 @@ static bool has_data(const struct way *w, const struct converge_peer *p)
 }
 
 /* A member of a consumer's group was let in with its state. */
-static struct peer_set informed(const struct way *w)
+static struct peer_set informed(const struct plan *w)
 {
     struct peer_set out = {0};
     for (size_t i = 0; i < w->members.count; i++) {
@@ -125,14 +125,14 @@ static struct peer_set informed(const struct way *w)
 
 /* ---- steps ---- */
 
-static void report(struct way *w, const struct peer_set *peers)
+static void report(struct plan *w, const struct peer_set *peers)
 {
     w->step->peers = *peers;
     w->step->members = informed(w);
 }
 
 /* The one before him, or nobody, has been told of: the cluster's leader notes first who speaks. */
-static bool introduce(struct way *w)
+static bool introduce(struct plan *w)
 {
     const struct asset_group *g = w->s->group;
     if (!g->has_desired || g->desired.id.len == 0)
@@ -142,7 +142,7 @@ static bool introduce(struct way *w)
 }
 
 /* Most of the new servers have the data, and nobody of them is about to get it. */
-static bool is_safe(const struct way *w, slice leaving)
+static bool is_safe(const struct plan *w, slice leaving)
 {
     size_t ready = 0;
     bool behind = false;
@@ -156,7 +156,7 @@ static bool is_safe(const struct way *w, slice leaving)
     return ready >= w->desired.count / 2 + 1 && !(behind && w->s->patient && gone != NULL && gone->live);
 }
 
-static bool can_commit_without(const struct way *w, slice leaving)
+static bool can_commit_without(const struct plan *w, slice leaving)
 {
     size_t voters = 0;
     for (size_t i = 0; i < w->members.count; i++) {
@@ -168,14 +168,14 @@ static bool can_commit_without(const struct way *w, slice leaving)
 
 /* An operator has taken it out, and it is still there: if another one fails before its place is taken, what
  * only these two have would be lost. */
-static bool is_needed(const struct way *w, slice id)
+static bool is_needed(const struct plan *w, slice id)
 {
     return !slice_eq(id, w->s->self) && peer_set_has(w->s->meta, id) && find(w->s->view, id)->live &&
            (without(&w->desired, &w->members).count > 0 || !is_safe(w, id) || !can_commit_without(w, id));
 }
 
 /* Another one with the data. */
-static slice successor(const struct way *w)
+static slice successor(const struct plan *w)
 {
     struct peer_set able = {0};
     for (size_t i = 0; i < w->desired.count; i++) {
@@ -188,7 +188,7 @@ static slice successor(const struct way *w)
 }
 
 /* Servers that left the assignment or the cluster: nobody waits for those that are silent. */
-static bool expel(struct way *w)
+static bool expel(struct plan *w)
 {
     struct peer_set gone = {0};
     for (size_t i = 0; i < w->members.count; i++) {
@@ -211,7 +211,7 @@ static bool expel(struct way *w)
 }
 
 /* Could the group go on if one more had to agree, who is silent? */
-static bool can_carry(const struct way *w)
+static bool can_carry(const struct plan *w)
 {
     size_t live = 0;
     for (size_t i = 0; i < w->members.count; i++)
@@ -219,7 +219,7 @@ static bool can_carry(const struct way *w)
     return live >= (w->members.count + 1) / 2 + 1;
 }
 
-static bool let_in(struct way *w)
+static bool let_in(struct plan *w)
 {
     struct peer_set new = without(&w->assigned, &w->members);
     slice first = SLICE_EMPTY;
@@ -246,7 +246,7 @@ static bool let_in(struct way *w)
     return take(w, CONVERGE_WAIT, "quorum", "waiting for quorum to add peer");
 }
 
-static bool choose_fewer(struct way *w)
+static bool choose_fewer(struct plan *w)
 {
     if (!w->s->group->desired.scale_down)
         return false;
@@ -255,7 +255,7 @@ static bool choose_fewer(struct way *w)
 }
 
 /* A consumer can only go where its stream is. */
-static bool widen(struct way *w)
+static bool widen(struct plan *w)
 {
     struct peer_set more = without(&w->desired, &w->assigned), all = w->assigned;
     if (more.count == 0)
@@ -270,7 +270,7 @@ static bool widen(struct way *w)
     return take(w, CONVERGE_REPORT, "meta", "expanding assignment with desired peers");
 }
 
-static bool tell_informed(struct way *w)
+static bool report_informed(struct plan *w)
 {
     const struct peer_set known = set_of(&w->s->group->desired.members), now = informed(w);
     if (known.count == 0 || without(&now, &known).count == 0)
@@ -281,7 +281,7 @@ static bool tell_informed(struct way *w)
 
 /* ---- who has to go ---- */
 
-static bool let_go(struct way *w)
+static bool let_go(struct plan *w)
 {
     struct peer_set old = without(&w->members, &w->desired);
     if (old.count == 0 || !same(&w->members, &w->assigned))
@@ -316,12 +316,12 @@ bool converge_needed(const struct asset_group *g, size_t replicas)
     return g->has_desired || g->peers.count > (replicas < 1 ? 1 : replicas);
 }
 
-void converge_next(const struct converge_scene *s, struct converge_step *step)
+void converge_next(const struct converge_input *s, struct converge_step *step)
 {
-    struct way w = {.s = s,
-                    .step = step,
-                    .assigned = set_of(&s->group->peers),
-                    .desired = set_of(&s->group->desired.peers)};
+    struct plan w = {.s = s,
+                     .step = step,
+                     .assigned = set_of(&s->group->peers),
+                     .desired = set_of(&s->group->desired.peers)};
     *step = (struct converge_step){.act = CONVERGE_WAIT, .type = "membership"};
     for (size_t i = 0; i < s->view->count; i++) {
         if (s->view->peers[i].member)
@@ -333,7 +333,7 @@ void converge_next(const struct converge_scene *s, struct converge_step *step)
         take(&w, CONVERGE_WAIT, "membership", "waiting for membership change to commit");
         return;
     }
-    if (expel(&w) || let_in(&w) || choose_fewer(&w) || widen(&w) || tell_informed(&w))
+    if (expel(&w) || let_in(&w) || choose_fewer(&w) || widen(&w) || report_informed(&w))
         return;
     if (w.lingers) {
         take(&w, CONVERGE_WAIT, "catchup", "waiting for desired peers to catch up");
@@ -358,7 +358,7 @@ static void write_set(struct codec_json_writer *w, const char *key, const struct
 }
 
 void converge_write(struct codec_json_writer *w, slice account, slice stream, slice consumer,
-                    const struct converge_scene *s, const struct converge_step *step)
+                    const struct converge_input *s, const struct converge_step *step)
 {
     codec_json_object(w);
     codec_json_put_string(w, "account", account);

@@ -10,7 +10,7 @@
 #ifndef JETSTREAM_CLUSTER_CONVERGE_H
 #define JETSTREAM_CLUSTER_CONVERGE_H
 
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 
 /* One server of the Raft group, as the leader sees it. */
 struct converge_peer {
@@ -34,7 +34,7 @@ struct converge_view {
 };
 
 /* The input of converge_next. */
-struct converge_scene {
+struct converge_input {
     slice self;
     const struct converge_view *view;
     const struct asset_group *group;
@@ -70,9 +70,9 @@ struct converge_step {
 /* Returns true if the group has a target, or more servers than replicas. */
 bool converge_needed(const struct asset_group *, size_t replicas);
 /* Fills in the next step. */
-void converge_next(const struct converge_scene *, struct converge_step *);
+void converge_next(const struct converge_input *, struct converge_step *);
 /* Writes the step's report to the meta leader as a JSON object. `consumer` is empty for a stream. */
 void converge_write(struct codec_json_writer *, slice account, slice stream, slice consumer,
-                    const struct converge_scene *, const struct converge_step *);
+                    const struct converge_input *, const struct converge_step *);
 
 #endif

@@ -71,13 +71,13 @@ static bool adopt(struct meta_lead *l, const struct stream_assignment *s, const 
                                     .has_group = true};
     struct consumer_assignment *read = as_read(&a);
     struct js_failure no_place = {0};
-    struct group_draft d;
+    struct group_builder d;
     bool ok = true;
-    lead_look(l, false);
+    lead_refresh(l, false);
     if (read != NULL && lead_place_consumer(l, s, &read->config, &d, &no_place)) {
         a.group = *regroup_done(&d);
-        ok = lead_propose_consumer(l, n->state.len > 0 ? META_ASSIGN_CONSUMER_PACKED : META_ASSIGN_CONSUMER,
-                                   &a, f);
+        ok = lead_propose_consumer(
+            l, n->state.len > 0 ? META_ASSIGN_CONSUMER_COMPRESSED : META_ASSIGN_CONSUMER, &a, f);
     }
     consumer_assignment_free(read);
     return ok;
@@ -99,19 +99,19 @@ bool meta_lead_adopt_consumer(struct meta_lead *l, slice body, struct js_failure
 bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct stream_config *c,
                             int64_t created, slice peer, struct js_failure *f)
 {
-    const struct placement_scene *scene = lead_look(l, false);
-    const struct placement_member *m = placement_member(scene, peer);
+    const struct placement_state *placement_view = lead_refresh(l, false);
+    const struct placement_member *m = placement_member(placement_view, peer);
     struct client_info client = {.account = account};
-    const struct meta_ask ask = {&client, SLICE_EMPTY, SLICE_EMPTY, created};
-    struct group_draft d = {.group = {.store = c->storage}};
-    struct stream_assignment a = lead_stream_asked(&ask);
+    const struct meta_request req = {&client, SLICE_EMPTY, SLICE_EMPTY, created};
+    struct group_builder d = {.group = {.store = c->storage}};
+    struct stream_assignment a = lead_assignment_for(&req);
     char sync[LEAD_SYNC_LEN];
     if (m == NULL || m->peer == NULL || meta_engine_stream(l->ahead, account, c->name) != NULL)
         return true; /* it asks again */
     peer_set_add(&d.peers, placement_id(m));
     d.group.cluster = m->peer->cluster;
     d.group.preferred = placement_id(m);
-    regroup_name(&d, 'S', 1, &l->scene);
+    regroup_name(&d, 'S', 1, &l->placement_view);
     a.config = *c;
     a.config.num_replicas = 1;
     a.sync = lead_sync(l, sync);

@@ -51,7 +51,7 @@ bool lead_needs_midge(const struct meta_lead *l, slice account, slice stream)
     return needs;
 }
 
-bool lead_is_on_midge(const struct placement_scene *s, const struct asset_group *g)
+bool lead_is_on_midge(const struct placement_state *s, const struct asset_group *g)
 {
     struct peer_set ids = {0};
     peer_set_add_all(&ids, &g->peers);
@@ -81,7 +81,7 @@ size_t lead_ha_of_stream(const struct meta_lead *l, const struct stream_assignme
     return target.count;
 }
 
-bool lead_exceeds_ha(const struct placement_scene *s, const struct peer_set *ids, uint64_t more)
+bool lead_exceeds_ha(const struct placement_state *s, const struct peer_set *ids, uint64_t more)
 {
     for (size_t i = 0; s->max_ha_assets > 0 && more > 0 && i < ids->count; i++) {
         const struct placement_member *m = placement_member(s, ids->ids[i]);
@@ -91,7 +91,7 @@ bool lead_exceeds_ha(const struct placement_scene *s, const struct peer_set *ids
     return false;
 }
 
-bool lead_is_offline(const struct placement_scene *s, const struct asset_group *g)
+bool lead_is_offline(const struct placement_state *s, const struct asset_group *g)
 {
     for (size_t i = 0; i < g->peers.count; i++) {
         if (placement_online(s, g->peers.items[i]))
@@ -102,7 +102,7 @@ bool lead_is_offline(const struct placement_scene *s, const struct asset_group *
 
 /* ---- what each has ---- */
 
-static void count(const struct placement_scene *s, const struct peer_set *ids, bool stream, bool ha)
+static void count(const struct placement_state *s, const struct peer_set *ids, bool stream, bool ha)
 {
     for (size_t i = 0; i < ids->count; i++) {
         struct placement_member *m = (struct placement_member *)(uintptr_t)placement_member(s, ids->ids[i]);
@@ -113,7 +113,7 @@ static void count(const struct placement_scene *s, const struct peer_set *ids, b
     }
 }
 
-static void promise(const struct placement_scene *s, const struct peer_set *ids,
+static void promise(const struct placement_state *s, const struct peer_set *ids,
                     const struct stream_config *c)
 {
     for (size_t i = 0; c->max_bytes > 0 && i < ids->count; i++) {
@@ -125,31 +125,31 @@ static void promise(const struct placement_scene *s, const struct peer_set *ids,
     }
 }
 
-static void count_stream(const struct placement_scene *scene, const struct asset_stream *s)
+static void count_stream(const struct placement_state *placement_view, const struct asset_stream *s)
 {
     struct peer_set ids;
     lead_stream_target(s->now, &ids);
-    promise(scene, &ids, &s->now->config);
-    count(scene, &ids, s->stopped == NULL, s->now->config.num_replicas > 1);
+    promise(placement_view, &ids, &s->now->config);
+    count(placement_view, &ids, s->stopped == NULL, s->now->config.num_replicas > 1);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *c = s->consumers.items[i].value;
         lead_ha_peers(s->now, c->now, &ids);
-        count(scene, &ids, false, true);
+        count(placement_view, &ids, false, true);
     }
 }
 
-struct placement_scene *lead_look(struct meta_lead *l, bool counted)
+struct placement_state *lead_refresh(struct meta_lead *l, bool counted)
 {
     const struct names *accounts = meta_engine_accounts(l->ahead);
-    l->options.look(l->options.ctx, &l->scene);
-    for (size_t i = 0; i < l->scene.count; i++) {
-        struct placement_member *m = &l->scene.members[i];
+    l->options.look(l->options.ctx, &l->placement_view);
+    for (size_t i = 0; i < l->placement_view.count; i++) {
+        struct placement_member *m = &l->placement_view.members[i];
         m->streams = m->ha_assets = m->promised_memory = m->promised_storage = 0;
     }
     for (size_t i = 0; counted && i < accounts->count; i++) {
         const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
         for (size_t j = 0; j < streams->count; j++)
-            count_stream(&l->scene, streams->items[j].value);
+            count_stream(&l->placement_view, streams->items[j].value);
     }
-    return &l->scene;
+    return &l->placement_view;
 }

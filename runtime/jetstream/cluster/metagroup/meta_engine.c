@@ -16,8 +16,8 @@ static void *named_new(size_t size, slice name, slice *copy)
 
 static void consumer_node_free(struct consumer_node *c)
 {
-    if (c->told != c->shown.now)
-        consumer_assignment_free(c->told);
+    if (c->reported != c->shown.now)
+        consumer_assignment_free(c->reported);
     consumer_assignment_free(consumer_now(c));
     consumer_assignment_free(c->removed);
     free(c->shown.stopped);
@@ -29,8 +29,8 @@ static void stream_node_free(struct stream_node *s)
     for (size_t i = 0; i < s->shown.consumers.count; i++)
         consumer_node_free(consumer_node_at(s, i));
     free(s->shown.consumers.items);
-    if (s->told != s->shown.now)
-        stream_assignment_free(s->told);
+    if (s->reported != s->shown.now)
+        stream_assignment_free(s->reported);
     stream_assignment_free(stream_now(s));
     stream_assignment_free(s->removed);
     free(s->shown.stopped);
@@ -134,7 +134,7 @@ bool meta_node_put_stream(struct stream_node *s, struct stream_assignment *a)
 {
     struct stream_assignment *old = stream_now(s);
     s->shown.now = a;
-    if (old != s->told)
+    if (old != s->reported)
         stream_assignment_free(old);
     return keep_reason(&s->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
@@ -143,7 +143,7 @@ bool meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment 
 {
     struct consumer_assignment *old = consumer_now(c);
     c->shown.now = a;
-    if (old != c->told)
+    if (old != c->reported)
         consumer_assignment_free(old);
     return keep_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
@@ -166,17 +166,17 @@ static bool fork_stream(struct names *accounts, const struct stream_node *from)
 {
     struct account_node *a = meta_node_account(accounts, from->shown.account);
     struct stream_node *to = a == NULL ? NULL : meta_node_stream(a, from->shown.name);
-    if (to == NULL || !meta_node_put_stream(to, stream_assignment_share(stream_now(from))))
+    if (to == NULL || !meta_node_put_stream(to, stream_assignment_ref(stream_now(from))))
         return false;
-    to->told = stream_now(to);
+    to->reported = stream_now(to);
     for (size_t i = 0; i < from->shown.consumers.count; i++) {
         const struct consumer_node *c = consumer_node_at(from, i);
         struct consumer_node *copy = c->shown.now == NULL ? NULL : meta_node_consumer(to, c->shown.name);
         if (c->shown.now == NULL)
             continue;
-        if (copy == NULL || !meta_node_put_consumer(copy, consumer_assignment_share(consumer_now(c))))
+        if (copy == NULL || !meta_node_put_consumer(copy, consumer_assignment_ref(consumer_now(c))))
             return false;
-        copy->told = consumer_now(copy);
+        copy->reported = consumer_now(copy);
     }
     return true;
 }
@@ -264,7 +264,7 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
     const struct stream_assignment *old = s->shown.now;
     a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
                                            stays_member(e, &old->group, &a->group));
-    return meta_node_put_stream(s, a) && (e->staged || meta_tell_stream(e, s));
+    return meta_node_put_stream(s, a) && (e->staged || meta_report_stream(e, s));
 }
 
 /* One that is not in the table may be on the disk, after a start. Of several the first is the one that we may
@@ -283,7 +283,7 @@ static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
         s->removed = a;
     else
         stream_assignment_free(a);
-    return e->staged || meta_tell_stream(e, s);
+    return e->staged || meta_report_stream(e, s);
 }
 
 /* The node of a consumer whose stream is there; NULL: it is not (*gone), or there is no memory. */
@@ -307,7 +307,7 @@ static bool assign_consumer(struct meta_engine *e, struct consumer_assignment *a
     const struct consumer_assignment *old = c->shown.now;
     a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
                                            stays_member(e, &old->group, &a->group));
-    return meta_node_put_consumer(c, a) && (e->staged || meta_tell_consumer(e, s, c));
+    return meta_node_put_consumer(c, a) && (e->staged || meta_report_consumer(e, s, c));
 }
 
 static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a)
@@ -325,7 +325,7 @@ static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a
         c->removed = a;
     else
         consumer_assignment_free(a);
-    return e->staged || meta_tell_consumer(e, s, c);
+    return e->staged || meta_report_consumer(e, s, c);
 }
 
 static bool apply_stream(struct meta_engine *e, enum meta_op op, slice body, struct js_failure *why)
@@ -365,7 +365,7 @@ bool meta_engine_apply(struct meta_engine *e, slice entry, struct js_failure *wh
         return apply_stream(e, op, body, why);
     case META_ASSIGN_CONSUMER:
     case META_REMOVE_CONSUMER:
-    case META_ASSIGN_CONSUMER_PACKED:
+    case META_ASSIGN_CONSUMER_COMPRESSED:
         return apply_consumer(e, op, body, why);
     }
     js_fail_text(why, JS_ERR_INVALID_JSON, "unknown meta entry op type: %u", (unsigned)entry.ptr[0]);

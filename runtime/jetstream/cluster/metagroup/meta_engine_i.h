@@ -1,4 +1,4 @@
-/* meta_engine_i.h: the state of the meta engine, shared by meta_engine.c, meta_tell.c and meta_restore.c.
+/* meta_engine_i.h: the state of the meta engine, shared by meta_engine.c, meta_report.c and meta_restore.c.
  * Private to them. Everything runs on the meta group's thread.
  *
  * Each stream and consumer has a *node* while it is in the table, or was when changes were last reported.
@@ -11,12 +11,12 @@
 
 struct consumer_node {
     struct asset_consumer shown; /* first */
-    struct consumer_assignment *told;
+    struct consumer_assignment *reported;
     struct consumer_assignment *removed; /* during staging: the first assignment that was removed */
 };
 struct stream_node {
     struct asset_stream shown; /* first */
-    struct stream_assignment *told;
+    struct stream_assignment *reported;
     struct stream_assignment *removed; /* during staging: the first assignment that was removed */
 };
 struct account_node {
@@ -89,7 +89,7 @@ bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 
 /* Report the changes of one stream or consumer to the sink. The node may be freed. Both return false on
  * allocation failure. */
-bool meta_tell_stream(struct meta_engine *, struct stream_node *);
-bool meta_tell_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
+bool meta_report_stream(struct meta_engine *, struct stream_node *);
+bool meta_report_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
 
 #endif

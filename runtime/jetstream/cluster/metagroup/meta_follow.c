@@ -65,7 +65,7 @@ static struct stand look_at(const struct follow *w, const struct consumer_assign
     return s;
 }
 
-static bool is_at_home(const struct follow *w, const struct stand *s)
+static bool is_on_target(const struct follow *w, const struct stand *s)
 {
     size_t size = s->kept.count, most = w->target.count > size ? w->target.count : size;
     if (size < s->wanted)
@@ -76,16 +76,16 @@ static bool is_at_home(const struct follow *w, const struct stand *s)
 }
 
 /* Those that stay, then others of the stream: who has the data goes first. */
-static struct peer_set new_home(const struct follow *w, const struct stand *s)
+static struct peer_set new_peers(const struct follow *w, const struct stand *s)
 {
     struct peer_set home = s->kept, rest = w->target, second = {0};
     const struct codec_json_strings *members = &w->stream->group.desired.members;
     if (consumer_needs_midge(&s->consumer->config))
-        placement_keep_midge(&w->lead->scene, &rest);
+        placement_keep_midge(&w->lead->placement_view, &rest);
     while (home.count > s->wanted)
         home.count--;
     while (home.count < s->wanted && rest.count > 0) {
-        slice id = rest.ids[placement_chance(&w->lead->scene, rest.count)];
+        slice id = rest.ids[placement_random(&w->lead->placement_view, rest.count)];
         peer_set_remove(&rest, id);
         if (members->count == 0 || has(members, id))
             peer_set_add(&home, id);
@@ -111,19 +111,19 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
 {
     struct consumer_assignment a = *s->consumer;
     const struct asset_group *old = &s->consumer->group;
-    struct peer_set home = new_home(w, s);
-    struct group_draft d;
+    struct peer_set home = new_peers(w, s);
+    struct group_builder d;
     if (home.count == 0 && consumer_needs_midge(&a.config))
         return placement_refuse_settings(f);
     if (!regroup_begin(&d, old))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     bool grows = s->goal->count == 1 && s->kept.count == 1 && home.count > 1;
     if (old->peers.count == 1 && !old->has_desired)
-        regroup_name(&d, 'C', home.count, &w->lead->scene);
-    regroup_aim(&d,
-                &(struct regroup_aim){&home, old->cluster, grows ? s->goal->items[0] : SLICE_EMPTY,
-                                      js_time_ns(w->stream->created)},
-                &w->lead->scene);
+        regroup_name(&d, 'C', home.count, &w->lead->placement_view);
+    regroup_target(&d,
+                   &(struct regroup_target){&home, old->cluster, grows ? s->goal->items[0] : SLICE_EMPTY,
+                                            js_time_ns(w->stream->created)},
+                   &w->lead->placement_view);
     d.group.desired.scale_down =
         s->scaling || (!w->stream->group.has_desired && s->kept.count > 0 && s->kept.count != s->goal->count);
     const struct peer_set gone = not_in(&d.peers, &w->stream->group);
@@ -155,7 +155,7 @@ bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *st
             continue;
         const struct stand stand = look_at(&w, c->now);
         *settled = *settled && !c->now->group.has_desired;
-        if (is_at_home(&w, &stand))
+        if (is_on_target(&w, &stand))
             continue;
         *settled = false;
         if (carry_out && (stand.lost || !w.hold) && !move_consumer(&w, &stand, f))
@@ -167,19 +167,19 @@ bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *st
 /* ---- one server of one consumer ---- */
 
 /* Somebody else of the stream's, who is up if anybody is; empty: there is none. */
-static slice successor(struct placement_scene *scene, const struct stream_assignment *stream,
+static slice successor(struct placement_state *placement_view, const struct stream_assignment *stream,
                        const struct consumer_config *c, const struct peer_set *stay, slice peer)
 {
     struct peer_set all, online = {0}, offline = {0};
     lead_stream_target(stream, &all);
     if (consumer_needs_midge(c))
-        placement_keep_midge(scene, &all);
+        placement_keep_midge(placement_view, &all);
     for (size_t i = 0; i < all.count; i++) {
         if (!slice_eq(all.ids[i], peer) && !peer_set_has(stay, all.ids[i]))
-            peer_set_add(placement_online(scene, all.ids[i]) ? &online : &offline, all.ids[i]);
+            peer_set_add(placement_online(placement_view, all.ids[i]) ? &online : &offline, all.ids[i]);
     }
     const struct peer_set *from = online.count > 0 ? &online : &offline;
-    return from->count == 0 ? SLICE_EMPTY : from->ids[placement_chance(scene, from->count)];
+    return from->count == 0 ? SLICE_EMPTY : from->ids[placement_random(placement_view, from->count)];
 }
 
 bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignment *stream,
@@ -189,20 +189,20 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
     const struct asset_group *g = &c->group;
     struct consumer_assignment a = *c;
     struct peer_set base = {0}, stay, gone = {0};
-    struct group_draft d;
+    struct group_builder d;
     peer_set_add_all(&base, g->has_desired ? &g->desired.peers : &g->peers);
     peer_set_add(&gone, peer);
     stay = base;
     peer_set_remove(&stay, peer);
-    slice next =
-        stay.count < base.count ? successor(&l->scene, stream, &c->config, &stay, peer) : SLICE_EMPTY;
+    slice next = stay.count < base.count ? successor(&l->placement_view, stream, &c->config, &stay, peer)
+                                         : SLICE_EMPTY;
     if (next.len > 0)
         peer_set_add(&stay, next);
     int64_t replicas = lead_consumer_replicas(&stream->config, &c->config);
     if (stay.count == 0 || (int64_t)stay.count < replicas || !regroup_begin(&d, g) ||
         (peer_set_equal(&stay, &base) && !peer_set_has(&d.peers, peer)))
         return js_fail(f, JS_ERR_PEER_REMAP);
-    regroup_aim(&d, &(struct regroup_aim){&stay, g->cluster, g->preferred, now}, &l->scene);
+    regroup_target(&d, &(struct regroup_target){&stay, g->cluster, g->preferred, now}, &l->placement_view);
     d.group.desired.scale_down = g->has_desired && g->desired.scale_down;
     if (!wait)
         regroup_drop(&d, &gone);

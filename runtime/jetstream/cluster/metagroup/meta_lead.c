@@ -66,24 +66,24 @@ slice lead_sync(struct meta_lead *l, char to[LEAD_SYNC_LEN])
 {
     static const char prefix[] = "$JSC.SYNC.";
     memcpy(to, prefix, sizeof(prefix) - 1);
-    regroup_text(&l->scene, to + sizeof(prefix) - 1, LEAD_SYNC_LEN - (sizeof(prefix) - 1));
+    regroup_random_text(&l->placement_view, to + sizeof(prefix) - 1, LEAD_SYNC_LEN - (sizeof(prefix) - 1));
     return slice_make(to, LEAD_SYNC_LEN);
 }
 
-struct stream_assignment lead_stream_asked(const struct meta_ask *ask)
+struct stream_assignment lead_assignment_for(const struct meta_request *req)
 {
-    return (struct stream_assignment){.client = *ask->client,
+    return (struct stream_assignment){.client = *req->client,
                                       .has_client = true,
-                                      .created = js_time_at(ask->now),
-                                      .subject = ask->subject,
-                                      .reply = ask->reply,
+                                      .created = js_time_at(req->now),
+                                      .subject = req->subject,
+                                      .reply = req->reply,
                                       .has_group = true};
 }
 
 /* ---- where a stream goes ---- */
 
 /* Somebody who is up, by chance; nobody is known to be up: anybody. */
-static slice choose_preferred(struct placement_scene *s, const struct peer_set *ids)
+static slice choose_preferred(struct placement_state *s, const struct peer_set *ids)
 {
     struct peer_set online = {0};
     for (size_t i = 0; i < ids->count; i++) {
@@ -92,17 +92,17 @@ static slice choose_preferred(struct placement_scene *s, const struct peer_set *
     }
     if (online.count == 0)
         online = *ids;
-    return online.count == 0 ? SLICE_EMPTY : online.ids[placement_chance(s, online.count)];
+    return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
 }
 
 /* Fills `out` with the clusters that a stream without a placement may go to, the nearest first. A client of a
  * cluster without JetStream may use any other, even if its server has not named them. */
-static void clusters_for(const struct placement_scene *scene, const struct client_info *client,
+static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
                          struct peer_set *out)
 {
     struct peer_set all = {0};
-    for (size_t i = 0; i < scene->count; i++) {
-        const struct js_peer *p = scene->members[i].peer;
+    for (size_t i = 0; i < placement_view->count; i++) {
+        const struct js_peer *p = placement_view->members[i].peer;
         if (p != NULL && p->cluster.len > 0)
             peer_set_add(&all, p->cluster);
     }
@@ -114,33 +114,34 @@ static void clusters_for(const struct placement_scene *scene, const struct clien
 }
 
 /* In the wished cluster, or else in that of the client, or in the next best for it. */
-bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const struct stream_config *c,
-                       const struct stream_assignment *old, struct group_draft *d, struct js_failure *f)
+bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, const struct stream_config *c,
+                       const struct stream_assignment *old, struct group_builder *d, struct js_failure *f)
 {
-    struct placement_scene *scene = &l->scene;
-    const struct client_info *client = ask->client;
+    struct placement_state *placement_view = &l->placement_view;
+    const struct client_info *client = req->client;
     bool fixed = c->has_placement && c->placement.cluster.len > 0;
     struct peer_set clusters = {0};
     struct placement_refusal why = {0};
     struct asset_count has[PEER_SET_MAX];
-    struct placement_wish wish = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
-                                  .config = c,
-                                  .ha_cost = lead_ha_cost(l, client_info_owner(client), c),
-                                  .needs_midge = lead_needs_midge(l, client_info_owner(client), c->name),
-                                  .has = has,
-                                  .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
-    *d = (struct group_draft){.group = {.store = c->storage}};
+    struct placement_request request = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
+                                        .config = c,
+                                        .ha_cost = lead_ha_cost(l, client_info_owner(client), c),
+                                        .needs_midge =
+                                            lead_needs_midge(l, client_info_owner(client), c->name),
+                                        .has = has,
+                                        .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
+    *d = (struct group_builder){.group = {.store = c->storage}};
     if (fixed)
         peer_set_add(&clusters, c->placement.cluster);
     else
-        clusters_for(scene, client, &clusters);
+        clusters_for(placement_view, client, &clusters);
     for (size_t i = 0; i < clusters.count; i++) {
-        wish.cluster = clusters.ids[i];
-        if (!placement_choose(scene, &wish, &d->peers, &why))
+        request.cluster = clusters.ids[i];
+        if (!placement_choose(placement_view, &request, &d->peers, &why))
             continue;
-        d->group.cluster = wish.cluster;
-        d->group.preferred = choose_preferred(scene, &d->peers);
-        regroup_name(d, 'S', d->peers.count, scene);
+        d->group.cluster = request.cluster;
+        d->group.preferred = choose_preferred(placement_view, &d->peers);
+        regroup_name(d, 'S', d->peers.count, placement_view);
         return true;
     }
     return placement_refuse(&why, c, f);
@@ -149,10 +150,10 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_ask *ask, const st
 /* ---- streams ---- */
 
 /* Somebody else has asked for the same, perhaps just now: it stays where it is, and he is answered, too. */
-static bool create_again(struct meta_lead *l, const struct meta_ask *ask, const struct stream_assignment *old,
-                         struct js_failure *f)
+static bool create_again(struct meta_lead *l, const struct meta_request *req,
+                         const struct stream_assignment *old, struct js_failure *f)
 {
-    struct stream_assignment a = lead_stream_asked(ask);
+    struct stream_assignment a = lead_assignment_for(req);
     a.created = old->created;
     a.stream = old->stream;
     a.group = old->group;
@@ -160,31 +161,31 @@ static bool create_again(struct meta_lead *l, const struct meta_ask *ask, const 
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
 }
 
-bool meta_lead_create_stream(struct meta_lead *l, const struct meta_ask *ask, const struct stream_config *c,
-                             slice restore, struct js_failure *f)
+bool meta_lead_create_stream(struct meta_lead *l, const struct meta_request *req,
+                             const struct stream_config *c, slice restore, struct js_failure *f)
 {
-    const struct asset_stream *there = meta_engine_stream(l->ahead, client_info_owner(ask->client), c->name);
-    struct stream_assignment a = lead_stream_asked(ask);
-    struct group_draft draft;
+    const struct asset_stream *there = meta_engine_stream(l->ahead, client_info_owner(req->client), c->name);
+    struct stream_assignment a = lead_assignment_for(req);
+    struct group_builder builder;
     char sync[LEAD_SYNC_LEN];
     if (there != NULL)
-        return create_again(l, ask, there->now, f);
-    lead_look(l, true);
-    if (!lead_place_stream(l, ask, c, NULL, &draft, f))
+        return create_again(l, req, there->now, f);
+    lead_refresh(l, true);
+    if (!lead_place_stream(l, req, c, NULL, &builder, f))
         return false;
-    draft.group.scale_up = restore.len > 0; /* only who gets the backup may lead first */
-    a.group = *regroup_done(&draft);
+    builder.group.scale_up = restore.len > 0; /* only who gets the backup may lead first */
+    a.group = *regroup_done(&builder);
     a.sync = lead_sync(l, sync);
     a.restore_state = restore;
     a.config = *c;
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
 }
 
-bool meta_lead_delete_stream(struct meta_lead *l, const struct meta_ask *ask, slice stream,
+bool meta_lead_delete_stream(struct meta_lead *l, const struct meta_request *req, slice stream,
                              struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
-    struct stream_assignment a = lead_stream_asked(ask);
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct stream_assignment a = lead_assignment_for(req);
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
     a.created = s->now->created;
@@ -219,14 +220,14 @@ static void places_of_stream(const struct asset_group *g, struct peer_set *out)
 }
 
 /* Some of these servers, which are up: those at hand first, and of them those that have the data. */
-static void choose_some(struct placement_scene *s, const struct asset_group *stream, struct peer_set *ids,
+static void choose_some(struct placement_state *s, const struct asset_group *stream, struct peer_set *ids,
                         size_t count)
 {
     const struct asset_group wanted = {.peers = stream->desired.peers},
                              members = {.peers = stream->desired.members};
     struct peer_set order[4] = {{0}}, chosen = {0};
     while (ids->count > 0) {
-        slice id = ids->ids[placement_chance(s, ids->count)];
+        slice id = ids->ids[placement_random(s, ids->count)];
         bool has_data = stream->has_desired && asset_group_has(&wanted, id) && asset_group_has(&members, id);
         peer_set_add(&order[(has_data ? 0 : 2) + !placement_member(s, id)->caught_up], id);
         peer_set_remove(ids, id);
@@ -239,23 +240,23 @@ static void choose_some(struct placement_scene *s, const struct asset_group *str
 }
 
 bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
-                         const struct consumer_config *c, struct group_draft *d, struct js_failure *f)
+                         const struct consumer_config *c, struct group_builder *d, struct js_failure *f)
 {
-    struct placement_scene *scene = &l->scene;
+    struct placement_state *placement_view = &l->placement_view;
     int64_t wanted = consumer_config_replicas(c, &s->config);
     size_t replicas = wanted < 1 ? 1 : (size_t)wanted;
     struct peer_set all, online = {0}, ready = {0};
-    *d = (struct group_draft){
+    *d = (struct group_builder){
         .group = {.store = c->mem_storage ? STORE_MEMORY : s->config.storage, .cluster = s->group.cluster}};
     places_of_stream(&s->group, &all);
     if (consumer_needs_midge(c)) {
         /* While the stream changes its servers, the consumer may have to follow it to any of them. */
-        placement_keep_midge(scene, &all);
-        if (all.count < replicas || (s->group.has_desired && !lead_is_on_midge(scene, &s->group)))
+        placement_keep_midge(placement_view, &all);
+        if (all.count < replicas || (s->group.has_desired && !lead_is_on_midge(placement_view, &s->group)))
             return placement_refuse_settings(f);
     }
     for (size_t i = 0; i < all.count; i++) {
-        if (placement_online(scene, all.ids[i]))
+        if (placement_online(placement_view, all.ids[i]))
             peer_set_add(&online, all.ids[i]);
     }
     bool some = replicas < all.count;
@@ -264,59 +265,60 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
         online.count < (some ? replicas : replicas / 2 + 1))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     if (some)
-        choose_some(scene, &s->group, &online, replicas);
+        choose_some(placement_view, &s->group, &online, replicas);
     d->peers = some ? online : all;
     for (size_t i = 0; i < d->peers.count; i++) {
         const struct asset_group members = {.peers = s->group.desired.members};
         if (!s->group.has_desired || members.peers.count == 0 || asset_group_has(&members, d->peers.ids[i]))
             peer_set_add(&ready, d->peers.ids[i]);
     }
-    d->group.preferred = choose_preferred(scene, &ready);
-    regroup_name(d, 'C', d->peers.count, scene);
+    d->group.preferred = choose_preferred(placement_view, &ready);
+    regroup_name(d, 'C', d->peers.count, placement_view);
     return true;
 }
 
-static struct consumer_assignment consumer_asked(const struct meta_ask *ask, slice stream, slice name)
+static struct consumer_assignment consumer_assignment_for(const struct meta_request *req, slice stream,
+                                                          slice name)
 {
-    return (struct consumer_assignment){.client = *ask->client,
+    return (struct consumer_assignment){.client = *req->client,
                                         .has_client = true,
-                                        .created = js_time_at(ask->now),
+                                        .created = js_time_at(req->now),
                                         .name = name,
                                         .stream_name = stream,
-                                        .subject = ask->subject,
-                                        .reply = ask->reply,
+                                        .subject = req->subject,
+                                        .reply = req->reply,
                                         .has_group = true};
 }
 
-bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_ask *ask, slice stream, slice name,
+bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req, slice stream, slice name,
                             const struct consumer_config *c, struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
-    struct consumer_assignment a = consumer_asked(ask, stream, name);
-    struct group_draft draft;
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct consumer_assignment a = consumer_assignment_for(req, stream, name);
+    struct group_builder builder;
     struct peer_set counted;
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
     const struct consumer_assignment *old = meta_engine_consumer(s, name);
-    lead_look(l, lead_consumer_replicas(&s->now->config, c) > 1);
+    lead_refresh(l, lead_consumer_replicas(&s->now->config, c) > 1);
     a.config = *c;
     if (old != NULL)
         return lead_change_consumer(l, s->now, old, &a, f);
-    if (!lead_place_consumer(l, s->now, c, &draft, f))
+    if (!lead_place_consumer(l, s->now, c, &builder, f))
         return false;
-    a.group = *regroup_done(&draft);
+    a.group = *regroup_done(&builder);
     lead_ha_peers(s->now, &a, &counted);
-    if (lead_exceeds_ha(&l->scene, &counted, 1))
+    if (lead_exceeds_ha(&l->placement_view, &counted, 1))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
 }
 
-bool meta_lead_delete_consumer(struct meta_lead *l, const struct meta_ask *ask, slice stream, slice name,
+bool meta_lead_delete_consumer(struct meta_lead *l, const struct meta_request *req, slice stream, slice name,
                                struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
     const struct consumer_assignment *old = s == NULL ? NULL : meta_engine_consumer(s, name);
-    struct consumer_assignment a = consumer_asked(ask, stream, name);
+    struct consumer_assignment a = consumer_assignment_for(req, stream, name);
     if (old == NULL)
         return js_fail(f, s == NULL ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_CONSUMER_NOT_FOUND);
     a.created = old->created;

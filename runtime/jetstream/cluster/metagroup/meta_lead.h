@@ -26,7 +26,7 @@ struct meta_lead_options {
     void *ctx;
     /* Fills in the meta group's current members and the placement settings. The engine then computes each
      * member's load in place. The members must stay valid until the next call. */
-    void (*look)(void *ctx, struct placement_scene *);
+    void (*look)(void *ctx, struct placement_state *);
     /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
      * private table is wrong, and the owner must free the engine. */
     bool (*propose)(void *ctx, slice entry);
@@ -42,7 +42,7 @@ void meta_lead_free(struct meta_lead *);
 const struct meta_engine *meta_lead_table(const struct meta_lead *);
 
 /* The API request behind a decision. The assignment records it for the reply. */
-struct meta_ask {
+struct meta_request {
     const struct client_info *client; /* its account owns the stream */
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
@@ -52,28 +52,30 @@ struct meta_ask {
 
 /* Places and assigns a new stream. If the stream exists, it repeats the assignment so that this request
  * also gets a reply. `restore` is the JSON state of a backup that will be restored, or empty. */
-bool meta_lead_create_stream(struct meta_lead *, const struct meta_ask *, const struct stream_config *,
+bool meta_lead_create_stream(struct meta_lead *, const struct meta_request *, const struct stream_config *,
                              slice restore, struct js_failure *);
 /* Assigns a new configuration. A change of the replicas, placement or retention may start a
  * reconfiguration. */
-bool meta_lead_update_stream(struct meta_lead *, const struct meta_ask *, const struct stream_config *,
+bool meta_lead_update_stream(struct meta_lead *, const struct meta_request *, const struct stream_config *,
                              struct js_failure *);
 /* Removes the stream's assignment, or fails with JS_ERR_STREAM_NOT_FOUND. */
-bool meta_lead_delete_stream(struct meta_lead *, const struct meta_ask *, slice stream, struct js_failure *);
+bool meta_lead_delete_stream(struct meta_lead *, const struct meta_request *, slice stream,
+                             struct js_failure *);
 
 /* ---- consumers ---- */
 
 /* Places and assigns a new consumer, or assigns a new configuration to an existing one. */
-bool meta_lead_put_consumer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
+bool meta_lead_put_consumer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                             const struct consumer_config *, struct js_failure *);
 /* Removes the consumer's assignment, or fails if it or its stream does not exist. */
-bool meta_lead_delete_consumer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
+bool meta_lead_delete_consumer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                                struct js_failure *);
 
 /* ---- operator requests and membership changes ---- */
 
 /* Cancels the running reconfiguration by making its origin the target. The stream replies to the request. */
-bool meta_lead_cancel_move(struct meta_lead *, const struct meta_ask *, slice stream, struct js_failure *);
+bool meta_lead_cancel_move(struct meta_lead *, const struct meta_request *, slice stream,
+                           struct js_failure *);
 /* A request to move a stream off a server, or off its first one if `server` is empty. The replacement must
  * also have `tags`, and may be in another cluster. */
 struct meta_move {
@@ -81,11 +83,11 @@ struct meta_move {
     struct codec_json_strings tags;
 };
 /* Starts the move. The stream leaves the server once others have its data, and replies as to an update. */
-bool meta_lead_move_stream(struct meta_lead *, const struct meta_ask *, slice stream,
+bool meta_lead_move_stream(struct meta_lead *, const struct meta_request *, slice stream,
                            const struct meta_move *, struct js_failure *);
 /* Replaces one server of a stream, or of a consumer if one is named. `peer` is the server's name or id.
  * With `wait`, the server stays until the others have the data. */
-bool meta_lead_replace_peer(struct meta_lead *, const struct meta_ask *, slice stream, slice consumer,
+bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *);
 /* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
  * the meta group; with `wait` it is being drained. */

@@ -6,14 +6,14 @@
 #ifndef JETSTREAM_CLUSTER_META_LEAD_I_H
 #define JETSTREAM_CLUSTER_META_LEAD_I_H
 
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
 #include "jetstream/config/consumer_settings.h"
 
 struct meta_lead {
     struct meta_lead_options options;
     struct meta_engine *ahead; /* the private table, which includes the proposals */
-    struct placement_scene scene;
+    struct placement_state placement_view;
 };
 
 /* ---- meta_lead.c ---- */
@@ -25,26 +25,26 @@ bool lead_propose_consumer(struct meta_lead *, enum meta_op, const struct consum
                            struct js_failure *);
 
 /* Initialize the builder with the servers, cluster, preferred leader and a new name for a stream or
- * consumer. Call lead_look first. `old` is the stream's current assignment, whose HA assets are not
+ * consumer. Call lead_refresh first. `old` is the stream's current assignment, whose HA assets are not
  * counted twice, or NULL. */
-bool lead_place_stream(struct meta_lead *, const struct meta_ask *, const struct stream_config *,
-                       const struct stream_assignment *old, struct group_draft *, struct js_failure *);
+bool lead_place_stream(struct meta_lead *, const struct meta_request *, const struct stream_config *,
+                       const struct stream_assignment *old, struct group_builder *, struct js_failure *);
 bool lead_place_consumer(struct meta_lead *, const struct stream_assignment *, const struct consumer_config *,
-                         struct group_draft *, struct js_failure *);
+                         struct group_builder *, struct js_failure *);
 enum { LEAD_SYNC_LEN = 18 };
 /* Writes and returns a new random subject for catch-up requests. */
 slice lead_sync(struct meta_lead *, char to[LEAD_SYNC_LEN]);
 /* Returns an assignment that has only the request's client, time and subjects. It borrows from the
  * request. */
-struct stream_assignment lead_stream_asked(const struct meta_ask *);
+struct stream_assignment lead_assignment_for(const struct meta_request *);
 
 /* ---- meta_assets.c: the load of each server ---- */
 
 /* Refreshes and returns the placement state. With `counted` it also computes each member's load, which
  * visits every stream and consumer. */
-struct placement_scene *lead_look(struct meta_lead *, bool counted);
+struct placement_state *lead_refresh(struct meta_lead *, bool counted);
 /* Returns true if none of the group's servers is online. */
-bool lead_is_offline(const struct placement_scene *, const struct asset_group *);
+bool lead_is_offline(const struct placement_state *, const struct asset_group *);
 /* Gets a stream's target servers. Older servers move a stream by enlarging its group; its last servers are
  * then the target. */
 void lead_stream_target(const struct stream_assignment *, struct peer_set *);
@@ -56,14 +56,14 @@ uint64_t lead_ha_cost(const struct meta_lead *, slice account, const struct stre
 /* Returns whether the stream has a consumer that only midge can run. */
 bool lead_needs_midge(const struct meta_lead *, slice account, slice stream);
 /* Returns whether midge runs on all servers that the group has or is to have. */
-bool lead_is_on_midge(const struct placement_scene *, const struct asset_group *);
+bool lead_is_on_midge(const struct placement_state *, const struct asset_group *);
 /* Gets the servers on which a consumer counts as an HA asset. */
 void lead_ha_peers(const struct stream_assignment *, const struct consumer_assignment *, struct peer_set *);
 /* Gets the HA assets that the stream already has on each of its servers. Returns the number of servers. */
 size_t lead_ha_of_stream(const struct meta_lead *, const struct stream_assignment *,
                          struct asset_count out[PEER_SET_MAX]);
 /* Returns true if `more` HA assets would exceed the limit on one of the servers. */
-bool lead_exceeds_ha(const struct placement_scene *, const struct peer_set *, uint64_t more);
+bool lead_exceeds_ha(const struct placement_state *, const struct peer_set *, uint64_t more);
 
 /* ---- meta_scale.c: reconfigurations ---- */
 
@@ -76,7 +76,7 @@ bool lead_is_legacy_move(const struct stream_assignment *);
 /* Returns true during either kind of move. */
 bool lead_is_moving(const struct stream_assignment *);
 /* Records the stream's current state as the origin of the reconfiguration, unless it has one. */
-void lead_note_origin(struct group_draft *, const struct stream_assignment *);
+void lead_note_origin(struct group_builder *, const struct stream_assignment *);
 
 /* ---- meta_follow.c: consumers follow their stream ---- */
 

@@ -6,7 +6,7 @@
 
 /* ---- where to ---- */
 
-static slice server_named(const struct placement_scene *s, const struct meta_move *m)
+static slice server_named(const struct placement_state *s, const struct meta_move *m)
 {
     for (size_t i = 0; i < s->count; i++) {
         const struct js_peer *p = s->members[i].peer;
@@ -19,19 +19,19 @@ static slice server_named(const struct placement_scene *s, const struct meta_mov
 }
 
 /* In its cluster, beside those who stay; else in another one, all anew. */
-static bool find_place(struct meta_lead *l, struct placement_wish *wish, struct peer_set *out,
+static bool find_place(struct meta_lead *l, struct placement_request *request, struct peer_set *out,
                        struct placement_refusal *why)
 {
-    const slice home = wish->cluster;
-    if (placement_choose(&l->scene, wish, out, why))
+    const slice home = request->cluster;
+    if (placement_choose(&l->placement_view, request, out, why))
         return true;
-    wish->keep = wish->avoid = NULL;
-    for (size_t i = 0; i < l->scene.count; i++) {
-        const struct js_peer *p = l->scene.members[i].peer;
+    request->keep = request->avoid = NULL;
+    for (size_t i = 0; i < l->placement_view.count; i++) {
+        const struct js_peer *p = l->placement_view.members[i].peer;
         if (p == NULL || slice_eq(p->cluster, home))
             continue;
-        wish->cluster = p->cluster;
-        if (placement_choose(&l->scene, wish, out, why))
+        request->cluster = p->cluster;
+        if (placement_choose(&l->placement_view, request, out, why))
             return true;
     }
     return false;
@@ -70,7 +70,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     peer_set_add_all(&stay, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
     peer_set_remove(&stay, leaving);
-    struct placement_wish wish = {
+    struct placement_request request = {
         .replicas = config.num_replicas < 1 ? 1 : (size_t)config.num_replicas,
         .cluster = a->group.has_desired ? a->group.desired.cluster : a->group.cluster,
         .config = &config,
@@ -78,8 +78,8 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
         .avoid = &avoid,
         .ha_cost = lead_ha_cost(l, client_info_owner(&a->client), &config),
         .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), config.name)};
-    bool found = find_place(l, &wish, out, &why);
-    *cluster = wish.cluster;
+    bool found = find_place(l, &request, out, &why);
+    *cluster = request.cluster;
     if (!found)
         placement_refuse(&why, &config, f);
     free(list);
@@ -88,19 +88,19 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
 
 /* ---- there ---- */
 
-bool meta_lead_move_stream(struct meta_lead *l, const struct meta_ask *ask, slice stream,
+bool meta_lead_move_stream(struct meta_lead *l, const struct meta_request *req, slice stream,
                            const struct meta_move *to, struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
-    struct group_draft d;
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct group_builder d;
     struct peer_set next;
     slice cluster;
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
-    lead_look(l, true);
+    lead_refresh(l, true);
     const struct asset_group *g = &s->now->group;
     const struct asset_group here = {.peers = g->has_desired ? g->desired.peers : g->peers};
-    slice leaving = to->server.len == 0 ? here.peers.items[0] : server_named(&l->scene, to);
+    slice leaving = to->server.len == 0 ? here.peers.items[0] : server_named(&l->placement_view, to);
     if (leaving.len == 0)
         return js_fail(f, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
     if (!asset_group_has(&here, leaving))
@@ -113,29 +113,29 @@ bool meta_lead_move_stream(struct meta_lead *l, const struct meta_ask *ask, slic
         return js_fail(f, JS_ERR_STREAM_RECONFIGURE_IN_PROGRESS);
     if (!regroup_begin(&d, g))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    regroup_aim(&d, &(struct regroup_aim){&next, cluster, g->preferred, ask->now}, &l->scene);
+    regroup_target(&d, &(struct regroup_target){&next, cluster, g->preferred, req->now}, &l->placement_view);
     d.group.desired.move = true;
     lead_note_origin(&d, s->now);
     struct stream_assignment a = *s->now;
     a.restore_state = SLICE_EMPTY;
-    a.subject = ask->subject;
-    a.reply = ask->reply;
+    a.subject = req->subject;
+    a.reply = req->reply;
     a.group = *regroup_done(&d);
     return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }
 
 /* ---- back ---- */
 
-bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_ask *ask, slice stream,
+bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_request *req, slice stream,
                            struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
-    struct group_draft d, origin;
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct group_builder d, origin;
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
     const struct stream_assignment *old = s->now;
     struct stream_assignment a = *old;
-    lead_look(l, false);
+    lead_refresh(l, false);
     if (!regroup_begin(&d, &old->group) || !regroup_begin(&origin, &old->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     bool legacy = lead_is_legacy_move(old), moving = lead_is_moving(old);
@@ -143,13 +143,13 @@ bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_ask *ask, slic
         return js_fail(f, JS_ERR_STREAM_RECONFIGURE_NOT_IN_PROGRESS);
     if (legacy) { /* as if it had noted where it came from */
         const struct peer_set here = origin.peers;
-        regroup_aim(&origin, &(struct regroup_aim){&here, old->group.cluster, SLICE_EMPTY, ask->now},
-                    &l->scene);
+        regroup_target(&origin, &(struct regroup_target){&here, old->group.cluster, SLICE_EMPTY, req->now},
+                       &l->placement_view);
         lead_note_origin(&origin, old);
     }
     const struct group_origin *o = &origin.group.desired.origin;
-    regroup_aim(&d, &(struct regroup_aim){&origin.origin, o->cluster, old->group.preferred, ask->now},
-                &l->scene);
+    regroup_target(&d, &(struct regroup_target){&origin.origin, o->cluster, old->group.preferred, req->now},
+                   &l->placement_view);
     if (legacy)
         lead_note_origin(&d, old);
     d.group.desired.move = moving;
@@ -161,8 +161,8 @@ bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_ask *ask, slic
         a.config.retention = o->retention;
     a.stream = SLICE_EMPTY; /* it is written from the configuration */
     a.restore_state = SLICE_EMPTY;
-    a.subject = ask->subject;
-    a.reply = ask->reply;
+    a.subject = req->subject;
+    a.reply = req->reply;
     a.group = *regroup_done(&d);
     return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }

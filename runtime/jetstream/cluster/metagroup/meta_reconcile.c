@@ -44,7 +44,7 @@ static bool same_set(const struct peer_set *a, const struct peer_set *b)
 }
 
 /* A leader without a goal: his group has more servers than it needs, or somebody older moves it. */
-static bool begin(const struct step *s, struct group_draft *d)
+static bool begin(const struct step *s, struct group_builder *d)
 {
     size_t replicas = s->replicas < 1 ? 1 : (size_t)s->replicas;
     bool move = d->peers.count > replicas;
@@ -55,7 +55,8 @@ static bool begin(const struct step *s, struct group_draft *d)
         if (i < replicas)
             peer_set_add(&from, d->peers.ids[i]);
     }
-    regroup_aim(d, &(struct regroup_aim){&to, d->group.cluster, d->group.preferred, s->now}, &s->lead->scene);
+    regroup_target(d, &(struct regroup_target){&to, d->group.cluster, d->group.preferred, s->now},
+                   &s->lead->placement_view);
     d->group.desired.term = s->report->term;
     d->group.desired.move = move;
     if (move)
@@ -64,7 +65,7 @@ static bool begin(const struct step *s, struct group_draft *d)
 }
 
 /* He has chosen who stays. */
-static bool scale_down(const struct step *s, struct group_draft *d)
+static bool scale_down(const struct step *s, struct group_builder *d)
 {
     struct peer_set chosen = {0};
     peer_set_add_all(&chosen, &s->report->scale_down_peers);
@@ -76,11 +77,11 @@ static bool scale_down(const struct step *s, struct group_draft *d)
         return false;
     d->group.desired.scale_down = false;
     d->desired = chosen;
-    regroup_step(d, &s->lead->scene);
+    regroup_step(d, &s->lead->placement_view);
     return true;
 }
 
-static bool take_members(const struct step *s, struct group_draft *d)
+static bool take_members(const struct step *s, struct group_builder *d)
 {
     struct peer_set old = d->members, members = {0};
     if (s->report->members.items == NULL || (old.count == 0 && !d->group.desired.has_origin))
@@ -97,7 +98,7 @@ static bool take_members(const struct step *s, struct group_draft *d)
     return changed;
 }
 
-static void arrive(const struct step *s, struct group_draft *d)
+static void arrive(const struct step *s, struct group_builder *d)
 {
     d->peers = d->desired;
     d->group.cluster = d->group.desired.cluster;
@@ -107,7 +108,7 @@ static void arrive(const struct step *s, struct group_draft *d)
         d->excluded.count = 0;
 }
 
-static bool go_on(const struct step *s, struct group_draft *d)
+static bool go_on(const struct step *s, struct group_builder *d)
 {
     struct peer_set before = d->peers;
     if (s->report->meta_peers.items == NULL)
@@ -122,13 +123,13 @@ static bool go_on(const struct step *s, struct group_draft *d)
         return false;
     for (size_t i = 0; i < d->peers.count; i++)
         d->group.scale_up |= !peer_set_has(&before, d->peers.ids[i]);
-    regroup_step(d, &s->lead->scene);
+    regroup_step(d, &s->lead->placement_view);
     return true;
 }
 
 /* false: it changes nothing. What is about another step, or from a leader of earlier, is late. A new leader
  * is noted first, and speaks when he has seen that. */
-static bool advance(const struct step *s, struct group_draft *d)
+static bool advance(const struct step *s, struct group_builder *d)
 {
     const struct report *r = s->report;
     struct group_desired *desired = &d->group.desired;
@@ -140,7 +141,7 @@ static bool advance(const struct step *s, struct group_draft *d)
         return false;
     if (desired->term == 0 || r->term > desired->term) {
         desired->term = r->term;
-        regroup_step(d, &s->lead->scene);
+        regroup_step(d, &s->lead->placement_view);
         return true;
     }
     return desired->scale_down ? scale_down(s, d) : go_on(s, d);
@@ -165,10 +166,10 @@ static void keep_hosts(struct step *s, const struct asset_stream *stream)
 }
 
 /* It was moved by an older server, which did not note from where. */
-static void note_legacy(const struct step *s, const struct stream_assignment *old, struct group_draft *d)
+static void note_legacy(const struct step *s, const struct stream_assignment *old, struct group_builder *d)
 {
     const struct placement_member *m =
-        d->desired.count == 0 ? NULL : placement_member(&s->lead->scene, d->desired.ids[0]);
+        d->desired.count == 0 ? NULL : placement_member(&s->lead->placement_view, d->desired.ids[0]);
     if (!lead_is_legacy_move(old) || !d->group.has_desired)
         return;
     lead_note_origin(d, old);
@@ -178,10 +179,9 @@ static void note_legacy(const struct step *s, const struct stream_assignment *ol
 
 static bool reconcile_stream(struct step *s, const struct asset_stream *stream, struct js_failure *f)
 {
-    struct stream_assignment *old =
-        stream_assignment_share((struct stream_assignment *)(uintptr_t)stream->now);
+    struct stream_assignment *old = stream_assignment_ref((struct stream_assignment *)(uintptr_t)stream->now);
     struct stream_assignment a = *old;
-    struct group_draft d;
+    struct group_builder d;
     a.restore_state = SLICE_EMPTY; /* that was when it was made */
     bool follow = old->group.has_desired && !old->group.desired.scale_down, ok = true;
     s->replicas = old->config.num_replicas;
@@ -191,7 +191,7 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
     if (regroup_begin(&d, &old->group) && advance(s, &d)) {
         note_legacy(s, old, &d);
         if (!d.group.has_desired && d.peers.count == 1) /* one alone needs no group, and the next is new */
-            regroup_name(&d, 'S', 1, &s->lead->scene);
+            regroup_name(&d, 'S', 1, &s->lead->placement_view);
         a.group = *regroup_done(&d);
         ok = lead_propose_stream(s->lead, META_UPDATE_STREAM, &a, f);
     }
@@ -207,7 +207,7 @@ static bool reconcile_consumer(struct step *s, const struct asset_stream *stream
                                const struct asset_consumer *c, struct js_failure *f)
 {
     struct consumer_assignment a = *c->now;
-    struct group_draft d;
+    struct group_builder d;
     for (size_t i = 0; i < s->peers.count; i++) { /* a consumer can only be where its stream is */
         if (!asset_group_has(&c->now->group, s->peers.ids[i]) &&
             !asset_group_has(&stream->now->group, s->peers.ids[i]))
@@ -218,7 +218,7 @@ static bool reconcile_consumer(struct step *s, const struct asset_stream *stream
     if (!regroup_begin(&d, &a.group) || !advance(s, &d))
         return true;
     if (!d.group.has_desired && d.peers.count == 1)
-        regroup_name(&d, 'C', 1, &s->lead->scene);
+        regroup_name(&d, 'C', 1, &s->lead->placement_view);
     a.group = *regroup_done(&d);
     return lead_propose_consumer(s->lead, META_ASSIGN_CONSUMER, &a, f);
 }
@@ -236,7 +236,7 @@ bool meta_lead_reconcile(struct meta_lead *l, bool consumer, slice body, int64_t
     peer_set_add_all(&step.peers, &r.meta_peers);
     bool there = consumer ? c != NULL && c->stopped == NULL : s != NULL && s->stopped == NULL;
     if (there && r.term > 0 && !step.peers.cut) {
-        lead_look(l, false);
+        lead_refresh(l, false);
         ok = consumer ? reconcile_consumer(&step, s, c, f) : reconcile_stream(&step, s, f);
     }
     js_document_free(&report_table, &r);

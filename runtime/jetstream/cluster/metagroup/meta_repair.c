@@ -18,7 +18,7 @@ static struct peer_set base_of(const struct asset_group *g)
     return s;
 }
 
-static bool lacks_peers(const struct stream_config *c, struct group_draft *d)
+static bool lacks_peers(const struct stream_config *c, struct group_builder *d)
 {
     return group_target(regroup_done(d))->count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
 }
@@ -33,7 +33,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
     for (size_t i = 0; i < excluded->count; i++)
         peer_set_add(&avoid, excluded->ids[i]);
     for (size_t n = most;; n--) {
-        const struct placement_wish wish = {
+        const struct placement_request request = {
             .replicas = n,
             .cluster = cluster,
             .config = &a->config,
@@ -41,7 +41,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
             .avoid = &avoid,
             .only = w->only,
             .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
-        if (placement_choose(&l->scene, &wish, out, &why))
+        if (placement_choose(&l->placement_view, &request, out, &why))
             return true;
         if (n <= stay->count + 1)
             break;
@@ -52,13 +52,13 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
 
 /* Returns whether dropping the servers at once would leave the data only on servers that are down, or
  * nowhere, although one of them is up and has it. */
-static bool has_last_copy(const struct placement_scene *scene, const struct group_draft *d,
+static bool has_last_copy(const struct placement_state *placement_view, const struct group_builder *d,
                           const struct peer_set *ids)
 {
     const struct peer_set *holders = d->members.count > 0 ? &d->members : &d->peers;
     bool leaves = false;
     for (size_t i = 0; i < holders->count; i++) {
-        if (!placement_online(scene, holders->ids[i]))
+        if (!placement_online(placement_view, holders->ids[i]))
             continue;
         if (!peer_set_has(ids, holders->ids[i]))
             return false;
@@ -69,7 +69,7 @@ static bool has_last_copy(const struct placement_scene *scene, const struct grou
 
 /* The group without them. false: nothing would change, or nobody would be left. */
 static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
-                     struct group_draft *d)
+                     struct group_builder *d)
 {
     const struct asset_group *g = &a->group;
     struct peer_set base = base_of(g), stay = base, excluded = {0}, next;
@@ -79,18 +79,19 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
     for (size_t i = 0; i < w->ids.count; i++)
         peer_set_remove(&stay, w->ids.ids[i]);
     for (size_t i = 0; i < d->excluded.count; i++) {
-        if (placement_member(&l->scene, d->excluded.ids[i]) != NULL)
+        if (placement_member(&l->placement_view, d->excluded.ids[i]) != NULL)
             peer_set_add(&excluded, d->excluded.ids[i]);
     }
     choose(l, a, w, &stay, &excluded, base.count > w->replicas ? base.count : w->replicas, cluster, &next);
     bool scale_down = g->has_desired && g->desired.scale_down;
-    regroup_aim(d, &(struct regroup_aim){&next, cluster, g->preferred, w->now}, &l->scene);
+    regroup_target(d, &(struct regroup_target){&next, cluster, g->preferred, w->now}, &l->placement_view);
     d->group.desired.scale_down = scale_down;
     if (lead_is_legacy_move(a)) {
         d->group.desired.move = true;
         d->members.count = (size_t)a->config.num_replicas;
     }
-    if (!w->wait && !has_last_copy(&l->scene, d, &w->ids)) /* else it leaves when others have the data */
+    if (!w->wait &&
+        !has_last_copy(&l->placement_view, d, &w->ids)) /* else it leaves when others have the data */
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;
@@ -107,7 +108,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
     return true;
 }
 
-static bool propose(struct meta_lead *l, const struct stream_assignment *old, struct group_draft *d,
+static bool propose(struct meta_lead *l, const struct stream_assignment *old, struct group_builder *d,
                     struct js_failure *f)
 {
     struct stream_assignment a = *old;
@@ -118,9 +119,9 @@ static bool propose(struct meta_lead *l, const struct stream_assignment *old, st
 
 /* With its consumers, which can not stay where it is not. */
 static bool propose_with_consumers(struct meta_lead *l, const struct stream_assignment *old,
-                                   struct group_draft *d, struct js_failure *f)
+                                   struct group_builder *d, struct js_failure *f)
 {
-    struct stream_assignment *kept = stream_assignment_share((struct stream_assignment *)(uintptr_t)old);
+    struct stream_assignment *kept = stream_assignment_ref((struct stream_assignment *)(uintptr_t)old);
     bool settled, ok = propose(l, old, d, f);
     if (ok) {
         const struct asset_stream *s =
@@ -145,17 +146,17 @@ static bool replace_in_stream(struct meta_lead *l, const struct stream_assignmen
                               int64_t now, struct js_failure *f)
 {
     struct leaving w = {.wait = wait, .now = now};
-    struct group_draft d;
+    struct group_builder d;
     peer_set_add(&w.ids, peer);
     if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
         return js_fail(f, JS_ERR_PEER_REMAP);
     return wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
 }
 
-bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_ask *ask, slice stream, slice consumer,
+bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), stream);
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
     const struct consumer_assignment *c =
         s == NULL || consumer.len == 0 ? NULL : meta_engine_consumer(s, consumer);
     char hashed[8];
@@ -166,9 +167,9 @@ bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_ask *ask, sli
     slice id = id_in(c != NULL ? &c->group : &s->now->group, peer, hashed);
     if (id.len == 0)
         return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
-    lead_look(l, true);
-    return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, ask->now, f)
-                     : replace_in_stream(l, s->now, id, wait, ask->now, f);
+    lead_refresh(l, true);
+    return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, req->now, f)
+                     : replace_in_stream(l, s->now, id, wait, req->now, f);
 }
 
 /* ---- all streams ---- */
@@ -194,7 +195,7 @@ static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving 
 static bool leave(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
                   struct js_failure *f)
 {
-    struct group_draft d;
+    struct group_builder d;
     if (!group_touches(&s->now->group, w->ids.ids[0]) || !reassign(l, s->now, w, &d))
         return true;
     if (!w->wait)
@@ -208,12 +209,12 @@ bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t 
 {
     struct leaving w = {.wait = wait, .now = now};
     peer_set_add(&w.ids, peer);
-    lead_look(l, true);
+    lead_refresh(l, true);
     return each_stream(l, leave, &w, f);
 }
 
 /* Servers of the group that the meta group does not have. */
-static struct peer_set strangers(const struct placement_scene *s, const struct asset_group *g)
+static struct peer_set strangers(const struct placement_state *s, const struct asset_group *g)
 {
     struct peer_set all = {0}, out = {0};
     peer_set_add_all(&all, &g->peers);
@@ -230,10 +231,10 @@ static bool repair(struct meta_lead *l, const struct asset_stream *s, const stru
 {
     struct leaving w = *how;
     struct peer_set target;
-    struct group_draft d;
+    struct group_builder d;
     bool settled;
     lead_stream_target(s->now, &target);
-    w.ids = strangers(&l->scene, &s->now->group);
+    w.ids = strangers(&l->placement_view, &s->now->group);
     w.replicas = s->now->config.num_replicas < 1 ? 1 : (size_t)s->now->config.num_replicas;
     bool wrong = w.ids.count > 0 || target.count < w.replicas;
     if (wrong && reassign(l, s->now, &w, &d) && !propose(l, s->now, &d, f))
@@ -244,9 +245,9 @@ static bool repair(struct meta_lead *l, const struct asset_stream *s, const stru
 bool meta_lead_repair(struct meta_lead *l, const struct peer_set *joined, int64_t now, struct js_failure *f)
 {
     const struct leaving w = {.only = joined, .now = now};
-    const struct placement_scene *scene = lead_look(l, true);
+    const struct placement_state *placement_view = lead_refresh(l, true);
     bool any = joined == NULL;
-    for (size_t i = 0; i < scene->count; i++)
-        any = any || peer_set_has(joined, placement_id(&scene->members[i]));
+    for (size_t i = 0; i < placement_view->count; i++)
+        any = any || peer_set_has(joined, placement_id(&placement_view->members[i]));
     return !any || each_stream(l, repair, &w, f); /* not in the meta group yet: nothing to do */
 }

@@ -45,13 +45,13 @@ static bool same_consumer(const struct consumer_assignment *a, const struct cons
 static void bury_stream(struct stream_node *s)
 {
     if (s->removed == NULL)
-        s->removed = stream_assignment_share(stream_now(s));
+        s->removed = stream_assignment_ref(stream_now(s));
     meta_node_put_stream(s, NULL);
 }
 static void bury_consumer(struct consumer_node *c)
 {
     if (c->removed == NULL)
-        c->removed = consumer_assignment_share(consumer_now(c));
+        c->removed = consumer_assignment_ref(consumer_now(c));
     meta_node_put_consumer(c, NULL);
 }
 

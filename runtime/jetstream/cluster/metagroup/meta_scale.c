@@ -15,7 +15,7 @@ bool lead_is_moving(const struct stream_assignment *a)
     return (a->group.has_desired && a->group.desired.move) || lead_is_legacy_move(a);
 }
 
-void lead_note_origin(struct group_draft *d, const struct stream_assignment *old)
+void lead_note_origin(struct group_builder *d, const struct stream_assignment *old)
 {
     const struct asset_group *g = &old->group;
     struct group_origin *o = &d->group.desired.origin;
@@ -39,10 +39,10 @@ void lead_note_origin(struct group_draft *d, const struct stream_assignment *old
 
 struct change {
     struct meta_lead *lead;
-    const struct meta_ask *ask;
+    const struct meta_request *req;
     const struct stream_assignment *old;
     const struct stream_config *next;
-    struct group_draft draft;
+    struct group_builder builder;
     struct js_failure *failure;
 };
 
@@ -53,7 +53,7 @@ static bool same_placement(const struct stream_config *a, const struct stream_co
 }
 
 /* One thing at a time: a stream that moves does nothing else. */
-static bool check_way(const struct change *c, bool move, bool other)
+static bool check_reconfiguration(const struct change *c, bool move, bool other)
 {
     bool moving = lead_is_moving(c->old);
     if (move && other)
@@ -65,16 +65,17 @@ static bool check_way(const struct change *c, bool move, bool other)
 
 static void aim(struct change *c, const struct peer_set *peers, slice cluster, slice preferred)
 {
-    regroup_aim(&c->draft, &(struct regroup_aim){peers, cluster, preferred, c->ask->now}, &c->lead->scene);
+    regroup_target(&c->builder, &(struct regroup_target){peers, cluster, preferred, c->req->now},
+                   &c->lead->placement_view);
 }
 
 static bool move(struct change *c)
 {
-    struct group_draft target;
-    if (!lead_place_stream(c->lead, c->ask, c->next, c->old, &target, c->failure))
+    struct group_builder target;
+    if (!lead_place_stream(c->lead, c->req, c->next, c->old, &target, c->failure))
         return false;
     aim(c, &target.peers, target.group.cluster, SLICE_EMPTY);
-    c->draft.group.desired.move = true;
+    c->builder.group.desired.move = true;
     return true;
 }
 
@@ -88,28 +89,28 @@ static struct peer_set present(const struct stream_assignment *a)
 
 static bool scale_up(struct change *c, const struct peer_set *now)
 {
-    struct asset_group *g = &c->draft.group;
+    struct asset_group *g = &c->builder.group;
     slice cluster = g->cluster;
     uint64_t cost = lead_ha_cost(c->lead, client_info_owner(&c->old->client), c->next);
     struct placement_refusal why = {0};
     struct peer_set peers;
     if (cluster.len == 0) /* of old servers */
         cluster = c->next->has_placement && c->next->placement.cluster.len > 0 ? c->next->placement.cluster
-                                                                               : c->ask->client->cluster;
+                                                                               : c->req->client->cluster;
     g->cluster = cluster;
-    if (c->old->config.num_replicas <= 1 && lead_exceeds_ha(&c->lead->scene, now, cost))
+    if (c->old->config.num_replicas <= 1 && lead_exceeds_ha(&c->lead->placement_view, now, cost))
         return js_fail(c->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    const struct placement_wish wish = {
+    const struct placement_request request = {
         .replicas = (size_t)c->next->num_replicas,
         .cluster = cluster,
         .config = c->next,
         .keep = now,
         .ha_cost = cost,
         .needs_midge = lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name)};
-    if (!placement_choose(&c->lead->scene, &wish, &peers, &why))
+    if (!placement_choose(&c->lead->placement_view, &request, &peers, &why))
         return placement_refuse(&why, c->next, c->failure);
     if (c->old->group.peers.count == 1 && !c->old->group.has_desired) /* it had no group until now */
-        regroup_name(&c->draft, 'S', peers.count, &c->lead->scene);
+        regroup_name(&c->builder, 'S', peers.count, &c->lead->placement_view);
     aim(c, &peers, cluster, now->count == 1 ? now->ids[0] : g->preferred);
     return true;
 }
@@ -119,8 +120,8 @@ static bool scale(struct change *c)
     struct peer_set now = present(c->old);
     if ((size_t)c->next->num_replicas > now.count)
         return scale_up(c, &now);
-    aim(c, &now, c->draft.group.cluster, c->draft.group.preferred);
-    c->draft.group.desired.scale_down = true; /* its leader knows who to keep */
+    aim(c, &now, c->builder.group.cluster, c->builder.group.preferred);
+    c->builder.group.desired.scale_down = true; /* its leader knows who to keep */
     return true;
 }
 
@@ -144,7 +145,7 @@ static bool exceeds_with_consumers(const struct change *c, const struct stream_a
             gained += peer_set_has(&after, target.ids[i]);
             lost += peer_set_has(&before, target.ids[i]);
         }
-        if (gained > lost && lead_exceeds_ha(&l->scene, &one, gained - lost))
+        if (gained > lost && lead_exceeds_ha(&l->placement_view, &one, gained - lost))
             return true;
     }
     return false;
@@ -154,15 +155,15 @@ static bool exceeds_with_consumers(const struct change *c, const struct stream_a
 static void hold_retention(struct change *c)
 {
     const struct group_desired *before = &c->old->group.desired;
-    struct asset_group *g = &c->draft.group;
+    struct asset_group *g = &c->builder.group;
     if (!g->has_desired) {
-        if (c->draft.peers.count == 1)
+        if (c->builder.peers.count == 1)
             return;
-        const struct peer_set here = c->draft.peers;
+        const struct peer_set here = c->builder.peers;
         aim(c, &here, g->cluster, SLICE_EMPTY);
         g->desired.move = lead_is_legacy_move(c->old);
     }
-    lead_note_origin(&c->draft, c->old);
+    lead_note_origin(&c->builder, c->old);
     if (c->old->group.has_desired && before->has_origin && before->origin.has_retention)
         return;
     g->desired.origin.has_retention = true;
@@ -174,7 +175,7 @@ static bool change_retention(struct change *c)
     struct stream_assignment next = *c->old;
     bool settled = false;
     next.config = *c->next;
-    next.group = *regroup_done(&c->draft);
+    next.group = *regroup_done(&c->builder);
     if (exceeds_with_consumers(c, &next))
         return js_fail(c->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (!next.group.has_desired && !lead_move_consumers(c->lead, &next, false, &settled, c->failure))
@@ -188,14 +189,14 @@ static bool change_retention(struct change *c)
 
 static bool reshape(struct change *c)
 {
-    struct asset_group *g = &c->draft.group;
+    struct asset_group *g = &c->builder.group;
     bool moves = c->next->has_placement && !same_placement(&c->old->config, c->next);
     bool scales = c->next->num_replicas != c->old->config.num_replicas;
     bool retains = c->next->retention != c->old->config.retention;
-    if (!check_way(c, moves, scales || retains))
+    if (!check_reconfiguration(c, moves, scales || retains))
         return false;
     /* Its consumers could end up on any of its present servers. */
-    if ((scales || retains) && !lead_is_on_midge(&c->lead->scene, &c->old->group) &&
+    if ((scales || retains) && !lead_is_on_midge(&c->lead->placement_view, &c->old->group) &&
         lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name))
         return placement_refuse_settings(c->failure);
     if (g->has_desired)
@@ -206,31 +207,31 @@ static bool reshape(struct change *c)
         return false;
     if (!moves && !scales)
         g->preferred = SLICE_EMPTY;
-    lead_note_origin(&c->draft, c->old);
+    lead_note_origin(&c->builder, c->old);
     return !retains || change_retention(c);
 }
 
-bool meta_lead_update_stream(struct meta_lead *l, const struct meta_ask *ask,
+bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req,
                              const struct stream_config *next, struct js_failure *f)
 {
-    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(ask->client), next->name);
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), next->name);
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
-    struct change c = {.lead = l, .ask = ask, .old = s->now, .next = next, .failure = f};
-    if (lead_is_offline(lead_look(l, true), &s->now->group))
+    struct change c = {.lead = l, .req = req, .old = s->now, .next = next, .failure = f};
+    if (lead_is_offline(lead_refresh(l, true), &s->now->group))
         return js_fail(f, JS_ERR_STREAM_OFFLINE);
     if (next->has_mirror && (!s->now->config.has_mirror ||
                              !js_document_equal(&stream_source_table, &next->mirror, &s->now->config.mirror)))
         return js_fail(f, JS_ERR_STREAM_MIRROR_NOT_UPDATABLE);
-    if (!regroup_begin(&c.draft, &s->now->group))
+    if (!regroup_begin(&c.builder, &s->now->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     if (!reshape(&c))
         return false;
-    struct stream_assignment a = lead_stream_asked(ask);
+    struct stream_assignment a = lead_assignment_for(req);
     a.created = s->now->created;
     a.config = *next;
     a.sync = s->now->sync;
-    a.group = *regroup_done(&c.draft);
+    a.group = *regroup_done(&c.builder);
     return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }
 
@@ -239,18 +240,18 @@ bool meta_lead_update_stream(struct meta_lead *l, const struct meta_ask *ask,
 /* More servers of the stream, by chance. */
 static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s,
                           const struct consumer_assignment *old, const struct consumer_assignment *a,
-                          size_t replicas, struct group_draft *d, struct js_failure *f)
+                          size_t replicas, struct group_builder *d, struct js_failure *f)
 {
     struct peer_set stream = {0}, peers = d->peers, counted, fresh;
     peer_set_add_all(&stream, &s->group.peers);
     if (stream.count < replicas)
         return js_fail(f, JS_ERR_CONSUMER_REPLICAS_EXCEEDS_STREAM);
     if (consumer_needs_midge(&a->config))
-        placement_keep_midge(&l->scene, &stream);
+        placement_keep_midge(&l->placement_view, &stream);
     if (stream.count < replicas)
         return placement_refuse_settings(f);
     while (peers.count < replicas && stream.count > 0) {
-        slice id = stream.ids[placement_chance(&l->scene, stream.count)];
+        slice id = stream.ids[placement_random(&l->placement_view, stream.count)];
         peer_set_remove(&stream, id);
         peer_set_add(&peers, id);
     }
@@ -258,13 +259,13 @@ static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s
     lead_ha_peers(s, old, &counted);
     for (size_t i = 0; i < counted.count; i++)
         peer_set_remove(&fresh, counted.ids[i]);
-    if (lead_exceeds_ha(&l->scene, &fresh, 1))
+    if (lead_exceeds_ha(&l->placement_view, &fresh, 1))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     if (old->group.peers.count == 1 && !old->group.has_desired)
-        regroup_name(d, 'C', peers.count, &l->scene);
-    regroup_aim(d,
-                &(struct regroup_aim){&peers, d->group.cluster, d->group.preferred, js_time_ns(a->created)},
-                &l->scene);
+        regroup_name(d, 'C', peers.count, &l->placement_view);
+    regroup_target(
+        d, &(struct regroup_target){&peers, d->group.cluster, d->group.preferred, js_time_ns(a->created)},
+        &l->placement_view);
     return true;
 }
 
@@ -274,12 +275,12 @@ bool lead_change_consumer(struct meta_lead *l, const struct stream_assignment *s
 {
     int64_t before = consumer_config_replicas(&old->config, &s->config),
             after = consumer_config_replicas(&a->config, &s->config);
-    struct group_draft d;
-    if (lead_is_offline(&l->scene, &old->group))
+    struct group_builder d;
+    if (lead_is_offline(&l->placement_view, &old->group))
         return js_fail(f, JS_ERR_CONSUMER_OFFLINE);
     if (consumer_needs_midge(&a->config) && !consumer_needs_midge(&old->config) &&
-        (!lead_is_on_midge(&l->scene, &old->group) ||
-         (s->group.has_desired && !lead_is_on_midge(&l->scene, &s->group))))
+        (!lead_is_on_midge(&l->placement_view, &old->group) ||
+         (s->group.has_desired && !lead_is_on_midge(&l->placement_view, &s->group))))
         return placement_refuse_settings(f);
     if (!regroup_begin(&d, &old->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -289,9 +290,9 @@ bool lead_change_consumer(struct meta_lead *l, const struct stream_assignment *s
         return false;
     if (before > after) {
         const struct peer_set here = d.peers;
-        regroup_aim(&d,
-                    &(struct regroup_aim){&here, d.group.cluster, d.group.preferred, js_time_ns(a->created)},
-                    &l->scene);
+        regroup_target(
+            &d, &(struct regroup_target){&here, d.group.cluster, d.group.preferred, js_time_ns(a->created)},
+            &l->placement_view);
         d.group.desired.scale_down = true;
     }
     a->created = old->created;

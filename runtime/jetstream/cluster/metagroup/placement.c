@@ -47,7 +47,7 @@ struct codec_json_strings peer_set_list(const struct peer_set *s)
 
 /* ---- the scene ---- */
 
-const struct placement_member *placement_member(const struct placement_scene *s, slice id)
+const struct placement_member *placement_member(const struct placement_state *s, slice id)
 {
     for (size_t i = 0; i < s->count; i++) {
         if (slice_eq(placement_id(&s->members[i]), id))
@@ -56,19 +56,19 @@ const struct placement_member *placement_member(const struct placement_scene *s,
     return NULL;
 }
 
-bool placement_online(const struct placement_scene *s, slice id)
+bool placement_online(const struct placement_state *s, slice id)
 {
     const struct placement_member *m = placement_member(s, id);
     return m != NULL && m->peer != NULL && m->peer->online;
 }
 
-bool placement_knows_settings(const struct placement_scene *s, slice id)
+bool placement_knows_settings(const struct placement_state *s, slice id)
 {
     const struct placement_member *m = placement_member(s, id);
     return m != NULL && m->peer != NULL && m->peer->consumer_settings;
 }
 
-void placement_keep_midge(const struct placement_scene *s, struct peer_set *ids)
+void placement_keep_midge(const struct placement_state *s, struct peer_set *ids)
 {
     for (size_t i = ids->count; i-- > 0;) {
         if (!placement_knows_settings(s, ids->ids[i]))
@@ -76,7 +76,7 @@ void placement_keep_midge(const struct placement_scene *s, struct peer_set *ids)
     }
 }
 
-size_t placement_chance(struct placement_scene *s, size_t n)
+size_t placement_random(struct placement_state *s, size_t n)
 {
     s->seed = s->seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     return n == 0 ? 0 : (size_t)(s->seed >> 33) % n;
@@ -134,7 +134,7 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
     return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
 }
 
-static bool fits_ha(const struct placement_scene *s, const struct placement_wish *w,
+static bool fits_ha(const struct placement_state *s, const struct placement_request *w,
                     const struct placement_member *m)
 {
     uint64_t has = 0;
@@ -171,7 +171,7 @@ static bool is_in(const struct peer_set *s, slice id)
     return s != NULL && peer_set_has(s, id);
 }
 
-static bool will_do(const struct placement_scene *s, const struct placement_wish *w, struct unique *u,
+static bool will_do(const struct placement_state *s, const struct placement_request *w, struct unique *u,
                     const struct placement_member *m, struct placement_refusal *why)
 {
     const struct js_peer *p = m->peer;
@@ -242,17 +242,17 @@ static int better(const void *left, const void *right)
 }
 
 /* Members in an order of chance: who has a unique tag first keeps it. */
-static void shuffle(struct placement_scene *s, struct candidate *list)
+static void shuffle(struct placement_state *s, struct candidate *list)
 {
     for (size_t i = 0; i < s->count; i++) {
-        size_t j = placement_chance(s, i + 1);
+        size_t j = placement_random(s, i + 1);
         list[i] = list[j];
         list[j] = (struct candidate){.member = &s->members[i]};
     }
 }
 
 /* A wish for such a tag means that all replicas may have it. */
-static slice unique_prefix(const struct placement_scene *s, const struct stream_config *c)
+static slice unique_prefix(const struct placement_state *s, const struct stream_config *c)
 {
     for (size_t i = 0; c->has_placement && s->unique_tag.len > 0 && i < c->placement.tags.count; i++) {
         slice tag = c->placement.tags.items[i];
@@ -263,7 +263,7 @@ static slice unique_prefix(const struct placement_scene *s, const struct stream_
 }
 
 /* Those that will do stand first; their number. */
-static size_t sift(struct placement_scene *s, const struct placement_wish *w, struct candidate *list,
+static size_t sift(struct placement_state *s, const struct placement_request *w, struct candidate *list,
                    size_t *online, struct placement_refusal *why)
 {
     struct unique unique = {.prefix = unique_prefix(s, w->config)};
@@ -289,7 +289,7 @@ static size_t sift(struct placement_scene *s, const struct placement_wish *w, st
     return count;
 }
 
-bool placement_choose(struct placement_scene *s, const struct placement_wish *w, struct peer_set *out,
+bool placement_choose(struct placement_state *s, const struct placement_request *w, struct peer_set *out,
                       struct placement_refusal *why)
 {
     size_t kept = w->keep == NULL ? 0 : w->keep->count, online = kept;

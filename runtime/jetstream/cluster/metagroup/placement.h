@@ -40,7 +40,7 @@ struct placement_member {
 };
 
 /* The state of the cluster on which placement decides. */
-struct placement_scene {
+struct placement_state {
     struct placement_member *members;
     size_t count;
     slice unique_tag;      /* replicas need distinct tags with this prefix; empty: no such rule */
@@ -53,15 +53,15 @@ static inline slice placement_id(const struct placement_member *m)
     return slice_make(m->text, 8);
 }
 /* Returns the member with this id, or NULL. */
-const struct placement_member *placement_member(const struct placement_scene *, slice id);
+const struct placement_member *placement_member(const struct placement_state *, slice id);
 /* Returns true if the server is a member and is online. */
-bool placement_online(const struct placement_scene *, slice id);
+bool placement_online(const struct placement_state *, slice id);
 /* Returns true if the server is known to support consumers with midge.* settings. */
-bool placement_knows_settings(const struct placement_scene *, slice id);
+bool placement_knows_settings(const struct placement_state *, slice id);
 /* Removes the servers that are not known to support them. */
-void placement_keep_midge(const struct placement_scene *, struct peer_set *);
+void placement_keep_midge(const struct placement_state *, struct peer_set *);
 /* Returns a pseudo-random number below `n`, or 0 if `n` is 0. */
-size_t placement_chance(struct placement_scene *, size_t n);
+size_t placement_random(struct placement_state *, size_t n);
 
 struct asset_count {
     slice id; /* of a server */
@@ -69,7 +69,7 @@ struct asset_count {
 };
 
 /* What to place. */
-struct placement_wish {
+struct placement_request {
     size_t replicas;
     slice cluster;
     const struct stream_config *config;
@@ -90,7 +90,7 @@ struct placement_refusal {
 
 /* Chooses `replicas` servers. Returns false, and adds to the refusal, if too few are eligible or no quorum
  * of them is online. */
-bool placement_choose(struct placement_scene *, const struct placement_wish *, struct peer_set *out,
+bool placement_choose(struct placement_state *, const struct placement_request *, struct peer_set *out,
                       struct placement_refusal *);
 /* Sets the failure to JS_ERR_CLUSTER_NO_PEERS with the Go server's text for the reasons. Returns false. */
 bool placement_refuse(const struct placement_refusal *, const struct stream_config *, struct js_failure *);

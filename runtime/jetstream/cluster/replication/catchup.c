@@ -28,7 +28,7 @@ void catchup_put_request(struct byte_buf *b, const struct catchup_request *r)
     buf_bytes(b, text, codec_out_ok(&out) ? out.len : 0);
 }
 
-enum entry_rc catchup_read_request(slice body, struct entry_room *room, struct catchup_request *r)
+enum entry_rc catchup_read_request(slice body, struct entry_scratch *room, struct catchup_request *r)
 {
     struct codec_json_error error;
     size_t size = 64 + 3 * body.len;

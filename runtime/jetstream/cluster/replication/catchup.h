@@ -48,14 +48,14 @@ struct catchup_request {
 /* Appends the request as JSON. */
 void catchup_put_request(struct byte_buf *, const struct catchup_request *);
 /* Parses and validates a request. Its `peer` points into the scratch memory. */
-enum entry_rc catchup_read_request(slice body, struct entry_room *, struct catchup_request *);
+enum entry_rc catchup_read_request(slice body, struct entry_scratch *, struct catchup_request *);
 
 /* ---- the fetch ---- */
 
 struct catchup_fetch {
     const struct catchup_link *link;
     struct stream *stream;
-    struct entry_room room;
+    struct entry_scratch room;
     uint64_t last;
     uint64_t min_applied;
     /* The store has the removals of the log up to this index; 0 if no feeder has said so. */
@@ -101,11 +101,11 @@ void catchup_feed_free(struct catchup_feed *);
  * caller then frees it. */
 bool catchup_feed_turn(struct catchup_feed *, uint64_t index, int64_t now, bool *more);
 /* Returns the latest time for the next catchup_feed_turn. */
-int64_t catchup_feed_at(const struct catchup_feed *);
+int64_t catchup_feed_deadline(const struct catchup_feed *);
 /* Moves the feed's deadlines after a step of the wall clock. */
 void catchup_feed_clock_stepped(struct catchup_feed *, int64_t step);
 /* Handles an ack or an error from the replica. Returns false if the subject is not this feed's. */
-bool catchup_feed_answer(struct catchup_feed *, slice subject, slice body, int64_t now);
+bool catchup_feed_on_ack(struct catchup_feed *, slice subject, slice body, int64_t now);
 /* Returns the id of the replica that is being fed. */
 slice catchup_feed_peer(const struct catchup_feed *);
 /* Returns the number of sequences that are not sent yet or not acknowledged. */

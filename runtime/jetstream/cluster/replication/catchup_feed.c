@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define S     INT64_C(1000000000)
-#define QUIET (10 * S) /* without an answer: it is gone */
-#define TICK  (S / 2)
-#define PIECE 512 /* messages of one turn */
+#define S         INT64_C(1000000000)
+#define QUIET     (10 * S) /* without an answer: it is gone */
+#define TICK      (S / 2)
+#define STEP_SIZE 512 /* messages of one turn */
 
 struct catchup_feed {
     const struct catchup_link *link;
@@ -80,7 +80,7 @@ void catchup_feed_clock_stepped(struct catchup_feed *f, int64_t step)
     f->heard += step;
 }
 
-int64_t catchup_feed_at(const struct catchup_feed *f)
+int64_t catchup_feed_deadline(const struct catchup_feed *f)
 {
     return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;
 }
@@ -168,9 +168,9 @@ bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool
     int i = 0;
     f->index = index;
     f->turned = now;
-    while (i < PIECE && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
+    while (i < STEP_SIZE && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
         i++;
-    *more = i == PIECE;
+    *more = i == STEP_SIZE;
     if (f->failed || f->body.failed || (f->msgs > 0 && now >= f->heard + QUIET))
         return false;
     if (f->next <= f->last)
@@ -180,7 +180,7 @@ bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool
     return false;
 }
 
-bool catchup_feed_answer(struct catchup_feed *f, slice subject, slice body, int64_t now)
+bool catchup_feed_on_ack(struct catchup_feed *f, slice subject, slice body, int64_t now)
 {
     size_t head = strlen(f->acks) - 1;
     int64_t size = 0;

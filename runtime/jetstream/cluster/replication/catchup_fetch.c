@@ -53,11 +53,11 @@ void catchup_fetch_end(struct catchup_fetch *f)
     if (f->stream == NULL)
         return;
     hang_up(f);
-    entry_room_free(&f->room);
+    entry_scratch_free(&f->room);
     *f = (struct catchup_fetch){.at = STORE_TIME_NONE};
 }
 
-static void ask(struct catchup_fetch *f, slice sync, int64_t now)
+static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
 {
     struct byte_buf body = {0};
     const struct catchup_request r = {.peer = slice_make(f->peer, CATCHUP_NAME),
@@ -95,7 +95,7 @@ void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
     if (f->asked)
         give_up(f, "no answer", now);
     else
-        ask(f, sync, now);
+        send_request(f, sync, now);
 }
 
 /* Removes what the feeder no longer has, without moving the last sequence. Returns NULL, or why it failed. */

@@ -62,7 +62,7 @@ bool committed_entry(const struct committed *c, struct raft_entry *e)
     return committed_entry_at(c, &at, e);
 }
 
-void committed_pass(struct committed *c, const struct raft_entry *e)
+void committed_advance(struct committed *c, const struct raft_entry *e)
 {
     c->at += HEAD + e->data.len;
 }

@@ -31,7 +31,7 @@ bool committed_entry(const struct committed *, struct raft_entry *);
 /* Reads the entry at offset *at and moves *at past it, without marking it as applied. */
 bool committed_entry_at(const struct committed *, size_t *at, struct raft_entry *);
 /* Marks the entry that committed_entry returned as applied. */
-void committed_pass(struct committed *, const struct raft_entry *);
+void committed_advance(struct committed *, const struct raft_entry *);
 /* Removes and frees the first item, which must exist. */
 void committed_drop(struct committed_queue *);
 /* Frees all items and leaves an empty queue. */

@@ -52,7 +52,7 @@ void consumer_group_free(struct consumer_group *g)
 {
     consumer_group_leave(g);
     committed_free(&g->log);
-    entry_room_free(&g->room);
+    entry_scratch_free(&g->room);
     buf_free(&g->requests);
     buf_free(&g->out);
     free(g);
@@ -68,7 +68,7 @@ void consumer_group_stop(struct consumer_group *g, const char *why)
 
 /* ---- who leads ---- */
 
-void consumer_group_led(struct consumer_group *g, bool we, uint64_t term)
+void consumer_group_on_leader_change(struct consumer_group *g, bool we, uint64_t term)
 {
     if (we || g->leads || g->changed) {
         if (!g->changed)
@@ -139,7 +139,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
         consumer_group_skip(g, consumer_store_state(g->ahead)->delivered.stream + 1);
     else if (!g->has_state)
         found(g, now);
-    consumer_group_tell_requests(g);
+    consumer_group_reject_old_pulls(g);
 }
 
 /* ---- the state in place of the log ---- */
@@ -171,7 +171,7 @@ static void save_when_due(struct consumer_group *g, int64_t now)
         save(g, false, now);
 }
 
-void consumer_group_rest(struct consumer_group *g, int64_t now)
+void consumer_group_save_at_shutdown(struct consumer_group *g, int64_t now)
 {
     if (!g->stopped && g->since_entries > 0 && g->log.first == NULL)
         save(g, true, now);
@@ -202,7 +202,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
         g->sink.wake(g->sink.ctx);
 }
 
-int64_t consumer_group_at(const struct consumer_group *g)
+int64_t consumer_group_deadline(const struct consumer_group *g)
 {
     return g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
 }

@@ -11,8 +11,8 @@
  *
  * The owner uses a group as follows:
  *   - It calls consumer_group_new, and opens the Raft group (js_group_open) with callbacks that call
- *     consumer_group_committed, consumer_group_state and consumer_group_led.
- *   - On every replica it calls stream_consumer_join with consumer_group_member and the group.
+ *     consumer_group_committed, consumer_group_state and consumer_group_on_leader_change.
+ *   - On every replica it calls stream_consumer_join with consumer_group_ops and the group.
  *   - In sink.lead with a state, it calls consumer_new with that state, with the sink from
  *     consumer_group_effects and with the group as `ctx`. It then calls consumer_group_join.
  *   - In sink.lead with NULL, it ends and frees the consumer. Effects are no longer held then.
@@ -78,7 +78,7 @@ void consumer_group_committed(struct consumer_group *, uint64_t index, const str
                               size_t count);
 void consumer_group_state(struct consumer_group *, uint64_t index, slice snapshot);
 /* Records that this replica has become the leader in `term` (`we`), or is not the leader. */
-void consumer_group_led(struct consumer_group *, bool we, uint64_t term);
+void consumer_group_on_leader_change(struct consumer_group *, bool we, uint64_t term);
 
 /* ---- turns ---- */
 
@@ -86,12 +86,12 @@ void consumer_group_led(struct consumer_group *, bool we, uint64_t term);
  * effects, and saves a snapshot when one is due. */
 void consumer_group_turn(struct consumer_group *, int64_t now);
 /* Returns the latest time for the next turn, or STORE_TIME_NONE if there is no deadline. */
-int64_t consumer_group_at(const struct consumer_group *);
+int64_t consumer_group_deadline(const struct consumer_group *);
 /* Drops the held effects and, on the leader, stops the consumer. Call it before a shutdown or a removal. */
 void consumer_group_leave(struct consumer_group *);
 /* Saves a snapshot before a shutdown, if all committed entries are applied and some are newer than the
  * last snapshot. */
-void consumer_group_rest(struct consumer_group *, int64_t now);
+void consumer_group_save_at_shutdown(struct consumer_group *, int64_t now);
 
 /* ---- the leader's consumer ---- */
 
@@ -103,11 +103,11 @@ const struct consumer_sink *consumer_group_effects(struct consumer_group *, cons
 void consumer_group_join(struct consumer_group *, struct consumer *);
 /* Calls `fn` when all decisions so far are committed, which may be at once. If leadership is lost first,
  * it calls `fn` with `lost` set. Returns false, without a call, on allocation failure. */
-bool consumer_group_after(struct consumer_group *, void (*fn)(void *ctx, bool lost), void *ctx);
+bool consumer_group_when_committed(struct consumer_group *, void (*fn)(void *ctx, bool lost), void *ctx);
 
 /* The operations for stream_consumer_join, with the group as `consumer`. They decide retention from the
  * committed state, and pass notifications to the leader's consumer. */
-extern const struct stream_consumer_ops consumer_group_member;
+extern const struct stream_consumer_ops consumer_group_ops;
 
 struct consumer_group_status {
     bool leads, broken;

@@ -148,7 +148,7 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
                 take_state(g, e.data, now);
             g->committed += g->leads && e.type == RAFT_NORMAL && (!g->changed || c->index <= g->led_to);
             g->since_bytes += e.data.len;
-            committed_pass(c, &e);
+            committed_advance(c, &e);
         }
         if (g->stopped)
             return;

@@ -89,7 +89,7 @@ void consumer_group_propose(struct consumer_group *g)
 
 /* ---- what waits ---- */
 
-static bool is_told_at_once(const struct consumer_group *g, uint64_t mark)
+static bool is_emitted_at_once(const struct consumer_group *g, uint64_t mark)
 {
     return !g->leads || (g->held == NULL && mark <= g->committed);
 }
@@ -148,7 +148,7 @@ static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
     const struct consumer_message m = message_of(h);
     switch (h->kind) {
     case HELD_MESSAGE:
-        return g->real->deliver(g->real_ctx, &m) != CONSUMER_NOT_NOW;
+        return g->real->deliver(g->real_ctx, &m) != CONSUMER_BACKPRESSURE;
     case HELD_ANSWER:
         g->real->answer(g->real_ctx, m.to, m.reply, m.hdr);
         return true;
@@ -189,9 +189,9 @@ void consumer_group_forget(struct consumer_group *g)
     g->full = g->behind = false;
 }
 
-bool consumer_group_after(struct consumer_group *g, void (*fn)(void *ctx, bool lost), void *ctx)
+bool consumer_group_when_committed(struct consumer_group *g, void (*fn)(void *ctx, bool lost), void *ctx)
 {
-    if (is_told_at_once(g, g->decided)) {
+    if (is_emitted_at_once(g, g->decided)) {
         fn(ctx, false);
         return true;
     }
@@ -212,11 +212,11 @@ static enum consumer_verdict on_deliver(void *ctx, const struct consumer_message
     if (g->options.at_once)
         return g->real->deliver(g->real_ctx, m);
     if (!g->real->interest(g->real_ctx, m->to))
-        return CONSUMER_NOBODY;
+        return CONSUMER_NO_INTEREST;
     g->full |= g->held_bytes > CONSUMER_GROUP_HELD;
     if (g->full || hold(g, HELD_MESSAGE, g->decided + 1, m) == NULL) {
         g->full = true;
-        return CONSUMER_NOT_NOW;
+        return CONSUMER_BACKPRESSURE;
     }
     return CONSUMER_TAKEN;
 }
@@ -227,7 +227,7 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
     const struct consumer_message m = {.to = to, .reply = reply, .hdr = hdr};
     /* A status, such as a flow control request, keeps its place among deliveries that do not wait. The reply
      * to an ack has no header, and always waits for the log. */
-    if (is_told_at_once(g, g->decided) || (g->options.at_once && hdr.len > 0))
+    if (is_emitted_at_once(g, g->decided) || (g->options.at_once && hdr.len > 0))
         g->real->answer(g->real_ctx, to, reply, hdr);
     else
         (void)hold(g, HELD_ANSWER, g->decided, &m); /* whoever gets none asks again */
@@ -240,7 +240,7 @@ static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_mes
     struct consumer_group *g = ctx;
     if (g->decided <= g->committed)
         return g->real->dead_letter(g->real_ctx, m);
-    return hold(g, HELD_DEAD_LETTER, g->decided, m) != NULL ? CONSUMER_TAKEN : CONSUMER_NOT_NOW;
+    return hold(g, HELD_DEAD_LETTER, g->decided, m) != NULL ? CONSUMER_TAKEN : CONSUMER_BACKPRESSURE;
 }
 
 static bool on_interest(void *ctx, slice subject)
@@ -315,7 +315,7 @@ const struct consumer_sink *consumer_group_effects(struct consumer_group *g, con
     return &effects;
 }
 
-void consumer_group_tell_requests(struct consumer_group *g)
+void consumer_group_reject_old_pulls(struct consumer_group *g)
 {
     struct byte_reader r = byte_reader_of(buf_view(&g->requests));
     while (reader_left(&r) > 0)

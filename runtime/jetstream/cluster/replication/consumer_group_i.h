@@ -27,7 +27,7 @@ struct consumer_group {
     /* The log. */
     struct committed_queue log;
     uint64_t processed, reported;
-    struct entry_room room;
+    struct entry_scratch room;
     bool stopped;
     bool has_state;
     uint64_t since_entries, since_bytes;
@@ -67,7 +67,7 @@ void consumer_group_release(struct consumer_group *, int64_t now);
 /* Drops all held effects and unsent proposals, after leadership was lost. */
 void consumer_group_forget(struct consumer_group *);
 /* Sends "409 Leadership Change" to the pull requests that waited at the previous leader. */
-void consumer_group_tell_requests(struct consumer_group *);
+void consumer_group_reject_old_pulls(struct consumer_group *);
 /* Queues an entry that makes the consumer start at `seq`. */
 void consumer_group_skip(struct consumer_group *, uint64_t seq);
 

@@ -13,13 +13,13 @@
 #define DECISION_NO_INTEREST 1u
 #define DECISION_SUBJECT     2u
 
-void entry_room_free(struct entry_room *room)
+void entry_scratch_free(struct entry_scratch *room)
 {
     buf_free(&room->bytes);
 }
 
 /* So many bytes of the room, which are free to use; NULL without memory. */
-static uint8_t *room_for(struct entry_room *room, size_t n)
+static uint8_t *room_for(struct entry_scratch *room, size_t n)
 {
     room->bytes.len = 0;
     room->bytes.failed = false;
@@ -37,16 +37,17 @@ static const struct codec_json_field request_fields[] = {
 static const struct codec_json_table request_table =
     CODEC_JSON_TABLE("server.JSApiStreamPurgeRequest", struct entry_purge_request, request_fields);
 
-#define FIELD_CLIENT(T)            CODEC_JSON_FIELD(T, asker.client, "client", CODEC_JSON_T_RAW, CODEC_JSON_OMIT_EMPTY)
+#define FIELD_CLIENT(T) \
+    CODEC_JSON_FIELD(T, requester.client, "client", CODEC_JSON_T_RAW, CODEC_JSON_OMIT_EMPTY)
 #define FIELD_TEXT(T, member, key) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_STRING, 0)
 #define FIELD_UINT(T, member, key) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_UINT, 0)
 
 static const struct codec_json_field purge_fields[] = {
     FIELD_CLIENT(struct entry_purge),
-    FIELD_TEXT(struct entry_purge, asker.stream, "stream"),
+    FIELD_TEXT(struct entry_purge, requester.stream, "stream"),
     FIELD_UINT(struct entry_purge, last, "last_seq"),
-    FIELD_TEXT(struct entry_purge, asker.subject, "subject"),
-    FIELD_TEXT(struct entry_purge, asker.reply, "reply"),
+    FIELD_TEXT(struct entry_purge, requester.subject, "subject"),
+    FIELD_TEXT(struct entry_purge, requester.reply, "reply"),
     CODEC_JSON_FIELD_OBJECT(struct entry_purge, request, has_request, "request", CODEC_JSON_OMIT_EMPTY,
                             &request_table),
 };
@@ -55,11 +56,11 @@ static const struct codec_json_table purge_table =
 
 static const struct codec_json_field remove_fields[] = {
     FIELD_CLIENT(struct entry_remove),
-    FIELD_TEXT(struct entry_remove, asker.stream, "stream"),
+    FIELD_TEXT(struct entry_remove, requester.stream, "stream"),
     FIELD_UINT(struct entry_remove, seq, "seq"),
     CODEC_JSON_FIELD(struct entry_remove, no_erase, "no_erase", CODEC_JSON_T_BOOL, CODEC_JSON_OMIT_EMPTY),
-    FIELD_TEXT(struct entry_remove, asker.subject, "subject"),
-    FIELD_TEXT(struct entry_remove, asker.reply, "reply"),
+    FIELD_TEXT(struct entry_remove, requester.subject, "subject"),
+    FIELD_TEXT(struct entry_remove, requester.reply, "reply"),
     CODEC_JSON_FIELD(struct entry_remove, policy, "midge_policy", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
 };
 static const struct codec_json_table remove_table =
@@ -77,7 +78,7 @@ static const struct codec_json_table range_table =
     CODEC_JSON_TABLE("server.DeleteRange", struct range, range_fields);
 
 /* Their strings are at most three times as long as the text. */
-static enum entry_rc read_document(const struct codec_json_table *t, slice json, struct entry_room *room,
+static enum entry_rc read_document(const struct codec_json_table *t, slice json, struct entry_scratch *room,
                                    void *into)
 {
     struct codec_json_error error;
@@ -107,7 +108,7 @@ static void put_document(struct byte_buf *b, enum entry_op op, const struct code
 }
 
 /* Asked by nobody is the same as asked by null. */
-static void forget_null(struct entry_asker *a)
+static void forget_null(struct entry_requester *a)
 {
     if (slice_eq_str(a->client, "null"))
         a->client = SLICE_EMPTY;
@@ -136,10 +137,10 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     return r.bad ? ENTRY_BAD : ENTRY_OK;
 }
 
-static enum entry_rc unpack(slice packed, struct entry_room *room, slice *body)
+static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, slice *body)
 {
     size_t len;
-    if (s2_block_length(packed, &len, NULL) != S2_OK || len > ENTRY_UNPACKED_MAX)
+    if (s2_block_length(packed, &len, NULL) != S2_OK || len > ENTRY_DECOMPRESSED_MAX)
         return ENTRY_BAD;
     uint8_t *to = room_for(room, len);
     if (to == NULL)
@@ -148,12 +149,12 @@ static enum entry_rc unpack(slice packed, struct entry_room *room, slice *body)
     return s2_block_decode(packed, to, len) == S2_OK ? ENTRY_OK : ENTRY_BAD;
 }
 
-static enum entry_rc read_either(enum entry_op op, slice body, struct entry_room *room,
+static enum entry_rc read_either(enum entry_op op, slice body, struct entry_scratch *room,
                                  struct entry_message *m)
 {
-    enum entry_rc rc = op == ENTRY_MESSAGE          ? ENTRY_OK
-                       : op == ENTRY_MESSAGE_PACKED ? unpack(body, room, &body)
-                                                    : ENTRY_BAD;
+    enum entry_rc rc = op == ENTRY_MESSAGE              ? ENTRY_OK
+                       : op == ENTRY_MESSAGE_COMPRESSED ? decompress_entry(body, room, &body)
+                                                        : ENTRY_BAD;
     return rc == ENTRY_OK ? read_message(body, m) : rc;
 }
 
@@ -185,7 +186,7 @@ static void put_short(struct byte_buf *b, slice s)
 }
 
 /* What stands at `from` and behind it, packed if that is shorter; its operation is the byte before. */
-static void pack(struct byte_buf *b, size_t from)
+static void compress_entry(struct byte_buf *b, size_t from)
 {
     slice plain = slice_make(b->ptr + from, b->len - from);
     struct s2_table *table = malloc(sizeof *table);
@@ -193,7 +194,7 @@ static void pack(struct byte_buf *b, size_t from)
     size_t n = table != NULL && packed != NULL ? s2_block_encode(table, plain, true, packed) : plain.len;
     if (n < plain.len) {
         memcpy(b->ptr + from, packed, n);
-        b->ptr[from - 1] = ENTRY_MESSAGE_PACKED;
+        b->ptr[from - 1] = ENTRY_MESSAGE_COMPRESSED;
         b->len = from + n;
     }
     free(packed);
@@ -232,8 +233,8 @@ void entry_put_message(struct byte_buf *b, const struct entry_message *m, const 
     buf_uv(b, m->sourced ? FLAG_SOURCED : 0);
     if (m->decided)
         put_decision(b, m);
-    if (!b->failed && m->subject.len + m->reply.len + m->hdr.len + m->data.len > ENTRY_PACK_ABOVE)
-        pack(b, body);
+    if (!b->failed && m->subject.len + m->reply.len + m->hdr.len + m->data.len > ENTRY_COMPRESS_ABOVE)
+        compress_entry(b, body);
 }
 
 void entry_put_gap(struct byte_buf *b, uint64_t lseq)
@@ -306,7 +307,7 @@ static enum entry_rc read_delivery(struct byte_reader *r, bool whole, struct ent
 
 /* ---- any of them ---- */
 
-static enum entry_rc read_batched(struct byte_reader *r, struct entry_room *room, struct entry *e)
+static enum entry_rc read_batched(struct byte_reader *r, struct entry_scratch *room, struct entry *e)
 {
     if (!take_batch(r, &e->batch))
         return ENTRY_BAD;
@@ -314,7 +315,7 @@ static enum entry_rc read_batched(struct byte_reader *r, struct entry_room *room
     return read_either(inner, slice_make(r->p, reader_left(r)), room, &e->message);
 }
 
-enum entry_rc entry_read(slice bytes, struct entry_room *room, struct entry *e)
+enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *e)
 {
     struct byte_reader r = byte_reader_of(bytes);
     uint8_t op = take_u8(&r);
@@ -327,7 +328,7 @@ enum entry_rc entry_read(slice bytes, struct entry_room *room, struct entry *e)
     e->op = (enum entry_op)op;
     switch (e->op) {
     case ENTRY_MESSAGE:
-    case ENTRY_MESSAGE_PACKED:
+    case ENTRY_MESSAGE_COMPRESSED:
         e->op = ENTRY_MESSAGE;
         return read_either((enum entry_op)op, body, room, &e->message);
     case ENTRY_BATCH:
@@ -335,11 +336,11 @@ enum entry_rc entry_read(slice bytes, struct entry_room *room, struct entry *e)
         return read_batched(&r, room, e);
     case ENTRY_PURGE:
         rc = read_document(&purge_table, body, room, &e->purge);
-        forget_null(&e->purge.asker);
+        forget_null(&e->purge.requester);
         return rc;
     case ENTRY_REMOVE:
         rc = read_document(&remove_table, body, room, &e->remove);
-        forget_null(&e->remove.asker);
+        forget_null(&e->remove.requester);
         return rc;
     case ENTRY_REMOVE_RANGE:
         rc = read_document(&range_table, body, room, &range);
@@ -367,7 +368,7 @@ const char *entry_fault(slice bytes)
 {
     static const char *const texts[ENTRY_OPS] = {
         [ENTRY_MESSAGE] = "jetstream cluster bad replicated stream msg",
-        [ENTRY_MESSAGE_PACKED] = "jetstream cluster bad replicated stream msg",
+        [ENTRY_MESSAGE_COMPRESSED] = "jetstream cluster bad replicated stream msg",
         [ENTRY_BATCH] = "jetstream cluster bad replicated stream msg",
         [ENTRY_BATCH_END] = "jetstream cluster bad replicated stream msg",
         [ENTRY_DELIVERED] = "jetstream cluster bad replicated delivered update",
@@ -397,13 +398,13 @@ static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.streamSnapshot", struct old_state, old_fields);
 
 /* Its list becomes blocks, a run each. */
-static enum entry_rc read_old_state(slice json, struct entry_room *room, struct stream_state_head *h,
+static enum entry_rc read_old_state(slice json, struct entry_scratch *room, struct stream_state_head *h,
                                     slice *blocks)
 {
     struct old_state old = {0};
     struct codec_json_error error;
     struct byte_buf runs = {0};
-    if (json.len > ENTRY_UNPACKED_MAX)
+    if (json.len > ENTRY_DECOMPRESSED_MAX)
         return ENTRY_BAD;
     size_t size = 256 + 8 * json.len; /* "1," makes a number of eight bytes */
     void *block = malloc(size);
@@ -426,7 +427,7 @@ static enum entry_rc read_old_state(slice json, struct entry_room *room, struct 
     return !good ? ENTRY_BAD : full ? ENTRY_NO_MEMORY : ENTRY_OK;
 }
 
-enum entry_rc entry_read_state(slice snapshot, struct entry_room *room, struct stream_state_head *h,
+enum entry_rc entry_read_state(slice snapshot, struct entry_scratch *room, struct stream_state_head *h,
                                slice *blocks)
 {
     static const uint8_t magic = 42;

@@ -3,7 +3,7 @@
  * An entry is an operation byte and a body (docs/spec/jetstream-cluster.md 2, 5 and 6). Entries come from
  * other servers, so the readers check every length and bound the decompressed size.
  *
- * The slices of a decoded entry point into the input or into the scratch memory (struct entry_room), and
+ * The slices of a decoded entry point into the input or into the scratch memory (struct entry_scratch), and
  * are valid until either changes. Writers append to a byte_buf and set its `failed` on allocation failure.
  * The functions may be called on any thread, but only one at a time may use the same scratch memory. */
 #ifndef JETSTREAM_CLUSTER_ENTRY_H
@@ -21,12 +21,12 @@ enum entry_op {
     ENTRY_REMOVE,
     ENTRY_DELIVERED,
     ENTRY_ACKED,
-    ENTRY_ASSIGN_CONSUMER_PACKED,
+    ENTRY_ASSIGN_CONSUMER_COMPRESSED,
     ENTRY_SKIP,
     ENTRY_UPDATE_STREAM,
     ENTRY_REQUEST,      /* a pull request waits at the consumer's leader */
     ENTRY_REQUEST_DONE, /* that request has ended */
-    ENTRY_MESSAGE_PACKED,
+    ENTRY_MESSAGE_COMPRESSED,
     ENTRY_REMOVE_RANGE,
     ENTRY_BATCH,     /* a message of an atomic batch */
     ENTRY_BATCH_END, /* the last message of an atomic batch */
@@ -34,10 +34,10 @@ enum entry_op {
     ENTRY_OPS
 };
 
-#define ENTRY_PACK_ABOVE    8192u       /* larger messages are compressed */
-#define ENTRY_UNPACKED_MAX  (40u << 20) /* limit of a decompressed message; above a store's limit */
-#define ENTRY_DOCUMENT_MAX  (1u << 20)  /* limit of a JSON body */
-#define ENTRY_MESSAGE_BYTES 26u         /* encoded size of an empty message */
+#define ENTRY_COMPRESS_ABOVE   8192u       /* larger messages are compressed */
+#define ENTRY_DECOMPRESSED_MAX (40u << 20) /* limit of a decompressed message; above a store's limit */
+#define ENTRY_DOCUMENT_MAX     (1u << 20)  /* limit of a JSON body */
+#define ENTRY_MESSAGE_BYTES    26u         /* encoded size of an empty message */
 
 struct entry_message {
     /* The number of messages that were proposed before this one, including refused ones. In a catch-up it
@@ -62,7 +62,7 @@ struct entry_batch {
 
 /* The API request that caused an entry, for the reply. `client` is JSON, and empty if no client is
  * waiting. */
-struct entry_asker {
+struct entry_requester {
     slice client;
     slice stream;
     slice subject;
@@ -75,14 +75,14 @@ struct entry_purge_request {
     slice filter;
 };
 struct entry_purge {
-    struct entry_asker asker;
+    struct entry_requester requester;
     uint64_t last; /* the stream's last sequence when the purge was proposed */
     bool has_request;
     struct entry_purge_request request;
 };
 
 struct entry_remove {
-    struct entry_asker asker;
+    struct entry_requester requester;
     uint64_t seq;
     bool no_erase;
     /* Not empty: this is a policy entry (stream_group_policy.c). Its `seq` is 0, so servers that do not know
@@ -120,10 +120,10 @@ struct entry {
 };
 
 /* Scratch memory for decompressed and unescaped data. Zeroed memory is ready for use. */
-struct entry_room {
+struct entry_scratch {
     struct byte_buf bytes;
 };
-void entry_room_free(struct entry_room *);
+void entry_scratch_free(struct entry_scratch *);
 
 enum entry_rc {
     ENTRY_OK,
@@ -132,7 +132,7 @@ enum entry_rc {
     ENTRY_NO_MEMORY,
 };
 /* Decodes one entry. The struct is valid only if the result is ENTRY_OK. */
-enum entry_rc entry_read(slice bytes, struct entry_room *, struct entry *);
+enum entry_rc entry_read(slice bytes, struct entry_scratch *, struct entry *);
 /* Decodes only the entry's position in its batch. Returns false if it is not a well-formed batch entry. */
 bool entry_read_batch(slice bytes, struct entry_batch *, bool *ends);
 /* Returns the Go server's error text, a static string, for bytes that entry_read has refused. */
@@ -162,7 +162,7 @@ void entry_put_request(struct byte_buf *, slice reply, bool waits);
 
 /* Decodes a stream's snapshot, as store_encode_state writes it or in the older JSON form. *blocks receives
  * the deleted sequences for store_sync_deletes. Consumer snapshots use consumer_state_decode instead. */
-enum entry_rc entry_read_state(slice snapshot, struct entry_room *, struct stream_state_head *,
+enum entry_rc entry_read_state(slice snapshot, struct entry_scratch *, struct stream_state_head *,
                                slice *blocks);
 
 #endif

@@ -65,7 +65,7 @@ void repair_free(struct repair *r)
 {
     stop_round(r);
     r->sink.subscribe(r->sink.ctx, slice_str(r->requests), false);
-    entry_room_free(&r->room);
+    entry_scratch_free(&r->room);
     free(r);
 }
 
@@ -181,7 +181,7 @@ static void end_round(struct repair *r, const struct repair_view *v, bool by_ver
 
 /* ---- rounds ---- */
 
-static void ask_next_peer(struct repair *r, const struct repair_view *v)
+static void start_next_pass(struct repair *r, const struct repair_view *v)
 {
     if (r->round.next < r->round.count)
         repair_pass_begin(r, v, r->round.peers[r->round.next++]);
@@ -204,7 +204,7 @@ static void begin_round(struct repair *r, const struct repair_view *v, bool dama
         r->asking_since = v->now;
     r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
     r->inbox_open = true;
-    ask_next_peer(r, v);
+    start_next_pass(r, v);
 }
 
 static void give_up_storing(struct repair *r, const struct repair_view *v)
@@ -223,7 +223,7 @@ static void advance(struct repair *r, const struct repair_view *v)
     const struct repair_pass *p = &r->pass;
     while (r->round.runs) {
         repair_pass_turn(r, v);
-        if (p->state == PASS_ASKED || p->state == PASS_PAUSED)
+        if (p->state == PASS_WAITING || p->state == PASS_PAUSED)
             return;
         if (p->state == PASS_UNSTORED) {
             give_up_storing(r, v);
@@ -236,7 +236,7 @@ static void advance(struct repair *r, const struct repair_view *v)
         if (done && p->intact && p->verified)
             end_round(r, v, true);
         else
-            ask_next_peer(r, v);
+            start_next_pass(r, v);
     }
 }
 

@@ -157,7 +157,7 @@ static void fall_back(struct repair *r, const struct repair_view *v)
     p->at = p->progress_at = v->now;
 }
 
-static void ask(struct repair *r, const struct repair_view *v)
+static void send_request(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
     struct store_range ranges[REPAIR_RANGES_MAX];
@@ -182,7 +182,7 @@ static void ask(struct repair *r, const struct repair_view *v)
     inbox_of_request(r, inbox);
     repair_subject(r, p->peer, subject);
     (p->by_catchup ? put_catchup_request : put_request)(r, v, ranges, count, &body);
-    p->state = PASS_ASKED;
+    p->state = PASS_WAITING;
     p->at = v->now + timeout_of(r);
     if (body.failed || !r->sink.send(r->sink.ctx, slice_str(p->by_catchup ? r->sync : subject),
                                      slice_str(inbox), buf_view(&body)))
@@ -213,10 +213,10 @@ void repair_pass_begin(struct repair *r, const struct repair_view *v, raft_id pe
 void repair_pass_turn(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
-    if (p->state == PASS_ASKED && v->now >= p->at)
+    if (p->state == PASS_WAITING && v->now >= p->at)
         fall_back(r, v);
     while (p->state == PASS_PAUSED && v->now >= p->at)
-        ask(r, v);
+        send_request(r, v);
 }
 
 /* ---- replies ---- */
@@ -302,7 +302,7 @@ void repair_pass_message(struct repair *r, const struct repair_view *v, slice su
 {
     char inbox[CATCHUP_SUBJECT_MAX];
     inbox_of_request(r, inbox);
-    if (r->pass.state != PASS_ASKED || !slice_eq_str(subject, inbox))
+    if (r->pass.state != PASS_WAITING || !slice_eq_str(subject, inbox))
         return;
     if (r->pass.by_catchup)
         take_catchup(r, v, reply, body);

@@ -27,7 +27,7 @@ enum {
 };
 
 enum pass_state {
-    PASS_ASKED,    /* waits for a reply until `at` */
+    PASS_WAITING,  /* waits for a reply until `at` */
     PASS_PAUSED,   /* sends the next request at `at` */
     PASS_DONE,     /* the peer has answered for all ranges */
     PASS_FAILED,   /* the peer timed out, stayed behind or sent a malformed reply */
@@ -70,7 +70,7 @@ struct repair {
     char inbox[CATCHUP_SUBJECT_MAX];    /* $JSC.R.<8>.*; the last token is the request's number */
     bool inbox_open;
     uint32_t number;
-    struct entry_room room;
+    struct entry_scratch room;
 
     struct repair_round round;
     struct repair_pass pass;

@@ -25,7 +25,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->log_bytes = o->log_bytes;
     g->one_by_one = o->one_by_one;
     g->decides = o->decides;
-    g->tells_sources = o->tells_sources;
+    g->snapshots_sources = o->snapshots_sources;
     g->state_at = g->fetch.at = STORE_TIME_NONE;
     memcpy(g->self, o->self, CATCHUP_NAME);
     snprintf(g->sync, sizeof g->sync, "%.*s", (int)o->sync.len, (const char *)slice_ptr(o->sync));
@@ -51,15 +51,15 @@ bool stream_group_release(struct stream_group *g, int64_t now)
     bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
                                (!g->leads || g->sink.has_settled(g->sink.ctx)));
     return idle && store_sync_now(stream_store(g->stream)) == STORE_OK &&
-           stream_follow_log(g->stream, (struct stream_log){.ctx = NULL}, now);
+           stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
 }
 
 void stream_group_free(struct stream_group *g)
 {
-    group_hear(g, false);
+    group_subscribe_sync(g, false);
     catchup_fetch_end(&g->fetch);
     committed_free(&g->log);
-    entry_room_free(&g->room);
+    entry_scratch_free(&g->room);
     buf_free(&g->batch.id);
     buf_free(&g->batch.held);
     buf_free(&g->purge);
@@ -113,9 +113,9 @@ static void put_skip(struct stream_group *g, struct byte_buf *b, const struct st
 static void put_entry(struct stream_group *g, struct byte_buf *b, const struct stream_entry *e)
 {
     slice name = stream_config(g->stream)->name;
-    const struct entry_remove remove = {.asker = {.stream = name}, .seq = e->seq, .no_erase = !e->erase};
+    const struct entry_remove remove = {.requester = {.stream = name}, .seq = e->seq, .no_erase = !e->erase};
     const struct entry_purge purge = {
-        .asker = {.stream = name},
+        .requester = {.stream = name},
         .last = g->next - g->failed,
         .has_request = true,
         .request = {.below = e->seq, .keep = e->count, .filter = e->message.subject}};
@@ -242,7 +242,7 @@ static void refuse(struct stream_group *g, slice bytes)
                                                .reply = e.message.reply,
                                                .hdr = e.message.hdr,
                                                .data = e.message.data}};
-    stream_refused(g->stream, &s);
+    stream_proposal_dropped(g->stream, &s);
 }
 
 static void propose_all(struct stream_group *g)
@@ -273,7 +273,7 @@ static void propose_all(struct stream_group *g)
 
 /* ---- who leads ---- */
 
-void stream_group_led(struct stream_group *g, bool we, uint64_t term)
+void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t term)
 {
     if (we || g->leads || g->changed) {
         g->changed = true;
@@ -300,7 +300,7 @@ static void found(struct stream_group *g, int64_t now)
 static void take_lead(struct stream_group *g, int64_t now)
 {
     if (g->alone && g->will_lead) {
-        if (!stream_follow_log(g->stream, stream_group_log(g), now))
+        if (!stream_set_log(g->stream, stream_group_log(g), now))
             return; /* in a later turn */
         g->alone = false;
         g->losses = stream_losses(g->stream);
@@ -314,7 +314,7 @@ static void take_lead(struct stream_group *g, int64_t now)
     g->term = g->will_term;
     g->next = group_state(g).last + g->failed;
     if (!g->alone)
-        stream_lead(g->stream, g->leads, now);
+        stream_set_leader(g->stream, g->leads, now);
     if (!g->leads)
         return;
     bool beyond_log = group_is_replaying(g) || (!g->has_state && group_state(g).last > 0);
@@ -348,7 +348,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     if (stream_losses(g->stream) != g->losses && !g->alone)
         group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
     if (stream_ready(g->stream)) {
-        group_hear(g, true);
+        group_subscribe_sync(g, true);
         more = group_apply(g, now);
         group_report(g); /* which may make us the leader */
         if (g->changed)
@@ -367,10 +367,10 @@ void stream_group_turn(struct stream_group *g, int64_t now)
         g->sink.wake(g->sink.ctx);
 }
 
-int64_t stream_group_at(const struct stream_group *g)
+int64_t stream_group_deadline(const struct stream_group *g)
 {
-    int64_t at = group_peers_at(g);
-    if (g->since_entries > 0 && !g->draft_waits && g->state_at != STORE_TIME_NONE &&
+    int64_t at = group_peers_deadline(g);
+    if (g->since_entries > 0 && !g->snapshot_pending && g->state_at != STORE_TIME_NONE &&
         (at == STORE_TIME_NONE || g->state_at < at))
         at = g->state_at;
     return at;

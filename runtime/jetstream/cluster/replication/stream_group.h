@@ -46,7 +46,8 @@ struct stream_group_sink {
     /* Proposes the entries in that term and in order, either all or none. */
     enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
     /* Reports that entries up to `processed` were handled, and that the stream's state includes those up
-     * to `applied`; they differ inside a batch. It may call stream_group_led and stream_group_committed. */
+     * to `applied`; they differ inside a batch. It may call stream_group_on_leader_change and
+     * stream_group_committed. */
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
     /* Saves a snapshot at the applied index and compacts the log, synchronously. With `force` it does so
      * even while other replicas are catching up. */
@@ -54,7 +55,7 @@ struct stream_group_sink {
     /* Save a snapshot in two steps without waiting for the disk, with raft_node_draft and
      * raft_node_save_draft. The group takes the second step once the store is durable. */
     enum raft_rc (*draft)(void *ctx, slice state);
-    void (*save_draft)(void *ctx);
+    void (*save_pending_snapshot)(void *ctx);
     /* On the leader, reply to an applied purge or delete request. `why` is NULL on success, and `count` is
      * the number of purged messages. */
     void (*purged)(void *ctx, const struct entry_purge *, const struct js_failure *why, uint64_t count);
@@ -86,7 +87,7 @@ struct stream_group_options {
     /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
      * lets tests mix both kinds. */
     bool decides;
-    bool tells_sources;         /* snapshots carry the source positions, which servers before 2.15 refuse */
+    bool snapshots_sources;     /* snapshots carry the source positions, which servers before 2.15 refuse */
     bool one_by_one;            /* a gap is proposed as one entry per sequence, for servers without ranges */
     uint64_t log_bytes;         /* bytes of entries that trigger a snapshot; 0: 8 MiB */
     struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
@@ -118,7 +119,7 @@ void stream_group_committed(struct stream_group *, uint64_t index, const struct 
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
 /* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
  * leader. */
-void stream_group_led(struct stream_group *, bool we, uint64_t term);
+void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);
 
 /* ---- the configuration, which comes from the meta group ---- */
 
@@ -152,12 +153,12 @@ void stream_group_follow_configuration(struct stream_group *);
 
 /* Applies committed entries, acts on a change of leader, drives catch-ups, calls stream_turn, proposes the
  * turn's entries, and saves a snapshot when one is due. Call it at the end of a turn, and at the times
- * that the stream's wake_at and stream_group_at name. */
+ * that the stream's wake_at and stream_group_deadline name. */
 void stream_group_turn(struct stream_group *, int64_t now);
 /* Returns the latest time for the next turn, or STORE_TIME_NONE if there is no deadline. */
-int64_t stream_group_at(const struct stream_group *);
+int64_t stream_group_deadline(const struct stream_group *);
 /* Saves a snapshot before a shutdown, so that the next start has nothing to replay. */
-void stream_group_rest(struct stream_group *, int64_t now);
+void stream_group_save_at_shutdown(struct stream_group *, int64_t now);
 
 /* ---- requests ---- */
 

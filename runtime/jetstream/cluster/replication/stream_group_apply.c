@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PIECE 4096 /* entries that one turn applies */
+#define STEP_SIZE 4096 /* entries that one turn applies */
 
 /* ---- from the raft group ---- */
 
@@ -69,7 +69,7 @@ static bool replay(struct stream_group *g, const struct stream_entry *e, uint64_
         g->cursor = seq;
     } else if (result == STREAM_REFUSED) {
         g->failed++;
-    } else if (result == STREAM_DUPLICATE && stream_cut(g->stream, seq - 1, now) == STORE_OK) {
+    } else if (result == STREAM_DUPLICATE && stream_truncate(g->stream, seq - 1, now) == STORE_OK) {
         g->losses = stream_losses(g->stream);
         return false;
     } else {
@@ -205,14 +205,14 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
-    if (g->leads && r->asker.client.len > 0)
+    if (g->leads && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
 
 static void purged(void *ctx, const struct js_failure *why, uint64_t count)
 {
     struct stream_group *g = ctx;
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     struct entry e;
     uint64_t end = group_state(g).last + g->failed;
     g->purging = false;
@@ -220,9 +220,9 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     group_resume(g);
     if (g->next < end) /* it may pass over sequences that nobody has had */
         g->next = end;
-    if (g->leads && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK && e.purge.asker.reply.len > 0)
+    if (g->leads && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK && e.purge.requester.reply.len > 0)
         g->sink.purged(g->sink.ctx, &e.purge, why, count);
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     buf_free(&g->purge);
     g->sink.wake(g->sink.ctx);
 }
@@ -381,7 +381,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
     while (!is_held(g) && committed_entry(c, &e)) {
         if (!take_typed(g, c->index, &e, now))
             return false;
-        committed_pass(c, &e);
+        committed_advance(c, &e);
         group_resume(g);
         g->since_bytes += e.data.len;
         *budget -= *budget > 0;
@@ -391,7 +391,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
 
 bool group_apply(struct stream_group *g, int64_t now)
 {
-    size_t budget = PIECE;
+    size_t budget = STEP_SIZE;
     while (g->log.first != NULL && budget > 0 && !is_held(g)) {
         struct committed *c = g->log.first;
         if (!take_committed(g, c, now, &budget))

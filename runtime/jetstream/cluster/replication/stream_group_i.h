@@ -50,7 +50,7 @@ struct stream_group {
     struct committed_queue log;
     uint64_t processed, applied;
     uint64_t reported_processed, reported_applied;
-    struct entry_room room;
+    struct entry_scratch room;
     struct open_batch batch;
     /* The stream's last sequence at this position of the log. Below the store's, entries are replayed. */
     uint64_t cursor;
@@ -79,7 +79,7 @@ struct stream_group {
     size_t out_count;
     uint64_t out_from; /* `next` before the first of them */
     uint64_t out_batch;
-    bool one_by_one, tells_sources, decides;
+    bool one_by_one, snapshots_sources, decides;
     struct {
         uint64_t first, count;
     } gap; /* skipped sequences to propose one by one, before anything else */
@@ -92,13 +92,14 @@ struct stream_group {
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    size_t state_len; /* size of the last snapshot */
-    bool drafted;     /* the last snapshot may not have reached the disk */
-    bool draft_waits; /* a pending snapshot waits until the store is durable up to `draft_mark` */
-    uint64_t draft_mark;
+    size_t state_len;       /* size of the last snapshot */
+    bool snapshot_unsynced; /* the last snapshot may not have reached the disk */
+    bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
+                               `pending_snapshot_mark` */
+    uint64_t pending_snapshot_mark;
 
     struct catchup_fetch fetch;
-    bool hears; /* subscribed to the catch-up requests of other replicas */
+    bool serves_catchup; /* subscribed to the catch-up requests of other replicas */
     struct feed *feeds;
 };
 
@@ -166,11 +167,11 @@ void group_resume(struct stream_group *);
 /* Drives the fetch and the feeds. Returns true if a feed can send more at once. */
 bool group_peers_turn(struct stream_group *, int64_t now);
 /* Subscribes to catch-up requests, or unsubscribes and ends all feeds. */
-void group_hear(struct stream_group *, bool on);
+void group_subscribe_sync(struct stream_group *, bool on);
 /* Pauses the Raft group and starts fetching the messages up to `last` from a replica that has applied
  * `min_applied`. */
 void group_fetch(struct stream_group *, uint64_t last, uint64_t min_applied, int64_t now);
 /* Returns the earliest deadline of the catch-ups, or STORE_TIME_NONE. */
-int64_t group_peers_at(const struct stream_group *);
+int64_t group_peers_deadline(const struct stream_group *);
 
 #endif

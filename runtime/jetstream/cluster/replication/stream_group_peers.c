@@ -14,13 +14,13 @@ static void drop_feed(struct feed **at)
     free(f);
 }
 
-void group_hear(struct stream_group *g, bool on)
+void group_subscribe_sync(struct stream_group *g, bool on)
 {
     while (!on && g->feeds != NULL)
         drop_feed(&g->feeds);
-    if (g->sync[0] != 0 && g->hears != on)
+    if (g->sync[0] != 0 && g->serves_catchup != on)
         g->link.subscribe(g->link.ctx, slice_str(g->sync), on);
-    g->hears = on;
+    g->serves_catchup = on;
 }
 
 void group_fetch(struct stream_group *g, uint64_t last, uint64_t min_applied, int64_t now)
@@ -34,15 +34,15 @@ void group_fetch(struct stream_group *g, uint64_t last, uint64_t min_applied, in
 static void take_request(struct stream_group *g, slice inbox, slice body, int64_t now)
 {
     struct catchup_request r;
-    struct entry_room room = {0};
+    struct entry_scratch room = {0};
     size_t count = 0;
     if ((!g->leads && g->sink.has_leader(g->sink.ctx)) || inbox.len == 0 ||
         catchup_read_request(body, &room, &r) != ENTRY_OK || g->applied < r.min_applied) {
-        entry_room_free(&room); /* it asks again */
+        entry_scratch_free(&room); /* it asks again */
         return;
     }
     if (group_state(g).last < r.last) {
-        entry_room_free(&room);
+        entry_scratch_free(&room);
         if (g->leads)
             g->sink.step_down(g->sink.ctx);
         return;
@@ -58,7 +58,7 @@ static void take_request(struct stream_group *g, slice inbox, slice body, int64_
     struct feed *f = count < FEEDS_MAX ? malloc(sizeof *f) : NULL;
     if (f != NULL)
         f->engine = catchup_feed_new(&g->link, g->stream, &r, inbox, g->outstanding, now);
-    entry_room_free(&room);
+    entry_scratch_free(&room);
     if (f == NULL || f->engine == NULL) {
         free(f);
         return;
@@ -80,7 +80,7 @@ void stream_group_message(struct stream_group *g, slice subject, slice reply, sl
         g->save_soon = true;
         g->sink.pause(g->sink.ctx, false);
     } else {
-        for (struct feed *f = g->feeds; f != NULL && !catchup_feed_answer(f->engine, subject, body, now);)
+        for (struct feed *f = g->feeds; f != NULL && !catchup_feed_on_ack(f->engine, subject, body, now);)
             f = f->next;
     }
     g->sink.wake(g->sink.ctx);
@@ -110,11 +110,11 @@ bool group_peers_turn(struct stream_group *g, int64_t now)
     return any;
 }
 
-int64_t group_peers_at(const struct stream_group *g)
+int64_t group_peers_deadline(const struct stream_group *g)
 {
     int64_t at = g->fetch.at;
     for (const struct feed *f = g->feeds; f != NULL; f = f->next) {
-        int64_t then = catchup_feed_at(f->engine);
+        int64_t then = catchup_feed_deadline(f->engine);
         at = at == STORE_TIME_NONE || then < at ? then : at;
     }
     return at;

@@ -107,7 +107,7 @@ void group_policy_restart(struct stream_group *g)
 }
 
 /* Does this server have a change that the log lacks? Consumers matter only to interest streams. */
-static bool has_news(const struct stream_group *g, const struct stream_policy *configured)
+static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
     return g->policy.updated_index > g->policy.proposed_index ||
            !stream_policy_equal(configured, &g->policy.proposed) ||
@@ -121,8 +121,9 @@ static bool propose(struct stream_group *g, int64_t now)
     put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
     buf_sv(&bytes, now);
     buf_uv(&bytes, stream_age_bound(g->stream, &g->policy.proposed, now));
-    const struct entry_remove e = {
-        .asker = {.stream = stream_config(g->stream)->name}, .no_erase = true, .policy = buf_view(&bytes)};
+    const struct entry_remove e = {.requester = {.stream = stream_config(g->stream)->name},
+                                   .no_erase = true,
+                                   .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
     buf_free(&bytes);
     return done;
@@ -136,7 +137,7 @@ void group_propose_policy(struct stream_group *g, int64_t now)
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
     p->owed |= stream_take_expiry_request(g->stream) && !p->expiring;
     /* A leader that is behind in the meta group must not bring back limits that were lifted since. */
-    if (p->seen_index > p->proposed_index && has_news(g, &configured)) {
+    if (p->seen_index > p->proposed_index && has_changes(g, &configured)) {
         p->proposed = configured;
         p->proposed_index = p->seen_index;
         p->owed = true;

@@ -47,7 +47,7 @@ static bool save(struct stream_group *g, bool force, int64_t now)
     g->has_state |= rc == RAFT_OK;
     if (!plan_next(g, rc, now))
         return false;
-    g->save_soon = g->drafted = g->draft_waits = false;
+    g->save_soon = g->snapshot_unsynced = g->snapshot_pending = false;
     g->saved_failed = g->failed;
     return true;
 }
@@ -69,9 +69,9 @@ static void draft(struct stream_group *g, int64_t now)
         rc = g->sink.draft(g->sink.ctx, slice_make(state, g->state_len));
     free(state);
     store_progress(store, &p);
-    g->draft_mark = p.written;
-    g->draft_waits = rc == RAFT_OK;
-    g->drafted |= rc == RAFT_OK;
+    g->pending_snapshot_mark = p.written;
+    g->snapshot_pending = rc == RAFT_OK;
+    g->snapshot_unsynced |= rc == RAFT_OK;
     plan_next(g, rc, now);
 }
 
@@ -97,21 +97,22 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     /* What was refused can not be found out again from the messages: that is saved at once. */
     if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
         (void)save(g, true, now);
-    if (!g->draft_waits && is_due(g, now)) {
+    if (!g->snapshot_pending && is_due(g, now)) {
         if (g->adopted || g->unsaved >= STATE_TRIES)
             (void)save(g, g->unsaved >= STATE_TRIES, now);
         else
             draft(g, now);
     }
-    if (g->draft_waits && stream_losses(g->stream) == g->losses &&
-        stream_is_durable(g->stream, g->draft_mark)) {
-        g->draft_waits = false;
-        g->sink.save_draft(g->sink.ctx);
+    if (g->snapshot_pending && stream_losses(g->stream) == g->losses &&
+        stream_is_durable(g->stream, g->pending_snapshot_mark)) {
+        g->snapshot_pending = false;
+        g->sink.save_pending_snapshot(g->sink.ctx);
     }
 }
 
-void stream_group_rest(struct stream_group *g, int64_t now)
+void stream_group_save_at_shutdown(struct stream_group *g, int64_t now)
 {
-    if (g->stream != NULL && stream_ready(g->stream) && !g->stopped && (g->since_entries > 0 || g->drafted))
+    if (g->stream != NULL && stream_ready(g->stream) && !g->stopped &&
+        (g->since_entries > 0 || g->snapshot_unsynced))
         (void)save(g, true, now);
 }

@@ -76,7 +76,7 @@ enum store_rc group_encode(const struct stream_group *g, uint8_t **state, size_t
     bool extends = g->sink.may_extend != NULL && g->sink.may_extend(g->sink.ctx);
     struct told t = {.unread_too = extends};
     enum store_rc rc = store_encode_state(stream_store(g->stream), g->failed, state, len);
-    if (rc != STORE_OK || (!extends && !g->tells_sources) || !stream_knows_positions(g->stream))
+    if (rc != STORE_OK || (!extends && !g->snapshots_sources) || !stream_knows_positions(g->stream))
         return rc;
     stream_each_source(g->stream, &t, put_source);
     if (extends)

@@ -249,7 +249,7 @@ static void end(struct js_restore *r, slice state)
 {
     struct js_node *n = r->node;
     bool failed = r->failure.error != JS_OK;
-    const struct js_answer answer = {.failure = failed ? &r->failure : NULL, .state = state};
+    const struct js_task_result answer = {.failure = failed ? &r->failure : NULL, .state = state};
     const struct js_transfer t = {.account = r->account->account->name,
                                   .stream = slice_str(r->name),
                                   .client = codec_out_slice(&r->client),
@@ -306,7 +306,7 @@ const char *js_restore_dir(const struct js_restore *r)
     return r->unpacker.place;
 }
 
-void js_restore_opened(struct js_restore *r, const struct js_answer *answer,
+void js_restore_opened(struct js_restore *r, const struct js_task_result *answer,
                        const struct found_consumer *consumers)
 {
     JS_ASSERT_API_LOOP(r->node);
@@ -351,7 +351,7 @@ static void open_stream(struct js_restore *r)
     if (m == NULL || !m->hidden) { /* the account was purged */
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
-        js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);
+        js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }
     struct js_failure why = {0};
@@ -359,7 +359,7 @@ static void open_stream(struct js_restore *r)
     check_settings(r, consumers, &why);
     if (why.error != JS_OK) {
         js_load_free_consumers(consumers);
-        js_restore_opened(r, &(struct js_answer){.failure = &why}, NULL);
+        js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }
     r->busy = true;
@@ -558,7 +558,7 @@ void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t
     bool ok = r != NULL && r->sub != NULL;
     if (!ok)
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    const struct js_answer answer = {.failure = ok ? NULL : &why, .object = codec_out_slice(&quoted)};
+    const struct js_task_result answer = {.failure = ok ? NULL : &why, .object = codec_out_slice(&quoted)};
     if (ok) {
         log_inf(n->options.log, "Starting restore for stream '%.*s > %s'", LOG_SLICE(a->account->name),
                 r->name);

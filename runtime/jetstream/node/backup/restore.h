@@ -23,7 +23,7 @@ void js_restore_begin(struct js_node *, struct js_account *, struct js_task *);
 bool js_restore_is_running(const struct js_node *, slice account, slice stream);
 /* Ends a restore with the result of opening its stream, and replies to the last chunk. A failure deletes the
  * files. The caller keeps the list of consumers, and must not use the restore again. */
-void js_restore_opened(struct js_restore *, const struct js_answer *, const struct found_consumer *);
+void js_restore_opened(struct js_restore *, const struct js_task_result *, const struct found_consumer *);
 /* [any, until js_restore_opened] Returns the directory that holds the unpacked stream. */
 const char *js_restore_dir(const struct js_restore *);
 /* Aborts all restores and deletes their staging directories, when the API loop stops. */

@@ -1,6 +1,6 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/node/account.h"
@@ -168,7 +168,7 @@ void js_clustered_on_adopt_request(struct js_clustered *c, slice body)
         return;
     struct meta_account *a = meta_account(c->node->meta, f.account);
     if (a != NULL && meta_stream(a, f.stream) == NULL && stream_config_read(f.config, false, &config, &why)) {
-        if (claims_clash(&a->claims, &config.subjects, NULL))
+        if (subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))
             log_wrn(
                 c->node->options.log,
                 "JetStream stream '%.*s > %.*s' is not adopted by the cluster: another one has its subjects",

@@ -80,7 +80,7 @@ static bool is_leaderless(const struct js_clustered *c)
     return has_waited(c, c->leaderless, online >= s.quorum);
 }
 
-enum api_part js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
+enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
 {
     const struct js_clustered *c = ctx;
     const struct asset_group *g = a != NULL ? &a->now->group : &s->now->group;
@@ -101,17 +101,17 @@ enum api_part js_clustered_role(void *ctx, const struct asset_stream *s, const s
     return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
 }
 
-enum js_share js_clustered_responder(void *node, enum js_asked asked, slice account, slice stream,
-                                     slice consumer, struct js_failure *why)
+enum js_disposition js_clustered_responder(void *node, enum js_request_scope asked, slice account,
+                                           slice stream, slice consumer, struct js_failure *why)
 {
     struct js_clustered *c = ((struct js_node *)node)->clustered;
-    const struct api_scene scene = {.table = js_clustered_table(c),
-                                    .leader = c->lead != NULL,
-                                    .leaderless = is_leaderless(c),
-                                    .ctx = c,
-                                    .part = js_clustered_role,
-                                    .online = js_clustered_is_online};
-    return api_whose(&scene, asked, account, stream, consumer, why);
+    const struct api_view scene = {.table = js_clustered_table(c),
+                                   .leader = c->lead != NULL,
+                                   .leaderless = is_leaderless(c),
+                                   .ctx = c,
+                                   .part = js_clustered_role,
+                                   .online = js_clustered_is_online};
+    return api_responder(&scene, asked, account, stream, consumer, why);
 }
 
 /* ---- requests ---- */

@@ -1,5 +1,5 @@
 /* clustered_api.h: receives API requests and the cluster's internal messages in the system account, and
- * decides whether this server is the one that replies (cluster/metagroup/api_who.h).
+ * decides whether this server is the one that replies (cluster/metagroup/api_responder.h).
  *
  * A `void *clustered` is a struct js_clustered, and a `void *node` a struct js_node.
  *
@@ -7,7 +7,7 @@
 #ifndef JETSTREAM_NODE_CLUSTERED_API_H
 #define JETSTREAM_NODE_CLUSTERED_API_H
 
-#include "jetstream/cluster/metagroup/api_who.h"
+#include "jetstream/cluster/metagroup/api_responder.h"
 #include "jetstream/node/clustered/clustered.h"
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
@@ -22,11 +22,11 @@ void js_clustered_publish(struct js_clustered *, slice subject, slice reply, sli
 
 /* Returns whether this server serves a request, ignores it, or refuses it with the failure. It is the `whose`
  * callback of struct js_api_sink. */
-enum js_share js_clustered_responder(void *node, enum js_asked, slice account, slice stream, slice consumer,
-                                     struct js_failure *);
+enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
+                                           slice consumer, struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */
-enum api_part js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);
+enum api_role js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);
 /* Returns whether the server with that peer ID is known and online. */
 bool js_clustered_is_online(void *clustered, slice peer);
 /* Returns how many peers of the group are online. */

@@ -53,7 +53,7 @@ static void refuse(const struct js_clustered *c, struct js_task *t)
 {
     struct js_failure why = {0};
     js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    js_api_done(t, &(struct js_answer){.failure = &why}, env_wall_ns(c->node->options.env));
+    js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
 }
 
 static void take_out(struct clustered_backup *b)

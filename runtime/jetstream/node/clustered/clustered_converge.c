@@ -6,7 +6,7 @@
 #include "jetstream/node/clustered/clustered_converge.h"
 
 #include "codec/bytes.h"
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
@@ -117,7 +117,7 @@ bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
 /* ---- decisions ---- */
 
 struct scene {
-    struct converge_scene s;
+    struct converge_input s;
     struct peer_set meta, online, hosts, holders;
     char ids[RAFT_PEERS_MAX][9];
 };
@@ -176,7 +176,7 @@ static bool lacks_word(const struct scene *s)
     return false;
 }
 
-static void report(const struct converging *g, const struct converge_scene *s,
+static void report(const struct converging *g, const struct converge_input *s,
                    const struct converge_step *step)
 {
     struct codec_out out = js_out();
@@ -274,7 +274,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     }
     int64_t replicas =
         a != NULL ? consumer_config_replicas(&a->config, &s->now->config) : s->now->config.num_replicas;
-    to->s = (struct converge_scene){.self = slice_str(c->self),
+    to->s = (struct converge_input){.self = slice_str(c->self),
                                     .view = &g->view,
                                     .group = group,
                                     .waited = g->waits >= LONG_WAIT,

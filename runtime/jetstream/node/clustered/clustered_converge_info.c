@@ -1,5 +1,5 @@
 /* Reports a migration: to clients in a stream's info, and to the group's leader as this replica's state. */
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"

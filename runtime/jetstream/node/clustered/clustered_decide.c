@@ -14,7 +14,7 @@
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/task.h"
 
-static void answer(const struct js_clustered *c, struct js_task *t, const struct js_answer *a)
+static void answer(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
 {
     js_api_done(t, a, env_wall_ns(c->node->options.env));
 }
@@ -23,18 +23,18 @@ static void refuse(const struct js_clustered *c, struct js_task *t, enum js_erro
 {
     struct js_failure why = {0};
     js_fail(&why, error);
-    answer(c, t, &(struct js_answer){.failure = &why});
+    answer(c, t, &(struct js_task_result){.failure = &why});
 }
 
 #define NO_STATE                                                                                        \
     "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
     "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
 
-static bool decide(struct js_clustered *c, const struct js_task *t, const struct meta_ask *ask,
+static bool decide(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
                    struct js_failure *f)
 {
     struct meta_lead *l = c->lead;
-    struct meta_ask silent = *ask;
+    struct meta_request silent = *ask;
     silent.reply = SLICE_EMPTY;
     switch (t->kind) {
     case JS_STREAM_CREATE:
@@ -77,7 +77,7 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
 }
 
 /* An operator asks for another account: it is as if that did, in its own way, for the stream answers it. */
-static void ask_for(const struct js_task *t, struct client_info *client, struct meta_ask *ask,
+static void ask_for(const struct js_task *t, struct client_info *client, struct meta_request *ask,
                     struct codec_out *subject)
 {
     client->account = t->account;
@@ -99,7 +99,7 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
     return g != NULL && js_clustered_online(c, g) == 0;
 }
 
-static void ask_leader(struct js_clustered *c, struct js_task *t)
+static void request_index(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof(room));
@@ -108,7 +108,7 @@ static void ask_leader(struct js_clustered *c, struct js_task *t)
     struct client_info client = {.cluster =
                                      c->node->options.clustering.name}; /* an operator's says nothing */
     struct js_failure why = {0};
-    struct meta_ask ask = {&client, t->subject, t->reply, env_wall_ns(c->node->options.env)};
+    struct meta_request ask = {&client, t->subject, t->reply, env_wall_ns(c->node->options.env)};
     struct codec_out subject = js_out();
     bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
@@ -133,7 +133,7 @@ static void ask_leader(struct js_clustered *c, struct js_task *t)
         js_clustered_refuse_delete(c, t, why.error);
         return;
     }
-    const struct js_answer said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};
+    const struct js_task_result said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};
     answer(c, t, &said);
 }
 
@@ -141,7 +141,7 @@ static void ask_leader(struct js_clustered *c, struct js_task *t)
 static void purge_account(struct js_clustered *c, struct js_task *t)
 {
     const struct client_info client = {.account = t->account};
-    const struct meta_ask ask = {&client, SLICE_EMPTY, SLICE_EMPTY, env_wall_ns(c->node->options.env)};
+    const struct meta_request ask = {&client, SLICE_EMPTY, SLICE_EMPTY, env_wall_ns(c->node->options.env)};
     const struct names *streams =
         c->lead == NULL ? NULL : meta_engine_streams(meta_lead_table(c->lead), t->account);
     struct js_failure why = {0};
@@ -149,7 +149,7 @@ static void purge_account(struct js_clustered *c, struct js_task *t)
         const struct asset_stream *s = streams->items[i].value;
         meta_lead_delete_stream(c->lead, &ask, s->name, &why);
     }
-    answer(c, t, &(struct js_answer){.failure = why.error != JS_OK ? &why : NULL});
+    answer(c, t, &(struct js_task_result){.failure = why.error != JS_OK ? &why : NULL});
 }
 
 static void step_down(struct js_clustered *c, struct js_task *t)
@@ -161,7 +161,7 @@ static void step_down(struct js_clustered *c, struct js_task *t)
     }
     struct raft_group *meta = js_cluster_meta(c->node->cluster);
     bool ok = js_clustered_step_down(c->node->cluster, meta, &t->step_down, &why);
-    answer(c, t, &(struct js_answer){.failure = ok ? NULL : &why});
+    answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
 /* Is it here? Else its server is asked, for lists; these also ask who leads it among several. */
@@ -189,7 +189,7 @@ void js_clustered_task(void *node, struct js_task *t)
             js_task_run(n, t);
             return;
         }
-        ask_leader(c, t);
+        request_index(c, t);
         return;
     case JS_STREAM_CREATE:
     case JS_STREAM_UPDATE:
@@ -200,7 +200,7 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_CANCEL_MOVE:
     case JS_MOVE:
     case JS_STREAM_RESTORE:
-        ask_leader(c, t);
+        request_index(c, t);
         return;
     case JS_ACCOUNT_PURGE:
         purge_account(c, t);
@@ -227,7 +227,7 @@ void js_clustered_task(void *node, struct js_task *t)
     }
 }
 
-void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_answer *a)
+void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
 {
     JS_ASSERT_API_LOOP(c->node);
     bool missing = a->failure != NULL && a->failure->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
@@ -236,7 +236,7 @@ void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const str
     if (s == NULL || s->now == NULL)
         answer(c, t, a);
     else if (s->now->group.peers.count > 1)
-        answer(c, t, &(struct js_answer){.elsewhere = true}); /* another replica leads, or will */
+        answer(c, t, &(struct js_task_result){.elsewhere = true}); /* another replica leads, or will */
     else
         refuse(c, t, JS_ERR_STREAM_OFFLINE);
 }

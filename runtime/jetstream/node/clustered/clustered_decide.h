@@ -16,7 +16,7 @@
 void js_clustered_task(void *node, struct js_task *);
 /* Completes an API task that ran on this server. A stream that is assigned but not open here is never
  * reported as not found. */
-void js_clustered_task_done(struct js_clustered *, struct js_task *, const struct js_answer *);
+void js_clustered_task_done(struct js_clustered *, struct js_task *, const struct js_task_result *);
 /* Handles another server's message on $SYS.JSC.>. Only the meta leader acts on it. */
 void js_clustered_report(struct js_clustered *, slice subject, slice body);
 

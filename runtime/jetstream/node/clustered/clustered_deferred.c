@@ -87,7 +87,7 @@ static void fail_task(const struct js_clustered *c, struct js_task *t, enum js_e
 {
     struct js_failure why = {0};
     js_fail(&why, error);
-    js_api_done(t, &(struct js_answer){.failure = &why}, env_wall_ns(c->node->options.env));
+    js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
 }
 
 static void poll_commit(void *ctx)

@@ -86,14 +86,14 @@ static void show_peer(struct js_peer *shown, const struct js_peer *p, bool told)
     shown->max_memory = shown->max_storage = INT64_MAX;
 }
 
-static void look(void *ctx, struct placement_scene *out)
+static void look(void *ctx, struct placement_state *out)
 {
     struct js_clustered *c = ctx;
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     struct raft_status s;
     bool told = any_peer_reports_space(peers);
-    *out = (struct placement_scene){.members = c->members,
+    *out = (struct placement_state){.members = c->members,
                                     .unique_tag = c->node->options.clustering.unique_tag,
                                     .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
     js_group_status(g, &s);

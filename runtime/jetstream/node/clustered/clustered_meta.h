@@ -7,7 +7,7 @@
 #ifndef JETSTREAM_NODE_CLUSTERED_META_H
 #define JETSTREAM_NODE_CLUSTERED_META_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/clustered/clustered.h"
 
 /* The meta group's callbacks. Their context is a struct js_clustered. */

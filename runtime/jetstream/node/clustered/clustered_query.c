@@ -1,6 +1,6 @@
 #include "jetstream/node/clustered/clustered_query.h"
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/config/document.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/node/checks.h"
@@ -39,7 +39,7 @@ static void take_out(struct clustered_query *a)
     net_disarm(a->clustered->node->api_loop, &a->timer);
 }
 
-static void end(struct clustered_query *a, const struct js_answer *answer)
+static void end(struct clustered_query *a, const struct js_task_result *answer)
 {
     struct js_clustered *c = a->clustered;
     struct js_task *task = a->task;
@@ -52,7 +52,7 @@ static void give_up(void *ctx)
 {
     struct js_failure why = {0};
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
-    end(ctx, &(struct js_answer){.failure = &why});
+    end(ctx, &(struct js_task_result){.failure = &why});
 }
 
 void js_clustered_token(const struct js_clustered *c, char text[TOKEN])
@@ -129,15 +129,15 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
     if (a != NULL && codec_out_ok(&cluster)) {
         codec_json_object(&w);
-        consumer_rest_write(&w, s->name, a->name, js_time_ns(a->now->created), &a->now->config, &nothing,
-                            codec_out_slice(&cluster), now, true);
+        consumer_follower_info_write(&w, s->name, a->name, js_time_ns(a->now->created), &a->now->config,
+                                     &nothing, codec_out_slice(&cluster), now, true);
         codec_json_object_end(&w);
     }
-    const struct js_answer said = {.failure = &why,
-                                   .state = SLICE_LIT(NO_STATE),
-                                   .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
-                                   .cluster =
-                                       codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
+    const struct js_task_result said = {
+        .failure = &why,
+        .state = SLICE_LIT(NO_STATE),
+        .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
+        .cluster = codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
     js_api_done(t, &said, now);
     free(cluster.ptr);
     free(object.ptr);
@@ -153,7 +153,7 @@ void js_clustered_query(struct js_clustered *c, struct js_task *t)
     if (a == NULL) {
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-        js_api_done(t, &(struct js_answer){.failure = &why}, env_wall_ns(c->node->options.env));
+        js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
         return;
     }
     *a = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
@@ -175,7 +175,7 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
     while (a != NULL && !slice_eq(slice_make(a->token, TOKEN), id))
         a = a->next;
     if (a != NULL)
-        end(a, &(struct js_answer){.object = body});
+        end(a, &(struct js_task_result){.object = body});
     else if (!js_clustered_backup_on_reply(c, id, body))
         js_converge_on_reply(c, id, body);
 }

@@ -1,7 +1,7 @@
 #include "jetstream/node/clustered/clustered_replicas.h"
 
 #include "base/arena.h"
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
@@ -326,7 +326,7 @@ static void end_consumer(struct order *o)
     struct consumer_replica *r = consumer_replica_find(o->stream, o->consumer_name);
     if (c != NULL)
         consumer_advise_action(c->engine, false, js_shard_now(o->shard));
-    bool leaderless = r != NULL && !js_group_hears_leader(consumer_replica_group(r));
+    bool leaderless = r != NULL && !js_group_has_live_leader(consumer_replica_group(r));
     if (r != NULL)
         consumer_replica_close(r, true);
     else if (c != NULL)
@@ -343,7 +343,7 @@ static void end_stream(struct order *o)
 {
     struct hosted_stream *h = o->stream;
     const struct raft_group *g = h->replica == NULL ? NULL : replica_group(h->replica);
-    bool answers = atomic_load(&h->leads) || g == NULL || !js_group_hears_leader(g);
+    bool answers = atomic_load(&h->leads) || g == NULL || !js_group_has_live_leader(g);
     struct js_failure why = {0};
     enum store_rc rc = hosted_stream_close(h, true);
     if (rc != STORE_OK)

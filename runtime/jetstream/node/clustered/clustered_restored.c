@@ -2,7 +2,7 @@
 
 #include "base/s2.h"
 #include "codec/bytes.h"
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/node/account.h"
@@ -209,7 +209,7 @@ void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
         return;
     }
     w->clustered = c;
-    w->now = stream_assignment_share((struct stream_assignment *)(uintptr_t)m->stream);
+    w->now = stream_assignment_ref((struct stream_assignment *)(uintptr_t)m->stream);
     w->next = c->awaited;
     c->awaited = w;
     net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);

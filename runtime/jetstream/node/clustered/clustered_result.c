@@ -41,7 +41,7 @@ static void consumer_failed(struct js_clustered *c, const struct asset_stream *s
         return;
     if (a->reply.len > 0)
         js_clustered_publish(c, a->reply, SLICE_EMPTY, r->response);
-    const struct meta_ask ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
+    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
     if (is_young(a->created, now))
         meta_lead_delete_consumer(c->lead, &ask, r->stream, r->consumer, &why);
 }
@@ -54,7 +54,7 @@ static void stream_failed(struct js_clustered *c, const struct asset_stream *s, 
     if (a->reply.len > 0)
         js_clustered_publish(c, a->reply, SLICE_EMPTY,
                              r->create_response.len > 0 ? r->create_response : r->restore_response);
-    const struct meta_ask ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
+    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
     if (r->restore_response.len > 0 || (!r->is_update && is_young(a->created, now)))
         meta_lead_delete_stream(c->lead, &ask, r->stream, &why);
 }

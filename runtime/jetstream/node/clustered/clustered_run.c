@@ -1,7 +1,7 @@
 #include "jetstream/node/clustered/clustered_run.h"
 
 #include "codec/bytes.h"
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/backup/restore.h"
@@ -203,12 +203,12 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
     free(out.ptr);
 }
 
-void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_answer *answer)
+void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     JS_ASSERT_API_LOOP(n);
     struct order *o = (struct order *)t;
     bool removal = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
-    struct js_answer told = *answer;
+    struct js_task_result told = *answer;
     const struct js_api_request r = {.account = t->account,
                                      .subject = t->subject,
                                      .reply = t->reply,
@@ -224,7 +224,7 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_ans
                 (const char *)slice_ptr(t->consumer), answer->failure->text);
         js_clustered_failed(n->clustered, t, answer->failure);
     } else if (o->answer) {
-        js_api_tell(n->api, &r, t->consumer, &told, env_wall_ns(n->options.env));
+        js_api_reply_applied(n->api, &r, t->consumer, &told, env_wall_ns(n->options.env));
     }
     stream_config_free(&t->stream_config);
     consumer_config_free(&t->consumer_config);
@@ -262,7 +262,7 @@ static void run_order(struct js_clustered *c, struct order *o, bool complete)
     else if (complete)
         js_task_run(c->node, &o->task);
     else
-        js_clustered_done(c->node, &o->task, &(struct js_answer){.failure = &why});
+        js_clustered_done(c->node, &o->task, &(struct js_task_result){.failure = &why});
 }
 
 /* Its backup comes to this server: to the one that is to lead first. */

@@ -26,7 +26,7 @@ bool js_clustered_lingers(const struct js_clustered *, const struct meta_change 
 
 /* Completes and frees a task that this file has created, which is one whose `call` is NULL. It replies to the
  * client, if one waits, or reports the failure to the meta leader. */
-void js_clustered_done(struct js_node *, struct js_task *, const struct js_answer *);
+void js_clustered_done(struct js_node *, struct js_task *, const struct js_task_result *);
 /* Reports to the meta leader that this server could not run an assignment. The caller keeps the task. */
 void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
 /* Requests the meta leader to delete an inactive consumer. The request is sent once. */

@@ -41,13 +41,13 @@ static bool choose(const struct js_cluster *c, const struct raft_status *s,
     raft_id self = js_cluster_self(c);
     slice name = r->to.preferred;
     *next = 0;
-    for (uint32_t i = 0; r->wished && *next == 0 && i < s->peers.count; i++) {
+    for (uint32_t i = 0; r->has_target && *next == 0 && i < s->peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, s->peers.ids[i]);
         bool named = p != NULL && name.len > 0 && slice_eq(p->name, name);
         if (named || (p != NULL && name.len == 0 && p->id != self && will_do(p, &r->to)))
             *next = p->id;
     }
-    if (!r->wished || (*next != 0 && *next != self))
+    if (!r->has_target || (*next != 0 && *next != self))
         return true;
     if (name.len == 0)
         return js_fail_text(why, JS_ERR_CLUSTER_NO_PEERS, "%s", "no replacement peer connected");
@@ -84,7 +84,7 @@ static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 
 static void answer(struct js_clustered *c, struct js_task *t, const struct js_failure *why)
 {
-    js_api_done(t, &(struct js_answer){.failure = why->error == JS_OK ? NULL : why},
+    js_api_done(t, &(struct js_task_result){.failure = why->error == JS_OK ? NULL : why},
                 env_wall_ns(c->node->options.env));
 }
 
@@ -243,7 +243,7 @@ static bool rescue(struct js_clustered *c, const struct letter *l, int64_t *befo
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     struct rescue_body b = {.quorum_needed = 0};
     struct raft_status s;
-    if (js_api_needs_more(l->hdr))
+    if (js_api_level_too_high(l->hdr))
         return js_fail(why, JS_ERR_REQUIRED_API_LEVEL);
     if (js_body_is_empty(l->data))
         return js_fail(why, JS_ERR_BAD_REQUEST);

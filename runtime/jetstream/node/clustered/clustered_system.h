@@ -6,7 +6,7 @@
 #define JETSTREAM_NODE_CLUSTERED_SYSTEM_H
 
 #include "jetstream/api/api.h"
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/clustered/clustered.h"
 
 /* [the group's loop] Transfers the group's leadership to a peer that matches the request's placement. Returns

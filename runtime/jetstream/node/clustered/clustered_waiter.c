@@ -50,9 +50,10 @@ void js_waiter_free(struct js_waiter *a)
 static void run_tell(struct net_task *task, struct net_loop *l)
 {
     struct js_waiter *a = (struct js_waiter *)task;
-    const struct js_answer answer = {.failure = a->failed ? &a->failure : NULL, .count = a->count};
+    const struct js_task_result answer = {.failure = a->failed ? &a->failure : NULL, .count = a->count};
     if (!a->node->clustered->ended)
-        js_api_tell(a->node->api, &a->r, a->consumer, a->answered ? &answer : NULL, env_wall_ns(l->env));
+        js_api_reply_applied(a->node->api, &a->r, a->consumer, a->answered ? &answer : NULL,
+                             env_wall_ns(l->env));
     free(a);
 }
 

@@ -99,7 +99,7 @@ static void find_positions(struct hosted_stream *h, const struct stream_group *g
     if (h->source != NULL || stream_knows_positions(h->engine))
         return;
     stream_group_status(g, &s);
-    if (s.processed > 0 && stream_track_more(h->engine) == STORE_MORE)
+    if (s.processed > 0 && stream_track_step(h->engine) == STORE_MORE)
         hosted_stream_wake(h);
 }
 

@@ -6,7 +6,7 @@
 #ifndef JETSTREAM_NODE_CONFIG_WATCH_H
 #define JETSTREAM_NODE_CONFIG_WATCH_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 

@@ -60,7 +60,7 @@ void js_confirm_turn(struct hosted_stream *h)
     for (struct confirmation *later; c != NULL && !c->asked; c = later) { /* in their order */
         later = c->before;
         c->asked = true;
-        stream_after(h->engine, safe, c, 0);
+        stream_when_durable(h->engine, safe, c, 0);
     }
 }
 

@@ -18,9 +18,9 @@ struct hosted_stream;
 
 struct consumer_instance {
     struct consumer_store *state;
-    struct stream_member *member; /* its registration; NULL unless it has joined */
-    struct consumer_config *lent; /* the copy of the configuration that the stream reads */
-    bool logged;                  /* a Raft log holds the state, too */
+    struct stream_consumer *member; /* its registration; NULL unless it has joined */
+    struct consumer_config *lent;   /* the copy of the configuration that the stream reads */
+    bool logged;                    /* a Raft log holds the state, too */
 };
 
 /* Returns whether creating that consumer's store takes fsyncs. */

@@ -74,12 +74,12 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
     case DELIVERY_YES:
         return CONSUMER_TAKEN;
     case DELIVERY_NO:
-        return CONSUMER_NOBODY;
+        return CONSUMER_NO_INTEREST;
     case DELIVERY_NOT_NOW:
         break;
     }
     net_arm(s->loop, &c->retry, s->loop->now + RETRY_NS, on_retry, c);
-    return CONSUMER_NOT_NOW;
+    return CONSUMER_BACKPRESSURE;
 }
 
 static void answer(void *ctx, slice to, slice reply, slice hdr)
@@ -133,7 +133,7 @@ static enum consumer_verdict dead_letter(void *ctx, const struct consumer_messag
     struct hosted_stream *h = c->stream;
     char reply[80];
     if (!open_inbox(c))
-        return CONSUMER_NOT_NOW;
+        return CONSUMER_BACKPRESSURE;
     slice inbox = sub_subject(c->subs[TAG_DEAD_LETTER]);
     snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
     const struct js_outgoing out = {
@@ -143,7 +143,7 @@ static enum consumer_verdict dead_letter(void *ctx, const struct consumer_messag
         .data = m->data,
         .after = h->account};
     return out.to.len > 0 && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES ? CONSUMER_TAKEN
-                                                                                       : CONSUMER_NOBODY;
+                                                                                       : CONSUMER_NO_INTEREST;
 }
 
 static void settled(void *ctx, uint64_t seq)
@@ -336,7 +336,7 @@ static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_ou
     memcpy(r->to, slice_ptr(to), to.len);
     if (c->replica == NULL)
         send_reply(r, false);
-    else if (!consumer_group_after(consumer_replica_engine(c->replica), send_reply, r))
+    else if (!consumer_group_when_committed(consumer_replica_engine(c->replica), send_reply, r))
         send_reply(r, true);
 }
 
@@ -348,7 +348,7 @@ static void reset(struct hosted_consumer *c, const struct consumer_request *r, i
     uint64_t seq = 0, at = 0;
     if (r->reply.len == 0)
         return;
-    stream_tell_removals(c->stream->engine, now);
+    stream_report_removals(c->stream->engine, now);
     bool done = js_reset_read(r->data, &seq, &why) && consumer_reset(c->engine, seq, now, &at, &why);
     if (done && !describe(c, &info, now))
         done = js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -481,7 +481,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     int64_t now = now_of(c);
     if (!consumer_config_copy(&o.config, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    stream_tell_removals(s->engine, now);
+    stream_report_removals(s->engine, now);
     bool is_new = consumer_store_state(state)->delivered.consumer == 0;
     c->engine = consumer_new(&o, now);
     if (c->engine == NULL) {
@@ -585,7 +585,7 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
         return false;
     }
     unwatch(c);
-    stream_tell_removals(c->stream->engine, now);
+    stream_report_removals(c->stream->engine, now);
     consumer_update(c->engine, &next, now);
     consumer_config_free(&next);
     bool known = !alone || consumer_instance_update(&c->instance, c->stream, config, why);

@@ -6,7 +6,7 @@
 #include "store/files.h"
 
 #define IDS       "ids.db"
-#define IDS_MAX   (UINT64_C(64) * STREAM_IDS_MOST)
+#define IDS_MAX   (UINT64_C(64) * STREAM_IDS_MAX)
 #define SAVED_NS  INT64_C(10000000000) /* at the soonest, and a second later for each so many ids */
 #define IDS_A_SEC 10000
 

@@ -160,11 +160,11 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
     if (s->engine == NULL)
         return true;
     int64_t now = js_shard_now(s->stream->shard);
-    const struct sourcing_letter in = {.tag = l->tag,
-                                       .subject = l->shown.len > 0 ? l->shown : l->subject,
-                                       .reply = l->reply,
-                                       .hdr = l->hdr,
-                                       .data = l->data};
+    const struct sourcing_msg in = {.tag = l->tag,
+                                    .subject = l->shown.len > 0 ? l->shown : l->subject,
+                                    .reply = l->reply,
+                                    .hdr = l->hdr,
+                                    .data = l->data};
     bool taken = true;
     if (l->tag == TAG_DIRECT)
         direct_get(s, l, now);
@@ -239,9 +239,9 @@ bool hosted_source_track(struct hosted_stream *h)
     struct byte_buf positions = {0};
     if (stream_config(h->engine)->sources.count > 0)
         read_positions(h, &positions);
-    stream_lend_sources(h->engine, buf_view(&positions));
+    stream_set_saved_sources(h->engine, buf_view(&positions));
     bool ok = sourcing_track(h->engine);
-    stream_lend_sources(h->engine, SLICE_EMPTY);
+    stream_set_saved_sources(h->engine, SLICE_EMPTY);
     buf_free(&positions);
     return ok;
 }
@@ -303,7 +303,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                                 .log = log_line}};
     struct byte_buf positions = {0};
     read_positions(h, &positions);
-    stream_lend_sources(h->engine, buf_view(&positions));
+    stream_set_saved_sources(h->engine, buf_view(&positions));
     s->saved = now;
     s->configured = h->shard->loop->now;
     s->engine = sourcing_new(&o, now);

@@ -20,7 +20,7 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
     uint8_t text[STREAM_FAILURE_MAX];
     struct message_sizes sizes;
     struct origin own = {.from = FROM_INTERNAL};
-    const struct stream_message answer = stream_dropped(slice_str(h->name), text);
+    const struct stream_message answer = stream_overload_reply(slice_str(h->name), text);
     struct message out = {.subject = m->reply, .hdr = answer.hdr, .data = answer.data};
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, slice_str(h->name),

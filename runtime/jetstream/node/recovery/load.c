@@ -256,7 +256,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (ok &&
-        meta_consumer_put(m, c->name, &known, ACTION_CREATE, false, c->created, &made, &f) != META_MADE) {
+        meta_consumer_put(m, c->name, &known, ACTION_CREATE, false, c->created, &made, &f) != META_CREATED) {
         consumer_config_free(&known);
         ok = false;
     }

@@ -218,7 +218,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct consumer_replica *r = ctx;
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER)
-        consumer_group_led(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
+        consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
         js_waiters_free(&r->waiters); /* the leader replies */
     if (note->note != RAFT_NOTE_LOST_QUORUM)
@@ -247,7 +247,7 @@ static void take_turn(struct consumer_replica *r, struct net_loop *l)
         return;
     }
     consumer_group_turn(r->engine, js_shard_now(s));
-    int64_t at = consumer_group_at(r->engine);
+    int64_t at = consumer_group_deadline(r->engine);
     if (at == STORE_TIME_NONE)
         net_disarm(l, &r->timer);
     else
@@ -369,7 +369,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
         !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_now(h->shard), why) ||
         !make_engine(r, why) ||
-        !consumer_instance_join(&r->instance, h, config, &consumer_group_member, r->engine, why) ||
+        !consumer_instance_join(&r->instance, h, config, &consumer_group_ops, r->engine, why) ||
         !join(r, c, why)) {
         set_state(r, CONSUMER_REPLICA_CLOSING);
         free_parts(r, false);
@@ -467,7 +467,7 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
     if (destroy) /* others need not wait until they miss us */
         js_group_step_down(node_of(r)->cluster, r->group, 0);
     if (!destroy)
-        consumer_group_rest(r->engine, js_shard_now(h->shard));
+        consumer_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
     set_state(r, CONSUMER_REPLICA_CLOSING);
     free_parts(r, destroy);
     r->destroyed = destroy;
@@ -520,15 +520,15 @@ bool consumer_replica_is_follower(const struct consumer_replica *r)
 
 void consumer_replica_view(const struct consumer_replica *r, struct codec_json_writer *w, bool config)
 {
-    consumer_rest_write(w, slice_str(r->stream->name), slice_str(r->name), r->created, &r->config,
-                        consumer_store_state(r->instance.state), SLICE_EMPTY, js_shard_now(r->stream->shard),
-                        config);
+    consumer_follower_info_write(w, slice_str(r->stream->name), slice_str(r->name), r->created, &r->config,
+                                 consumer_store_state(r->instance.state), SLICE_EMPTY,
+                                 js_shard_now(r->stream->shard), config);
 }
 
 const char *consumer_replica_health_error(const struct consumer_replica *r)
 {
     bool young = r->stream->shard->loop->now < r->young_until;
-    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : js_group_trouble(r->group);
+    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : js_group_health_error(r->group);
 }
 
 slice consumer_replica_name(const struct consumer_replica *r)

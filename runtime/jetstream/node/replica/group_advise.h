@@ -4,7 +4,7 @@
 #ifndef JETSTREAM_NODE_GROUP_ADVISE_H
 #define JETSTREAM_NODE_GROUP_ADVISE_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
 enum group_advisory { GROUP_LEADER_ELECTED, GROUP_QUORUM_LOST };

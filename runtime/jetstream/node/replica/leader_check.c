@@ -20,7 +20,7 @@ struct leader_check {
     const struct raft_group *group; /* NULL: it is closed */
     slice group_name;
     struct term_probe probe;
-    struct read_point point;   /* on the monotonic clock */
+    struct read_index point;   /* on the monotonic clock */
     struct waiter_queue asked; /* they came before the probe that is in flight */
     struct waiter_queue later;
     struct net_timer timer;
@@ -59,24 +59,24 @@ static bool quorum_is_offline(const struct js_cluster *cluster, const struct raf
 static bool decide(struct leader_check *c)
 {
     const struct js_cluster *cluster = c->shard->node->cluster;
-    const struct read_link link = {.ctx = c, .ask_terms = send_probe}; /* a leader sends nothing else */
+    const struct read_link link = {.ctx = c, .request_terms = send_probe}; /* a leader sends nothing else */
     struct raft_status s;
     js_group_status(c->group, &s);
-    const struct read_scene scene = {.leader = js_cluster_self(cluster),
-                                     .term = s.term,
-                                     .quorum = s.quorum,
-                                     .self = js_cluster_self(cluster),
-                                     .members = s.peers.ids,
-                                     .member_count = s.peers.count,
-                                     .leads = true};
+    const struct read_view scene = {.leader = js_cluster_self(cluster),
+                                    .term = s.term,
+                                    .quorum = s.quorum,
+                                    .self = js_cluster_self(cluster),
+                                    .members = s.peers.ids,
+                                    .member_count = s.peers.count,
+                                    .leads = true};
     bool possible = s.leading && !quorum_is_offline(cluster, &s);
-    if (possible && read_point_turn(&c->point, &link, &scene, c->shard->loop->now) == READ_NOW) {
+    if (possible && read_index_turn(&c->point, &link, &scene, c->shard->loop->now) == READ_NOW) {
         call_all(&c->asked, LEADER_CONFIRMED);
         return true;
     }
-    if (possible && c->point.tries < READ_PATIENCE)
+    if (possible && c->point.tries < READ_LEADERLESS_TICKS)
         return false;
-    read_point_forget(&c->point);
+    read_index_cancel(&c->point);
     call_all(&c->asked, LEADER_UNCONFIRMED);
     call_all(&c->later, LEADER_UNCONFIRMED);
     return true;
@@ -92,7 +92,7 @@ static void advance(void *ctx)
             c->later = (struct waiter_queue){NULL, NULL};
         }
         if (!decide(c)) {
-            net_arm(c->shard->loop, &c->timer, read_point_at(&c->point), advance, c);
+            net_arm(c->shard->loop, &c->timer, read_index_deadline(&c->point), advance, c);
             return;
         }
     }

@@ -9,7 +9,7 @@
 #ifndef JETSTREAM_NODE_LEADER_CHECK_H
 #define JETSTREAM_NODE_LEADER_CHECK_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 
 struct js_shard;
 struct leader_check;

@@ -189,7 +189,7 @@ static void on_save_draft(void *ctx)
     raft_node_save_draft(raft_group_node(((struct replica *)ctx)->group));
 }
 
-static void answer(struct replica *r, const struct entry_asker *who, const struct js_failure *why,
+static void answer(struct replica *r, const struct entry_requester *who, const struct js_failure *why,
                    uint64_t count)
 {
     struct js_waiter *a = js_waiter_new(node_of(r), r->stream->account->name, who->subject, who->reply,
@@ -200,12 +200,12 @@ static void answer(struct replica *r, const struct entry_asker *who, const struc
 
 static void on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
 {
-    answer(ctx, &p->asker, why, count);
+    answer(ctx, &p->requester, why, count);
 }
 
 static void on_removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
 {
-    answer(ctx, &e->asker, why, 0);
+    answer(ctx, &e->requester, why, 0);
 }
 
 static void on_flow(void *ctx, slice reply, slice hdr)
@@ -423,7 +423,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         hosted_source_is_settled(h))
         js_waiters_reply_info(&r->waiters);
     reads_turn(&r->reads, now);
-    int64_t at = waits ? r->consumers_deadline : stream_group_at(r->engine);
+    int64_t at = waits ? r->consumers_deadline : stream_group_deadline(r->engine);
     at = earlier(at, reads_at(&r->reads));
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->group, now));
     if (at == STORE_TIME_NONE)
@@ -466,9 +466,9 @@ void replica_add_waiter(struct hosted_stream *h, struct js_waiter *a)
 
 /* ---- requests ---- */
 
-static struct entry_asker asker_of(const struct js_task *t)
+static struct entry_requester asker_of(const struct js_task *t)
 {
-    return (struct entry_asker){
+    return (struct entry_requester){
         .client = t->client, .stream = t->stream, .subject = t->subject, .reply = t->reply};
 }
 
@@ -476,7 +476,7 @@ bool replica_purge(struct hosted_stream *h, const struct js_task *t)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct entry_purge p = {
-        .asker = asker_of(t),
+        .requester = asker_of(t),
         .has_request = t->purge.seq > 0 || t->purge.keep > 0 || t->purge.filter.len > 0,
         .request = {.below = t->purge.seq, .keep = t->purge.keep, .filter = t->purge.filter}};
     return stream_group_purge(h->replica->engine, &p);
@@ -485,7 +485,8 @@ bool replica_purge(struct hosted_stream *h, const struct js_task *t)
 bool replica_remove(struct hosted_stream *h, const struct js_task *t)
 {
     JS_ASSERT_OWNER(h->shard);
-    const struct entry_remove e = {.asker = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
+    const struct entry_remove e = {
+        .requester = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
     return stream_group_remove(h->replica->engine, &e);
 }
 
@@ -598,7 +599,7 @@ const char *replica_health_error(const struct replica *r)
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
-                            : js_group_trouble(r->group);
+                            : js_group_health_error(r->group);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)
@@ -621,7 +622,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .applied = on_applied,
                                               .snapshot = on_snapshot,
                                               .draft = on_draft,
-                                              .save_draft = on_save_draft,
+                                              .save_pending_snapshot = on_save_draft,
                                               .purged = on_purged,
                                               .removed = on_removed,
                                               .flow = on_flow,
@@ -639,7 +640,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .log = link_log},
                                      .sync = sync,
                                      .decides = true,
-                                     .tells_sources = n->options.clustering.tells_sources,
+                                     .snapshots_sources = n->options.clustering.snapshots_sources,
                                      .one_by_one = n->options.clustering.no_ranges,
                                      .outstanding = &n->clustered->catchups};
     memcpy(o.self, self, CATCHUP_NAME);
@@ -788,7 +789,7 @@ void replica_close(struct hosted_stream *h, bool destroy)
     if (r == NULL)
         return;
     if (r->group != NULL && !destroy)
-        stream_group_rest(r->engine, js_shard_now(h->shard));
+        stream_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
     if (r->group != NULL && destroy && is_leader(r) &&
         !r->leaving) /* others need not wait until they miss us */
         js_group_step_down(node_of(r)->cluster, r->group, 0);

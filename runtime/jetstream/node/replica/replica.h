@@ -12,7 +12,7 @@
 #ifndef JETSTREAM_NODE_REPLICA_H
 #define JETSTREAM_NODE_REPLICA_H
 
-#include "jetstream/cluster/groups/host.h"
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
 struct js_task;

@@ -121,7 +121,7 @@ static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READ
     return r->answers != NULL;
 }
 
-static void ask_leader(void *ctx, uint32_t number)
+static void request_index(void *ctx, uint32_t number)
 {
     struct replica_reads *r = ctx;
     char subject[32], reply[READS_INBOX];
@@ -130,7 +130,7 @@ static void ask_leader(void *ctx, uint32_t number)
         send_system(r, slice_make(subject, (size_t)n), slice_str(reply), SLICE_EMPTY);
 }
 
-static void ask_all(void *ctx, uint32_t number)
+static void request_sequences(void *ctx, uint32_t number)
 {
     struct replica_reads *r = ctx;
     char reply[READS_INBOX];
@@ -144,7 +144,7 @@ static void ask_all(void *ctx, uint32_t number)
     free(subject.ptr);
 }
 
-static void ask_terms(void *ctx, bool new_inbox)
+static void request_terms(void *ctx, bool new_inbox)
 {
     struct replica_reads *r = ctx;
     term_probe_send(&r->terms, r->group, r->group_name, new_inbox);
@@ -152,29 +152,29 @@ static void ask_terms(void *ctx, bool new_inbox)
 
 /* ---- answers ---- */
 
-static struct read_scene look(const struct replica_reads *r, struct raft_status *s)
+static struct read_view look(const struct replica_reads *r, struct raft_status *s)
 {
     struct stream_group_status g;
     struct store_state st;
     js_group_status(r->group, s);
     stream_group_status(r->engine, &g);
     store_state(stream_store(r->stream->engine), &st);
-    return (struct read_scene){.leader = s->leader,
-                               .term = s->term,
-                               .quorum = s->quorum,
-                               .self = js_cluster_self(r->stream->shard->node->cluster),
-                               .members = s->peers.ids,
-                               .member_count = s->peers.count,
-                               .leads = s->role == RAFT_LEADER && g.leads && g.term == s->term,
-                               .processed = g.processed,
-                               .last = st.last};
+    return (struct read_view){.leader = s->leader,
+                              .term = s->term,
+                              .quorum = s->quorum,
+                              .self = js_cluster_self(r->stream->shard->node->cluster),
+                              .members = s->peers.ids,
+                              .member_count = s->peers.count,
+                              .leads = s->role == RAFT_LEADER && g.leads && g.term == s->term,
+                              .processed = g.processed,
+                              .last = st.last};
 }
 
 static void send_read_index(struct replica_reads *r, slice reply)
 {
     struct raft_status s;
     struct stream_group_status g;
-    const struct read_scene now = look(r, &s);
+    const struct read_view now = look(r, &s);
     uint8_t body[ANSWER_LEN];
     if (!now.leads || reply.len == 0)
         return;
@@ -196,10 +196,10 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
     if (body.len == ANSWER_LEN) {
         raft_id from;
         memcpy(&from, body.ptr, sizeof from);
-        read_point_told(&r->point, number, from, get_u64(body.ptr + 8), get_u64(body.ptr + 16));
+        read_index_on_leader_reply(&r->point, number, from, get_u64(body.ptr + 8), get_u64(body.ptr + 16));
     } else if (peer_state_read(body, &told) && told.named) {
-        const struct read_scene now = look(r, &s);
-        read_point_told_sequence(&r->point, number, raft_id_of(told.peer), told.last, &now);
+        const struct read_view now = look(r, &s);
+        read_index_on_sequence(&r->point, number, raft_id_of(told.peer), told.last, &now);
     }
 }
 
@@ -265,7 +265,7 @@ static void pass_on(struct replica_reads *r)
     pass_on_list(r, &r->asked, false);
     pass_on_list(r, &r->later, false);
     if (r->asked.first == NULL)
-        read_point_forget(&r->point);
+        read_index_cancel(&r->point);
 }
 
 /* A replica that was far behind takes gets again when it has caught up, or when nobody leads: it may be the
@@ -273,27 +273,27 @@ static void pass_on(struct replica_reads *r)
 static void come_back(struct replica_reads *r)
 {
     struct raft_status s;
-    const struct read_scene scene = look(r, &s);
-    r->point.blind = r->point.blind && scene.leader == 0;
-    if (scene.leads || scene.leader == 0 || read_point_reached(&r->point, &scene))
+    const struct read_view scene = look(r, &s);
+    r->point.leaderless = r->point.leaderless && scene.leader == 0;
+    if (scene.leads || scene.leader == 0 || read_index_reached(&r->point, &scene))
         step_back(r, false);
 }
 
 /* May those who wait be answered now? */
 static bool may_answer(struct replica_reads *r, int64_t now)
 {
-    const struct read_link link = {r, ask_leader, ask_all, ask_terms};
+    const struct read_link link = {r, request_index, request_sequences, request_terms};
     struct raft_status s;
     if (r->asked.first == NULL) {
         r->asked = r->later;
         r->later = (struct held_gets){NULL, NULL};
     }
-    const struct read_scene scene = look(r, &s);
+    const struct read_view scene = look(r, &s);
     if (r->damaged) {
         pass_on(r);
         return false;
     }
-    enum read_verdict v = read_point_turn(&r->point, &link, &scene, now);
+    enum read_verdict v = read_index_turn(&r->point, &link, &scene, now);
     if (v == READ_LATE)
         pass_on(r);
     r->stale = v == READ_STALE;
@@ -317,13 +317,14 @@ void reads_turn(struct replica_reads *r, int64_t now)
     }
     if (r->damaged)
         step_back(r, true);
-    else if (r->behind || r->point.blind)
+    else if (r->behind || r->point.leaderless)
         come_back(r);
 }
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->count > 0 && !r->damaged && !r->point.blind ? read_point_at(&r->point) : STORE_TIME_NONE;
+    return r->count > 0 && !r->damaged && !r->point.leaderless ? read_index_deadline(&r->point)
+                                                               : STORE_TIME_NONE;
 }
 
 /* ---- lifecycle ---- */

@@ -1,5 +1,5 @@
 /* replica_reads.h: linearizable reads on any replica of a stream, by Raft's ReadIndex
- * (cluster/replication/read_point.h).
+ * (cluster/replication/read_index.h).
  *
  * A direct get, or a request to a consumer, waits here until this replica has applied all that was
  * acknowledged before the request arrived. A replica that lags far behind passes direct gets to the other
@@ -16,8 +16,8 @@
 #ifndef JETSTREAM_NODE_REPLICA_READS_H
 #define JETSTREAM_NODE_REPLICA_READS_H
 
-#include "jetstream/cluster/groups/host.h"
-#include "jetstream/cluster/replication/read_point.h"
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/cluster/replication/read_index.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/replica/term_probe.h"
@@ -49,7 +49,7 @@ struct replica_reads {
     bool due;                      /* those in `asked` can be served */
     bool stale;                    /* no quorum has confirmed that this replica is current */
     size_t count, bytes;
-    struct read_point point;
+    struct read_index point;
     struct sub *leader_sub, *answers;
     struct term_probe terms;
     char inbox[READS_INBOX];

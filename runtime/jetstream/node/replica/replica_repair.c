@@ -184,7 +184,7 @@ static void pass_on_election(struct replica_repair *r)
     if (term == 0 || is_blocked(r))
         return;
     r->won_term = 0;
-    stream_group_led(r->reads->engine, true, term);
+    stream_group_on_leader_change(r->reads->engine, true, term);
 }
 
 bool replica_repair_before(struct replica_repair *r)
@@ -270,7 +270,7 @@ void replica_repair_led(struct replica_repair *r, bool we, uint64_t term)
     if (we)
         pass_on_election(r);
     else
-        stream_group_led(r->reads->engine, false, term);
+        stream_group_on_leader_change(r->reads->engine, false, term);
     hosted_stream_wake(stream_of(r));
 }
 

@@ -40,7 +40,8 @@ bool replica_repair_before(struct replica_repair *);
 void replica_repair_after(struct replica_repair *);
 /* Handles an internal message with REPAIR_TAG. */
 void replica_repair_receive(struct replica_repair *, const struct letter *);
-/* Calls stream_group_led, but delays an election that this server won (`we`) while the replica is blocked. */
+/* Calls stream_group_on_leader_change, but delays an election that this server won (`we`) while the replica
+ * is blocked. */
 void replica_repair_led(struct replica_repair *, bool we, uint64_t term);
 /* Returns whether the replica may save a Raft snapshot now. */
 bool replica_repair_allows_snapshot(const struct replica_repair *);

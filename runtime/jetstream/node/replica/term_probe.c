@@ -56,12 +56,12 @@ void term_probe_send(struct term_probe *p, const struct raft_group *group, slice
     js_shard_send(p->shard, p->account, &out);
 }
 
-void term_probe_receive(const struct term_probe *p, const struct letter *l, struct read_point *point)
+void term_probe_receive(const struct term_probe *p, const struct letter *l, struct read_index *point)
 {
     struct raft_msg m;
     struct raft_wire_entries none = {0};
     if (slice_eq_str(l->subject, p->inbox) &&
         raft_wire_decode((struct raft_addr){.place = RAFT_TO_REPLY}, l->data, &none, &m) &&
         m.type == RAFT_MSG_VOTE_RESPONSE)
-        read_point_told_term(point, m.vote_response.peer, m.vote_response.term);
+        read_index_on_term(point, m.vote_response.peer, m.vote_response.term);
 }

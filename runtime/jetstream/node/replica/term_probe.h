@@ -1,7 +1,7 @@
 /* term_probe.h: asks the members of a Raft group for their terms.
  *
  * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
- * own term. The replies go to a read point (cluster/replication/read_point.h), which also repeats a probe
+ * own term. The replies go to a read point (cluster/replication/read_index.h), which also repeats a probe
  * that was lost.
  *
  * Owner thread: the group's loop. Zeroed memory with `shard`, `box` and `tag` set is the initial state. */
@@ -9,8 +9,8 @@
 #define JETSTREAM_NODE_TERM_PROBE_H
 
 #include "delivery/letters.h"
-#include "jetstream/cluster/groups/host.h"
-#include "jetstream/cluster/replication/read_point.h"
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/cluster/replication/read_index.h"
 #include "jetstream/node/shard.h"
 
 struct term_probe {
@@ -26,7 +26,7 @@ struct term_probe {
 /* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
 void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool new_inbox);
 /* Passes an internal message with the probe's tag on to the read point. */
-void term_probe_receive(const struct term_probe *, const struct letter *, struct read_point *);
+void term_probe_receive(const struct term_probe *, const struct letter *, struct read_index *);
 /* Unsubscribes. The probe may be used again. */
 void term_probe_close(struct term_probe *);
 

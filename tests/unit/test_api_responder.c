@@ -1,13 +1,13 @@
 /* Which server of a cluster answers a request. covers: JC-83 JC-84 JC-85 JC-86 JC-87 JC-88 */
-#include "jetstream/cluster/metagroup/api_who.h"
+#include "jetstream/cluster/metagroup/api_responder.h"
 #include "unit.h"
 
 struct sees {
     bool leader, leaderless, online;
-    enum api_part part;
+    enum api_role part;
 };
 
-static enum api_part part(void *ctx, const struct asset_stream *s, const struct asset_consumer *c)
+static enum api_role part(void *ctx, const struct asset_stream *s, const struct asset_consumer *c)
 {
     (void)s;
     (void)c;
@@ -36,13 +36,13 @@ static struct meta_engine *table(void)
     return e;
 }
 
-enum { OURS = JS_SHARE_OURS, OTHERS = JS_SHARE_OTHERS, ERROR = JS_SHARE_ERROR, LATE = JS_SHARE_LATE_ERROR };
-#define META    JS_ASKED_META
-#define SYSTEM  JS_ASKED_SYSTEM
-#define STREAM  JS_ASKED_STREAM
-#define SINFO   JS_ASKED_STREAM_INFO
-#define CINFO   JS_ASKED_CONSUMER_INFO
-#define CALL    JS_ASKED_CONSUMER
+enum { OURS = JS_HANDLE_HERE, OTHERS = JS_HANDLE_ELSEWHERE, ERROR = JS_REFUSE, LATE = JS_REFUSE_LATER };
+#define META    JS_SCOPE_META
+#define SYSTEM  JS_SCOPE_SYSTEM
+#define STREAM  JS_SCOPE_STREAM
+#define SINFO   JS_SCOPE_STREAM_INFO
+#define CINFO   JS_SCOPE_CONSUMER_INFO
+#define CALL    JS_SCOPE_CONSUMER
 #define NOBODY  JS_ERR_CLUSTER_NOT_AVAIL
 #define LEADER  true, false, true
 #define MEMBER  false, false, true
@@ -56,7 +56,7 @@ static void each_by_who_knows(void)
 {
     static const struct {
         struct sees sees;
-        enum js_asked asked;
+        enum js_request_scope asked;
         const char *stream, *consumer;
         int share;
         enum js_error error;
@@ -90,9 +90,10 @@ static void each_by_who_knows(void)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct sees sees = cases[i].sees;
         struct js_failure why = {0};
-        const struct api_scene scene = {e, sees.leader, sees.leaderless, &sees, part, online};
-        enum js_share share = api_whose(&scene, cases[i].asked, SLICE_LIT("A"), slice_str(cases[i].stream),
-                                        slice_str(cases[i].consumer), &why);
+        const struct api_view scene = {e, sees.leader, sees.leaderless, &sees, part, online};
+        enum js_disposition share =
+            api_responder(&scene, cases[i].asked, SLICE_LIT("A"), slice_str(cases[i].stream),
+                          slice_str(cases[i].consumer), &why);
         if ((int)share != cases[i].share || why.error != cases[i].error)
             printf("case %zu: %d, error %d\n", i, (int)share, (int)why.error);
         CU_ASSERT_EQUAL((int)share, cases[i].share);
@@ -109,9 +110,9 @@ static void what_can_not_run_says_why(void)
     struct js_failure why = {0};
     struct meta_engine *e = table();
     CU_ASSERT_TRUE(meta_engine_apply(e, slice_make(stream, sizeof(stream) - 1), &why));
-    const struct api_scene scene = {e, false, false, &sees, part, online};
-    CU_ASSERT_EQUAL(api_whose(&scene, SINFO, SLICE_LIT("A"), SLICE_LIT("S"), SLICE_EMPTY, &why),
-                    JS_SHARE_LATE_ERROR);
+    const struct api_view scene = {e, false, false, &sees, part, online};
+    CU_ASSERT_EQUAL(api_responder(&scene, SINFO, SLICE_LIT("A"), SLICE_LIT("S"), SLICE_EMPTY, &why),
+                    JS_REFUSE_LATER);
     CU_ASSERT_EQUAL(why.error, JS_ERR_STREAM_OFFLINE_REASON);
     CU_ASSERT_PTR_NOT_NULL(strstr(why.text, "required API level: 99"));
     meta_engine_free(e);

@@ -1,4 +1,4 @@
-/* read_point.h: linearizable reads on any replica of a stream (Raft's ReadIndex).
+/* read_index.h: linearizable reads on any replica of a stream (Raft's ReadIndex).
  *
  * A publish is acknowledged once a quorum has it, so any one replica, including a deposed leader, may be
  * stale. Before a replica serves the reads that are waiting, it runs one *round* for all of them:
@@ -13,23 +13,24 @@
  * A request that times out is repeated, and replies to the earlier one no longer count. The timeout
  * therefore starts at the last round-trip time and doubles, so that a slow link gets its replies through.
  *
- * If no leader is known after READ_PATIENCE ticks, the engine reports READ_STALE until one is elected.
+ * If no leader is known after READ_LEADERLESS_TICKS ticks, the engine reports READ_STALE until one is
+ * elected.
  *
  * The engine has no I/O and runs on the stream's thread. Times are nanoseconds of the Unix epoch. */
-#ifndef JETSTREAM_CLUSTER_READ_POINT_H
-#define JETSTREAM_CLUSTER_READ_POINT_H
+#ifndef JETSTREAM_CLUSTER_READ_INDEX_H
+#define JETSTREAM_CLUSTER_READ_INDEX_H
 
 #include "raft/raft.h"
 
-#define READ_AGAIN       (100 * RAFT_MS) /* the length of a tick */
-#define READ_TIMEOUT_MAX 32u             /* the longest timeout of a request, in ticks */
-#define READ_BEHIND      3u              /* ticks in step 3 after which the verdict is READ_LATE */
-#define READ_PATIENCE    20u
+#define READ_TICK             (100 * RAFT_MS) /* the length of a tick */
+#define READ_TIMEOUT_MAX      32u             /* the longest timeout of a request, in ticks */
+#define READ_LAG_TICKS        3u              /* ticks in step 3 after which the verdict is READ_LATE */
+#define READ_LEADERLESS_TICKS 20u
 /* The most peers whose terms are counted. A stream has at most five, or ten while it moves. */
-#define READ_VOICES 16u
+#define READ_PEERS_MAX 16u
 
 /* The replica's current view of its Raft group. */
-struct read_scene {
+struct read_view {
     raft_id leader; /* 0: unknown */
     uint64_t term;
     uint32_t quorum;
@@ -44,39 +45,39 @@ struct read_scene {
 /* The callbacks that send a round's requests. All are required. */
 struct read_link {
     void *ctx;
-    /* Requests the term and read index from a midge leader. The reply goes to read_point_told. */
-    void (*ask_leader)(void *ctx, uint32_t number);
+    /* Requests the term and read index from a midge leader. The reply goes to read_index_on_leader_reply. */
+    void (*request_index)(void *ctx, uint32_t number);
     /* Requests the last sequence in the Go server's protocol, to which all replicas reply. The replies go
-     * to read_point_told_sequence. */
-    void (*ask_all)(void *ctx, uint32_t number);
-    /* Requests the term of every peer. The replies go to read_point_told_term. If the flag is set, the
+     * to read_index_on_sequence. */
+    void (*request_sequences)(void *ctx, uint32_t number);
+    /* Requests the term of every peer. The replies go to read_index_on_term. If the flag is set, the
      * owner must discard replies to earlier requests from now on. */
-    void (*ask_terms)(void *ctx, bool anew);
+    void (*request_terms)(void *ctx, bool discard_earlier);
 };
 
 /* What one peer has replied. */
-struct read_voice {
+struct read_response {
     raft_id id;
     uint32_t owed; /* replies that are outstanding */
     uint64_t term; /* 0: no reply to the current request yet */
 };
 
 /* The state of the engine. Zeroed memory is idle, and nothing needs to be freed. */
-struct read_point {
+struct read_index {
     uint32_t number; /* of the current request; at most nine digits */
     bool open;       /* a round is running */
     bool known;      /* the leader has replied with `term` and `place` */
     bool by_sequence;
     uint64_t term, place;
-    int64_t again;         /* the next tick */
-    unsigned age, timeout; /* ticks since the request was sent, and until it is repeated */
-    raft_id asked_leader;  /* with the next two fields, the view in which the request was sent */
-    uint64_t asked_term;
-    bool asked_leading;
+    int64_t again;          /* the next tick */
+    unsigned age, timeout;  /* ticks since the request was sent, and until it is repeated */
+    raft_id request_leader; /* with the next two fields, the view in which the request was sent */
+    uint64_t request_term;
+    bool request_leading;
     unsigned tries, waits; /* ticks spent waiting for replies, and in step 3 */
-    bool blind;            /* no leader was found in time: reads are stale */
-    raft_id speaks;        /* the last leader that replied in midge's protocol */
-    struct read_voice voices[READ_VOICES];
+    bool leaderless;       /* no leader was found in time: reads are stale */
+    raft_id midge_leader;  /* the last leader that replied in midge's protocol */
+    struct read_response responses[READ_PEERS_MAX];
 };
 
 enum read_verdict {
@@ -87,20 +88,20 @@ enum read_verdict {
 };
 
 /* Starts a round if none is running, handles timeouts, and returns the verdict. While reads are waiting,
- * call it after each reply, after applying entries, and at read_point_at. READ_NOW and READ_STALE end the
- * round. */
-enum read_verdict read_point_turn(struct read_point *, const struct read_link *, const struct read_scene *,
+ * call it after each reply, after applying entries, and at read_index_deadline. READ_NOW and READ_STALE end
+ * the round. */
+enum read_verdict read_index_turn(struct read_index *, const struct read_link *, const struct read_view *,
                                   int64_t now);
 /* Abandons the round, because no read is waiting any more. */
-static inline void read_point_forget(struct read_point *p)
+static inline void read_index_cancel(struct read_index *p)
 {
     p->open = false;
     p->tries = 0;
 }
 /* Returns true if the replica has applied the last read index that a leader reported. */
-bool read_point_reached(const struct read_point *, const struct read_scene *);
-/* Returns the latest time for the next read_point_turn while reads are waiting. */
-static inline int64_t read_point_at(const struct read_point *p)
+bool read_index_reached(const struct read_index *, const struct read_view *);
+/* Returns the latest time for the next read_index_turn while reads are waiting. */
+static inline int64_t read_index_deadline(const struct read_index *p)
 {
     return p->again;
 }
@@ -108,12 +109,13 @@ static inline int64_t read_point_at(const struct read_point *p)
 /* ---- replies; outdated ones are ignored ---- */
 
 /* Records a midge leader's term and read index. */
-void read_point_told(struct read_point *, uint32_t number, raft_id leader, uint64_t term, uint64_t index);
+void read_index_on_leader_reply(struct read_index *, uint32_t number, raft_id leader, uint64_t term,
+                                uint64_t index);
 /* Records a replica's last sequence. It counts only if that replica is a leader that lacks midge's
  * protocol. */
-void read_point_told_sequence(struct read_point *, uint32_t number, raft_id from, uint64_t last,
-                              const struct read_scene *);
+void read_index_on_sequence(struct read_index *, uint32_t number, raft_id from, uint64_t last,
+                            const struct read_view *);
 /* Records a peer's term. */
-void read_point_told_term(struct read_point *, raft_id from, uint64_t term);
+void read_index_on_term(struct read_index *, raft_id from, uint64_t term);
 
 #endif

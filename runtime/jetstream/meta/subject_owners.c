@@ -1,4 +1,4 @@
-#include "jetstream/meta/claims.h"
+#include "jetstream/meta/subject_owners.h"
 #include "jetstream/config/overlap_index.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ static size_t fixed_of(slice subject)
     return subject.len;
 }
 
-static slice beginning(const struct claim *c)
+static slice beginning(const struct owned_subject *c)
 {
     return slice_first(c->subject, c->fixed);
 }
@@ -28,13 +28,13 @@ static int by_beginning(const void *a, const void *b)
 }
 
 /* Twice the room: new ones are sorted behind the place that they will have. */
-bool claims_reserve(struct claims *c, size_t more)
+bool subject_owners_reserve(struct subject_owners *c, size_t more)
 {
     size_t need = c->count + 2 * more, cap = c->cap + c->cap / 2;
     if (need <= c->cap)
         return true;
     cap = cap < need ? need : cap;
-    struct claim *grown = reallocarray(c->items, cap, sizeof(*grown));
+    struct owned_subject *grown = reallocarray(c->items, cap, sizeof(*grown));
     if (grown == NULL)
         return false;
     c->items = grown;
@@ -42,14 +42,15 @@ bool claims_reserve(struct claims *c, size_t more)
     return true;
 }
 
-void claims_add(struct claims *c, const struct codec_json_strings *subjects, const void *owner)
+void subject_owners_add(struct subject_owners *c, const struct codec_json_strings *subjects,
+                        const void *owner)
 {
     size_t old = c->count, more = subjects->count;
     if (more == 0)
         return;
-    struct claim *fresh = c->items + old + more;
+    struct owned_subject *fresh = c->items + old + more;
     for (size_t i = 0; i < more; i++)
-        fresh[i] = (struct claim){subjects->items[i], fixed_of(subjects->items[i]), owner};
+        fresh[i] = (struct owned_subject){subjects->items[i], fixed_of(subjects->items[i]), owner};
     qsort(fresh, more, sizeof(*fresh), by_beginning);
     c->count += more;
     for (size_t to = c->count; more > 0;) {
@@ -58,7 +59,7 @@ void claims_add(struct claims *c, const struct codec_json_strings *subjects, con
     }
 }
 
-void claims_remove(struct claims *c, const void *owner)
+void subject_owners_remove(struct subject_owners *c, const void *owner)
 {
     size_t kept = 0;
     for (size_t i = 0; i < c->count; i++) {
@@ -69,7 +70,7 @@ void claims_remove(struct claims *c, const void *owner)
 }
 
 /* The first whose beginning is not below that. */
-static size_t place_of(const struct claims *c, slice start)
+static size_t place_of(const struct subject_owners *c, slice start)
 {
     size_t low = 0, high = c->count;
     while (low < high) {
@@ -84,20 +85,20 @@ static size_t place_of(const struct claims *c, slice start)
 
 /* Returns the owner of a colliding claim among those that begin with `start` or, with `exactly`, have no
  * other beginning. */
-static const void *clash_among(const struct claims *c, slice start, bool exactly, slice subject,
+static const void *clash_among(const struct subject_owners *c, slice start, bool exactly, slice subject,
                                const void *owner)
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
-        const struct claim *claim = &c->items[i];
-        if (!slice_starts(beginning(claim), start) || (exactly && claim->fixed != start.len))
+        const struct owned_subject *owned_subject = &c->items[i];
+        if (!slice_starts(beginning(owned_subject), start) || (exactly && owned_subject->fixed != start.len))
             return NULL;
-        if (claim->owner != owner && codec_subject_collide(claim->subject, subject))
-            return claim->owner;
+        if (owned_subject->owner != owner && codec_subject_collide(owned_subject->subject, subject))
+            return owned_subject->owner;
     }
     return NULL;
 }
 
-static const void *clash_of_one(const struct claims *c, slice subject, const void *owner)
+static const void *clash_of_one(const struct subject_owners *c, slice subject, const void *owner)
 {
     size_t fixed = fixed_of(subject);
     /* Patterns that begin like this subject, and go on with a wildcard. */
@@ -111,7 +112,8 @@ static const void *clash_of_one(const struct claims *c, slice subject, const voi
     return clash_among(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 
-const void *claims_clash(const struct claims *c, const struct codec_json_strings *subjects, const void *owner)
+const void *subject_owners_find_overlap(const struct subject_owners *c,
+                                        const struct codec_json_strings *subjects, const void *owner)
 {
     struct overlap_index set;
     const void *other = NULL;
@@ -122,10 +124,10 @@ const void *claims_clash(const struct claims *c, const struct codec_json_strings
         return other;
     }
     for (size_t i = 0; other == NULL && i < c->count; i++) {
-        const struct claim *claim = &c->items[i];
-        if (claim->owner != owner &&
-            overlap_index_find(&set, &claim->subject, codec_subject_collide, &work) != NULL)
-            other = claim->owner;
+        const struct owned_subject *owned_subject = &c->items[i];
+        if (owned_subject->owner != owner &&
+            overlap_index_find(&set, &owned_subject->subject, codec_subject_collide, &work) != NULL)
+            other = owned_subject->owner;
     }
     overlap_index_free(&set);
     return other;

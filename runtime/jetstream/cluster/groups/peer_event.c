@@ -10,28 +10,28 @@
 enum { FLAG_JETSTREAM = 1, FLAG_BINARY_SNAPSHOTS = 2, FLAG_ACCOUNT_NRG = 4 };
 
 static const struct codec_json_field server_rows[] = {
-    ROW(struct told_server, name, "name", CODEC_JSON_T_STRING),
-    ROW(struct told_server, id, "id", CODEC_JSON_T_STRING),
-    ROW(struct told_server, cluster, "cluster", CODEC_JSON_T_STRING),
-    ROW(struct told_server, domain, "domain", CODEC_JSON_T_STRING),
-    ROW(struct told_server, version, "ver", CODEC_JSON_T_STRING),
-    ROW(struct told_server, tags, "tags", CODEC_JSON_T_STRINGS),
-    ROW(struct told_server, jetstream, "jetstream", CODEC_JSON_T_BOOL),
-    ROW(struct told_server, flags, "flags", CODEC_JSON_T_UINT),
+    ROW(struct event_server, name, "name", CODEC_JSON_T_STRING),
+    ROW(struct event_server, id, "id", CODEC_JSON_T_STRING),
+    ROW(struct event_server, cluster, "cluster", CODEC_JSON_T_STRING),
+    ROW(struct event_server, domain, "domain", CODEC_JSON_T_STRING),
+    ROW(struct event_server, version, "ver", CODEC_JSON_T_STRING),
+    ROW(struct event_server, tags, "tags", CODEC_JSON_T_STRINGS),
+    ROW(struct event_server, jetstream, "jetstream", CODEC_JSON_T_BOOL),
+    ROW(struct event_server, flags, "flags", CODEC_JSON_T_UINT),
 };
 static const struct codec_json_table server_table =
-    CODEC_JSON_TABLE("server.ServerInfo", struct told_server, server_rows);
+    CODEC_JSON_TABLE("server.ServerInfo", struct event_server, server_rows);
 
 static const struct codec_json_field config_rows[] = {
-    ROW(struct told_config, max_memory, "max_memory", CODEC_JSON_T_INT),
-    ROW(struct told_config, max_storage, "max_storage", CODEC_JSON_T_INT),
+    ROW(struct event_config, max_memory, "max_memory", CODEC_JSON_T_INT),
+    ROW(struct event_config, max_storage, "max_storage", CODEC_JSON_T_INT),
 };
 static const struct codec_json_table config_table =
-    CODEC_JSON_TABLE("server.JetStreamConfig", struct told_config, config_rows);
+    CODEC_JSON_TABLE("server.JetStreamConfig", struct event_config, config_rows);
 
-static const struct codec_json_field api_rows[] = {ROW(struct told_api, level, "level", CODEC_JSON_T_UINT)};
+static const struct codec_json_field api_rows[] = {ROW(struct event_api, level, "level", CODEC_JSON_T_UINT)};
 static const struct codec_json_table api_table =
-    CODEC_JSON_TABLE("server.JetStreamAPIStats", struct told_api, api_rows);
+    CODEC_JSON_TABLE("server.JetStreamAPIStats", struct event_api, api_rows);
 
 #define INSIDE(T, member, key, tab)                                                              \
     {                                                                                            \
@@ -40,45 +40,45 @@ static const struct codec_json_table api_table =
     }
 
 static const struct codec_json_field use_rows[] = {
-    ROW(struct told_use, memory, "memory", CODEC_JSON_T_UINT),
-    ROW(struct told_use, storage, "storage", CODEC_JSON_T_UINT),
-    ROW(struct told_use, reserved_memory, "reserved_memory", CODEC_JSON_T_UINT),
-    ROW(struct told_use, reserved_storage, "reserved_storage", CODEC_JSON_T_UINT),
-    ROW(struct told_use, ha_assets, "ha_assets", CODEC_JSON_T_UINT),
-    INSIDE(struct told_use, api, "api", &api_table),
+    ROW(struct event_usage, memory, "memory", CODEC_JSON_T_UINT),
+    ROW(struct event_usage, storage, "storage", CODEC_JSON_T_UINT),
+    ROW(struct event_usage, reserved_memory, "reserved_memory", CODEC_JSON_T_UINT),
+    ROW(struct event_usage, reserved_storage, "reserved_storage", CODEC_JSON_T_UINT),
+    ROW(struct event_usage, ha_assets, "ha_assets", CODEC_JSON_T_UINT),
+    INSIDE(struct event_usage, api, "api", &api_table),
 };
 static const struct codec_json_table use_table =
-    CODEC_JSON_TABLE("server.JetStreamStats", struct told_use, use_rows);
+    CODEC_JSON_TABLE("server.JetStreamStats", struct event_usage, use_rows);
 
 static const struct codec_json_field limits_rows[] = {
-    ROW(struct told_limits, max_ha_assets, "max_ha_assets", CODEC_JSON_T_INT)};
+    ROW(struct event_limits, max_ha_assets, "max_ha_assets", CODEC_JSON_T_INT)};
 static const struct codec_json_table limits_table =
-    CODEC_JSON_TABLE("server.JSLimitOpts", struct told_limits, limits_rows);
+    CODEC_JSON_TABLE("server.JSLimitOpts", struct event_limits, limits_rows);
 
 static const struct codec_json_field jetstream_rows[] = {
-    CODEC_JSON_FIELD_OBJECT(struct told_jetstream, config, has_config, "config", 0, &config_table),
-    CODEC_JSON_FIELD_OBJECT(struct told_jetstream, stats, has_stats, "stats", 0, &use_table),
-    INSIDE(struct told_jetstream, limits, "limits", &limits_table),
+    CODEC_JSON_FIELD_OBJECT(struct event_jetstream, config, has_config, "config", 0, &config_table),
+    CODEC_JSON_FIELD_OBJECT(struct event_jetstream, stats, has_stats, "stats", 0, &use_table),
+    INSIDE(struct event_jetstream, limits, "limits", &limits_table),
 };
 static const struct codec_json_table jetstream_table =
-    CODEC_JSON_TABLE("server.JetStreamVarz", struct told_jetstream, jetstream_rows);
+    CODEC_JSON_TABLE("server.JetStreamVarz", struct event_jetstream, jetstream_rows);
 
 static const struct codec_json_field stats_rows[] = {
-    CODEC_JSON_FIELD_OBJECT(struct told_stats, jetstream, has_jetstream, "jetstream", 0, &jetstream_table)};
+    CODEC_JSON_FIELD_OBJECT(struct event_stats, jetstream, has_jetstream, "jetstream", 0, &jetstream_table)};
 static const struct codec_json_table stats_table =
-    CODEC_JSON_TABLE("server.ServerStats", struct told_stats, stats_rows);
+    CODEC_JSON_TABLE("server.ServerStats", struct event_stats, stats_rows);
 
 static const struct codec_json_field whole_rows[] = {
-    INSIDE(struct told_document, server, "server", &server_table),
-    INSIDE(struct told_document, stats, "statsz", &stats_table),
+    INSIDE(struct event_document, server, "server", &server_table),
+    INSIDE(struct event_document, stats, "statsz", &stats_table),
 };
 static const struct codec_json_table whole_table =
-    CODEC_JSON_TABLE("server.ServerStatsMsg", struct told_document, whole_rows);
+    CODEC_JSON_TABLE("server.ServerStatsMsg", struct event_document, whole_rows);
 
 /* At its end the server speaks of itself and nothing else. */
 struct bare {
     void *memory;
-    struct told_server server;
+    struct event_server server;
 };
 
 #define BARE(member, key, type) CODEC_JSON_FIELD(struct bare, server.member, key, type, 0)
@@ -90,11 +90,11 @@ static const struct codec_json_field bare_rows[] = {
 static const struct codec_json_table bare_table =
     CODEC_JSON_TABLE("server.ServerInfo", struct bare, bare_rows);
 
-struct told_peer *told_peer_read(slice json, bool bare)
+struct peer_event *peer_event_read(slice json, bool bare)
 {
     struct js_failure ignored;
     struct bare b = {0};
-    struct told_peer *p = calloc(1, sizeof *p);
+    struct peer_event *p = calloc(1, sizeof *p);
     if (p == NULL)
         return NULL;
     bool ok = bare ? js_document_read(&bare_table, &b, json, false, &ignored)
@@ -105,20 +105,20 @@ struct told_peer *told_peer_read(slice json, bool bare)
     }
     if (ok && p->doc.server.name.len > 0)
         return p;
-    told_peer_free(p);
+    peer_event_free(p);
     return NULL;
 }
 
-void told_peer_free(struct told_peer *p)
+void peer_event_free(struct peer_event *p)
 {
     free(p->doc.memory);
     free(p);
 }
 
-void told_peer_show(const struct told_peer *p, struct js_peer *out)
+void peer_event_to_peer(const struct peer_event *p, struct js_peer *out)
 {
-    const struct told_server *s = &p->doc.server;
-    const struct told_jetstream *js = &p->doc.stats.jetstream;
+    const struct event_server *s = &p->doc.server;
+    const struct event_jetstream *js = &p->doc.stats.jetstream;
     bool told = p->doc.stats.has_jetstream && js->has_config && js->has_stats;
     *out = (struct js_peer){
         .id = js_peer_id(s->name),

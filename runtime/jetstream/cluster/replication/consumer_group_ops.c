@@ -74,11 +74,11 @@ static void rewound(void *member, uint64_t last, int64_t now)
         stream_consumer_engine.rewound(g->engine, last, now);
 }
 
-const struct stream_consumer_ops consumer_group_member = {.wake = wake,
-                                                          .no_match = no_match,
-                                                          .fetched = fetched,
-                                                          .needs = needs,
-                                                          .floor = needs_none_through,
-                                                          .removed = removed,
-                                                          .purged = purged,
-                                                          .rewound = rewound};
+const struct stream_consumer_ops consumer_group_ops = {.wake = wake,
+                                                       .no_match = no_match,
+                                                       .fetched = fetched,
+                                                       .needs = needs,
+                                                       .floor = needs_none_through,
+                                                       .removed = removed,
+                                                       .purged = purged,
+                                                       .rewound = rewound};

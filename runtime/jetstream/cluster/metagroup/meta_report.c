@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void tell(const struct meta_engine *e, struct meta_change *c, bool has_group,
-                 const struct asset_group *group)
+static void report(const struct meta_engine *e, struct meta_change *c, bool has_group,
+                   const struct asset_group *group)
 {
     c->member = has_group && asset_group_has(group, e->self);
     if (c->effect != META_REMOVED)
@@ -18,38 +18,38 @@ static void tell(const struct meta_engine *e, struct meta_change *c, bool has_gr
 
 static void forget_stream(struct stream_node *s)
 {
-    struct stream_assignment *told = s->told;
-    s->told = NULL;
-    if (told != s->shown.now)
-        stream_assignment_free(told);
+    struct stream_assignment *reported = s->reported;
+    s->reported = NULL;
+    if (reported != s->shown.now)
+        stream_assignment_free(reported);
 }
 
 static void forget_consumer(struct consumer_node *c)
 {
-    struct consumer_assignment *told = c->told;
-    c->told = NULL;
-    if (told != c->shown.now)
-        consumer_assignment_free(told);
+    struct consumer_assignment *reported = c->reported;
+    c->reported = NULL;
+    if (reported != c->shown.now)
+        consumer_assignment_free(reported);
     consumer_assignment_free(c->removed);
     c->removed = NULL;
 }
 
 static bool stream_has_gone(const struct stream_node *s)
 {
-    return s->removed != NULL || (s->told != NULL && s->shown.now == NULL);
+    return s->removed != NULL || (s->reported != NULL && s->shown.now == NULL);
 }
 
 /* It went, and perhaps another one has its name; its consumers went with it. */
-static void tell_stream_gone(struct meta_engine *e, struct stream_node *s)
+static void report_stream_gone(struct meta_engine *e, struct stream_node *s)
 {
     struct stream_assignment *removed = s->removed;
     bool gone = stream_has_gone(s);
     s->removed = NULL;
     if (gone) {
-        const struct stream_assignment *how = removed != NULL ? removed : s->told;
+        const struct stream_assignment *how = removed != NULL ? removed : s->reported;
         struct meta_change c = {
-            .effect = META_REMOVED, .account = s->shown.account, .stream = how, .old_stream = s->told};
-        tell(e, &c, how->has_group, &how->group);
+            .effect = META_REMOVED, .account = s->shown.account, .stream = how, .old_stream = s->reported};
+        report(e, &c, how->has_group, &how->group);
         forget_stream(s);
         for (size_t i = 0; i < s->shown.consumers.count; i++)
             forget_consumer(consumer_node_at(s, i));
@@ -62,73 +62,73 @@ static void forget_consumers(struct stream_node *s)
 {
     for (size_t i = 0; i < s->shown.consumers.count; i++) {
         struct consumer_node *c = consumer_node_at(s, i);
-        if (c->told != c->shown.now)
-            consumer_assignment_free(c->told);
-        c->told = NULL;
+        if (c->reported != c->shown.now)
+            consumer_assignment_free(c->reported);
+        c->reported = NULL;
     }
 }
 
-static void tell_stream(struct meta_engine *e, struct stream_node *s)
+static void report_stream(struct meta_engine *e, struct stream_node *s)
 {
-    struct stream_assignment *now = stream_now(s), *old = s->told;
+    struct stream_assignment *now = stream_now(s), *old = s->reported;
     if (now == NULL || now == old)
         return;
     if (asset_group_has(&now->group, e->self) && (old == NULL || !asset_group_has(&old->group, e->self)))
         forget_consumers(s);
     struct meta_change c = {
         .account = s->shown.account, .stream = now, .old_stream = old, .stopped = s->shown.stopped};
-    s->told = now;
-    tell(e, &c, now->has_group, &now->group);
+    s->reported = now;
+    report(e, &c, now->has_group, &now->group);
     stream_assignment_free(old);
 }
 
 /* ---- a consumer ---- */
 
-static void tell_consumer_gone(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+static void report_consumer_gone(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
 {
-    bool gone = c->removed != NULL || (c->told != NULL && c->shown.now == NULL);
+    bool gone = c->removed != NULL || (c->reported != NULL && c->shown.now == NULL);
     if (gone && s->shown.now != NULL) {
-        const struct consumer_assignment *how = c->removed != NULL ? c->removed : c->told;
+        const struct consumer_assignment *how = c->removed != NULL ? c->removed : c->reported;
         struct meta_change change = {.effect = META_REMOVED,
                                      .account = s->shown.account,
                                      .stream = s->shown.now,
                                      .consumer = how,
-                                     .old_stream = s->told,
-                                     .old_consumer = c->told};
-        tell(e, &change, how->has_group, &how->group);
+                                     .old_stream = s->reported,
+                                     .old_consumer = c->reported};
+        report(e, &change, how->has_group, &how->group);
         forget_consumer(c);
     }
     consumer_assignment_free(c->removed);
     c->removed = NULL;
 }
 
-static void tell_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+static void report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
 {
-    struct consumer_assignment *now = consumer_now(c), *old = c->told;
+    struct consumer_assignment *now = consumer_now(c), *old = c->reported;
     if (now == NULL || now == old)
         return;
     struct meta_change change = {.account = s->shown.account,
                                  .stream = s->shown.now,
                                  .consumer = now,
-                                 .old_stream = s->told,
+                                 .old_stream = s->reported,
                                  .old_consumer = old,
                                  .stopped = c->shown.stopped != NULL ? c->shown.stopped : s->shown.stopped};
-    c->told = now;
+    c->reported = now;
     /* It can only be where its stream is. */
-    tell(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group);
+    report(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group);
     consumer_assignment_free(old);
 }
 
-static void tell_consumers(struct meta_engine *e, struct stream_node *s)
+static void report_consumers(struct meta_engine *e, struct stream_node *s)
 {
     for (size_t i = s->shown.consumers.count; i-- > 0;)
-        tell_consumer(e, s, consumer_node_at(s, i));
+        report_consumer(e, s, consumer_node_at(s, i));
 }
 
 /* ---- what can not run ---- */
 
 /* A consumer that can not run here stops its stream. false without memory. */
-static bool judge(struct stream_node *s, const struct consumer_node *c)
+static bool check_supported(struct stream_node *s, const struct consumer_node *c)
 {
     char text[JS_NAME_MAX + 64];
     if (c->shown.stopped == NULL || s->shown.now == NULL || s->shown.stopped != NULL)
@@ -143,7 +143,7 @@ static bool judge(struct stream_node *s, const struct consumer_node *c)
 
 static void clean_consumer(struct stream_node *s, struct consumer_node *c)
 {
-    if (c->shown.now == NULL && c->told == NULL && c->removed == NULL)
+    if (c->shown.now == NULL && c->reported == NULL && c->removed == NULL)
         meta_node_drop_consumer(s, c);
 }
 
@@ -151,36 +151,36 @@ static void clean_stream(struct meta_engine *e, struct stream_node *s)
 {
     for (size_t i = s->shown.consumers.count; i-- > 0;)
         clean_consumer(s, consumer_node_at(s, i));
-    if (s->shown.now == NULL && s->told == NULL && s->removed == NULL)
+    if (s->shown.now == NULL && s->reported == NULL && s->removed == NULL)
         meta_node_drop_stream(&e->accounts, s);
 }
 
-bool meta_tell_stream(struct meta_engine *e, struct stream_node *s)
+bool meta_report_stream(struct meta_engine *e, struct stream_node *s)
 {
     bool gone = s->shown.now == NULL;
-    tell_stream_gone(e, s);
-    tell_stream(e, s);
+    report_stream_gone(e, s);
+    report_stream(e, s);
     if (gone)
         clean_stream(e, s);
     else
-        tell_consumers(e, s);
+        report_consumers(e, s);
     return true;
 }
 
-bool meta_tell_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
 {
     bool ran = s->shown.stopped == NULL;
-    if (!judge(s, c))
+    if (!check_supported(s, c))
         return false;
     if (ran && s->shown.stopped != NULL) { /* because of this one */
         struct meta_change change = {.account = s->shown.account,
                                      .stream = s->shown.now,
-                                     .old_stream = s->told,
+                                     .old_stream = s->reported,
                                      .stopped = s->shown.stopped};
-        tell(e, &change, s->shown.now->has_group, &s->shown.now->group);
+        report(e, &change, s->shown.now->has_group, &s->shown.now->group);
     }
-    tell_consumer_gone(e, s, c);
-    tell_consumer(e, s, c);
+    report_consumer_gone(e, s, c);
+    report_consumer(e, s, c);
     clean_consumer(s, c);
     return true;
 }
@@ -199,27 +199,27 @@ static void each_stream(struct meta_engine *e, stream_step step)
     }
 }
 
-static void judge_all(struct meta_engine *e, struct stream_node *s)
+static void check_all_supported(struct meta_engine *e, struct stream_node *s)
 {
     struct js_failure why = {0};
     for (size_t i = 0; i < s->shown.consumers.count; i++) {
-        if (!judge(s, consumer_node_at(s, i)))
+        if (!check_supported(s, consumer_node_at(s, i)))
             meta_engine_no_memory(e, &why);
     }
 }
 
 /* Those of a stream that stays: the others go with theirs. */
-static void tell_consumers_gone(struct meta_engine *e, struct stream_node *s)
+static void report_consumers_gone(struct meta_engine *e, struct stream_node *s)
 {
     bool stays = s->shown.now != NULL && !stream_has_gone(s);
     for (size_t i = s->shown.consumers.count; stays && i-- > 0;)
-        tell_consumer_gone(e, s, consumer_node_at(s, i));
+        report_consumer_gone(e, s, consumer_node_at(s, i));
 }
 
-static void tell_new_stream(struct meta_engine *e, struct stream_node *s)
+static void report_new_stream(struct meta_engine *e, struct stream_node *s)
 {
-    if (s->told == NULL)
-        tell_stream(e, s);
+    if (s->reported == NULL)
+        report_stream(e, s);
 }
 
 void meta_engine_stage(struct meta_engine *e, bool start)
@@ -232,13 +232,13 @@ void meta_engine_settle(struct meta_engine *e)
 {
     e->staged = e->start = false;
     if (!e->failed)
-        each_stream(e, judge_all);
+        each_stream(e, check_all_supported);
     if (e->failed)
         return;
-    each_stream(e, tell_consumers_gone);
-    each_stream(e, tell_stream_gone);
-    each_stream(e, tell_new_stream);
-    each_stream(e, tell_stream);
-    each_stream(e, tell_consumers);
+    each_stream(e, report_consumers_gone);
+    each_stream(e, report_stream_gone);
+    each_stream(e, report_new_stream);
+    each_stream(e, report_stream);
+    each_stream(e, report_consumers);
     each_stream(e, clean_stream);
 }

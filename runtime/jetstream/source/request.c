@@ -47,7 +47,7 @@ static void start_when(struct consumer_config *c, struct js_time time)
 }
 
 /* Behind what is there; at the configured place when nothing ever was. */
-static void choose_start(const struct intake *in, struct consumer_config *c)
+static void choose_start(const struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
     struct store_state st;
@@ -59,10 +59,10 @@ static void choose_start(const struct intake *in, struct consumer_config *c)
     else if (o->opt_start_seq > 0)
         start_at(c, o->opt_start_seq);
     else if (o->has_opt_start_time) /* a source that was added late does not bring what is older than all */
-        start_when(c, !intake_is_mirror(in) && some && js_time_cmp(o->opt_start_time, newest) < 0
+        start_when(c, !upstream_is_mirror(in) && some && js_time_cmp(o->opt_start_time, newest) < 0
                           ? newest
                           : o->opt_start_time);
-    else if (!intake_is_mirror(in) && some && st.first > 1 && !in->recreated)
+    else if (!upstream_is_mirror(in) && some && st.first > 1 && !in->recreated)
         start_when(c, newest);
 }
 
@@ -81,7 +81,7 @@ static void choose_filters(const struct stream_source *o, struct consumer_config
     }
 }
 
-static size_t tell_origin(const struct intake *in, struct codec_json_pair *pairs)
+static size_t origin_metadata(const struct upstream *in, struct codec_json_pair *pairs)
 {
     static const char *const keys[2][METADATA_MAX] = {
         {"_nats.src.acc", "_nats.src.domain", "_nats.src.stream"},
@@ -92,12 +92,12 @@ static size_t tell_origin(const struct intake *in, struct codec_json_pair *pairs
     size_t n = 0;
     for (int i = 0; i < METADATA_MAX; i++) {
         if (values[i].len > 0)
-            pairs[n++] = (struct codec_json_pair){slice_str(keys[intake_is_mirror(in)][i]), values[i]};
+            pairs[n++] = (struct codec_json_pair){slice_str(keys[upstream_is_mirror(in)][i]), values[i]};
     }
     return n;
 }
 
-static bool write_request(struct intake *in, struct codec_out *out, slice *filter)
+static bool write_request(struct upstream *in, struct codec_out *out, slice *filter)
 {
     const struct stream_source *o = in->config;
     struct codec_json_pair pairs[METADATA_MAX];
@@ -112,9 +112,9 @@ static bool write_request(struct intake *in, struct codec_out *out, slice *filte
                                 .idle_heartbeat = HEARTBEAT,
                                 .flow_control = true,
                                 .direct = true,
-                                .sourcing = in->level != ASK_PLAIN,
+                                .sourcing = in->level != LEVEL_PLAIN,
                                 .inactive_threshold = INACTIVE,
-                                .metadata = {pairs, tell_origin(in, pairs)}};
+                                .metadata = {pairs, origin_metadata(in, pairs)}};
     choose_start(in, &c);
     choose_filters(o, &c, several);
     *filter = c.filter_subject; /* of the configuration's memory */
@@ -129,21 +129,21 @@ static bool write_request(struct intake *in, struct codec_out *out, slice *filte
     return codec_out_ok(out);
 }
 
-static void put_headers(const struct intake *in, struct codec_out *hdr)
+static void put_headers(const struct upstream *in, struct codec_out *hdr)
 {
     char level[4];
-    if (in->level == ASK_PLAIN)
+    if (in->level == LEVEL_PLAIN)
         return;
     snprintf(level, sizeof level, "%d", (int)in->level);
     codec_headers_begin(hdr, 0, SLICE_EMPTY);
     codec_headers_field(hdr, SLICE_LIT("Nats-Required-Api-Level"), slice_str(level));
-    if (in->level == ASK_IDENTITY)
+    if (in->level == LEVEL_IDENTITY)
         codec_headers_field(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->identity));
     codec_headers_end(hdr);
 }
 
 /* "PREFIX<stream>[.<consumer>[.<filter>]]" as the origin is reached. */
-static bool name_request(const struct intake *in, const char *prefix, slice consumer, slice filter,
+static bool name_request(const struct upstream *in, const char *prefix, slice consumer, slice filter,
                          struct codec_out *to)
 {
     struct codec_out plain = js_out();
@@ -166,37 +166,37 @@ static bool name_request(const struct intake *in, const char *prefix, slice cons
 
 /* ---- asking ---- */
 
-static bool listen_for_answer(struct intake *in, struct codec_out *reply)
+static bool listen_for_answer(struct upstream *in, struct codec_out *reply)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
     codec_out_put(reply, SLICE_LIT("$JSC.R."));
     source_random(in->all, reply);
     if (!codec_out_ok(reply))
         return false;
-    intake_deaf(in, &in->answers);
-    in->answer_tag = intake_tag(in);
+    upstream_unsubscribe(in, &in->answers);
+    in->answer_tag = upstream_tag(in);
     in->answers = sink->subscribe(sink->ctx, codec_out_slice(reply), in->answer_tag);
     return in->answers != NULL;
 }
 
-static void fail(struct intake *in, enum js_error as, const char *why, int64_t now)
+static void fail(struct upstream *in, enum js_error as, const char *why, int64_t now)
 {
     js_fail_text(&in->error, as, "%s", why);
-    intake_retry(in, true, now);
+    upstream_retry(in, true, now);
 }
 
-static enum js_error setup_error(const struct intake *in)
+static enum js_error setup_error(const struct upstream *in)
 {
-    return intake_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_SETUP_FAILED : JS_ERR_SOURCE_CONSUMER_SETUP_FAILED;
+    return upstream_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_SETUP_FAILED : JS_ERR_SOURCE_CONSUMER_SETUP_FAILED;
 }
 
-static int64_t answer_wait(const struct intake *in)
+static int64_t answer_wait(const struct upstream *in)
 {
     int64_t wait = ANSWER_WAIT_MIN << (in->unanswered < 3 ? in->unanswered : 3);
     return wait < ANSWER_WAIT_MAX ? wait : ANSWER_WAIT_MAX;
 }
 
-static void send_request(struct intake *in, int64_t now)
+static void send_request(struct upstream *in, int64_t now)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
     struct codec_out reply = js_out(), to = js_out(), hdr = js_out(), body = js_out();
@@ -206,21 +206,21 @@ static void send_request(struct intake *in, int64_t now)
                       : write_request(in, &body, &filter) &&
                             name_request(in, API_CREATE,
                                          filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
-    if (!durable || !intake_is_mirror(in))
+    if (!durable || !upstream_is_mirror(in))
         put_headers(in, &hdr);
     ok = ok && codec_out_ok(&hdr) && listen_for_answer(in, &reply);
     const struct stream_message m = {.subject = codec_out_slice(&to),
                                      .reply = codec_out_slice(&reply),
                                      .hdr = codec_out_slice(&hdr),
                                      .data = codec_out_slice(&body)};
-    in->state = INTAKE_ASKS;
+    in->state = UPSTREAM_REQUESTING;
     in->at = now + (durable ? ANSWER_WAIT_MIN : answer_wait(in));
     if (!ok) {
         fail(in, setup_error(in), "insufficient resources", now);
     } else if (!sink->send(sink->ctx, &m)) {
         /* Nothing left this server, so trying often is cheap, and a link that returns is used at once. */
         in->fails = in->fails < UNREACHABLE_FAILS ? in->fails : UNREACHABLE_FAILS;
-        intake_retry(in, true, now);
+        upstream_retry(in, true, now);
     }
     free(reply.ptr);
     free(to.ptr);
@@ -229,10 +229,10 @@ static void send_request(struct intake *in, int64_t now)
 }
 
 /* $JS.M.<id>, or what the other account takes for us. */
-static void choose_delivery(struct intake *in)
+static void choose_delivery(struct upstream *in)
 {
     const struct stream_source *o = in->config;
-    const char *kind = intake_is_mirror(in) ? "M." : "S.";
+    const char *kind = upstream_is_mirror(in) ? "M." : "S.";
     clear(&in->deliver);
     if (o->has_consumer) {
         codec_out_put(&in->deliver, o->consumer.deliver_subject);
@@ -251,14 +251,14 @@ static void choose_delivery(struct intake *in)
     source_random(in->all, &in->deliver);
 }
 
-void intake_ask(struct intake *in, int64_t now)
+void upstream_request_consumer(struct upstream *in, int64_t now)
 {
     const struct stream_config *config = in->all->config;
     bool ok = true;
-    in->asked = now;
+    in->requested_at = now;
     /* A mirror asks for it when there is something to compare; the first answer tells it in any case. */
-    in->level = intake_is_mirror(in) && in->identity.len == 0 ? ASK_SOURCING : ASK_IDENTITY;
-    in->unverified |= intake_is_mirror(in) && in->identity.len == 0 && in->seq > 0;
+    in->level = upstream_is_mirror(in) && in->identity.len == 0 ? LEVEL_SOURCING : LEVEL_IDENTITY;
+    in->unverified |= upstream_is_mirror(in) && in->identity.len == 0 && in->seq > 0;
     clear(&in->consumer);
     choose_delivery(in);
     if (in->config->has_consumer)
@@ -271,7 +271,7 @@ void intake_ask(struct intake *in, int64_t now)
         fail(in, setup_error(in), "insufficient resources", now);
 }
 
-static void remove_consumer(const struct intake *in, const struct stream_config *config, bool shares_origin)
+static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
 {
     const struct sourcing *s = in->all;
     const struct stream_source *c = in->config;
@@ -288,7 +288,7 @@ static void remove_consumer(const struct intake *in, const struct stream_config 
     free(reply.ptr);
 }
 
-void intake_remove_consumer(const struct intake *in, const struct stream_config *config)
+void upstream_remove_consumer(const struct upstream *in, const struct stream_config *config)
 {
     remove_consumer(in, config, in->shares_origin);
     if (in->renamed)
@@ -351,10 +351,10 @@ static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.JSApiConsumerCreateResponse", struct answer, answer_rows);
 
 /* Its server is older: ask for less. */
-static void ask_for_less(struct intake *in, int64_t now)
+static void lower_level(struct upstream *in, int64_t now)
 {
-    in->level = in->level == ASK_IDENTITY ? ASK_SOURCING : ASK_PLAIN;
-    if (in->level == ASK_PLAIN) { /* which gives the consumer no name of its own */
+    in->level = in->level == LEVEL_IDENTITY ? LEVEL_SOURCING : LEVEL_PLAIN;
+    if (in->level == LEVEL_PLAIN) { /* which gives the consumer no name of its own */
         codec_out_byte(&in->consumer, '_');
         source_random(in->all, &in->consumer);
     }
@@ -363,28 +363,28 @@ static void ask_for_less(struct intake *in, int64_t now)
 
 /* The origin is another stream of that name. A mirror has the messages of the old one, under numbers that the
  * new one gives away again: it keeps them, and says why it does not go on. */
-static bool may_begin_anew(const struct intake *in)
+static bool may_restart(const struct upstream *in)
 {
     struct store_state st;
     store_state(stream_store(in->all->options.stream), &st);
-    return !intake_is_mirror(in) || st.last == 0;
+    return !upstream_is_mirror(in) || st.last == 0;
 }
 
-static void refused(struct intake *in, const struct answer *a, int64_t now)
+static void refused(struct upstream *in, const struct answer *a, int64_t now)
 {
     const struct sourcing *s = in->all;
     enum js_error e = (enum js_error)a->error.err_code;
-    if (a->has_error && e == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH && may_begin_anew(in)) {
+    if (a->has_error && e == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH && may_restart(in)) {
         in->seq = in->delivery = 0;
         clear(&in->identity);
         in->recreated = true;
-        in->asked = STORE_TIME_NONE; /* at once: this question has another answer */
-        intake_retry(in, false, now);
+        in->requested_at = STORE_TIME_NONE; /* at once: this question has another answer */
+        upstream_retry(in, false, now);
         return;
     }
-    if (a->has_error && in->level != ASK_PLAIN && !in->config->has_consumer &&
+    if (a->has_error && in->level != LEVEL_PLAIN && !in->config->has_consumer &&
         (e == JS_ERR_REQUIRED_API_LEVEL || e == JS_ERR_INVALID_JSON)) {
-        ask_for_less(in, now);
+        lower_level(in, now);
         return;
     }
     if (a->has_error && js_error_code(e) != 0) {
@@ -396,42 +396,42 @@ static void refused(struct intake *in, const struct answer *a, int64_t now)
     }
     source_log(s, 2, "JetStream stream '%.*s > %.*s' cannot create a consumer for its %s '%.*s': %s",
                (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
-               (const char *)s->config->name.ptr, intake_is_mirror(in) ? "mirror" : "source",
+               (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
                (int)in->config->name.len, (const char *)in->config->name.ptr, in->error.text);
-    intake_retry(in, true, now);
+    upstream_retry(in, true, now);
 }
 
 /* The origin begins above what we have: so does the mirror. */
-static bool follow_start(struct intake *in, uint64_t delivered, int64_t now)
+static bool follow_start(struct upstream *in, uint64_t delivered, int64_t now)
 {
     struct stream *stream = in->all->options.stream;
     struct store_state st;
     store_state(stream_store(stream), &st);
-    if (!intake_is_mirror(in) || delivered <= st.last)
+    if (!upstream_is_mirror(in) || delivered <= st.last)
         return true;
     const struct stream_entry e =
         st.msgs == 0
             ? (struct stream_entry){.kind = STREAM_PURGE, .seq = delivered + 1}
             : (struct stream_entry){.kind = STREAM_SKIP, .seq = st.last + 1, .count = delivered - st.last};
-    return stream_take(stream, &e, now) == STREAM_APPLIED;
+    return stream_ingest(stream, &e, now) == STREAM_APPLIED;
 }
 
 /* false: a mirror must not follow it. */
-static bool note_identity(struct intake *in, slice identity, int64_t now)
+static bool note_identity(struct upstream *in, slice identity, int64_t now)
 {
     const struct sourcing *s = in->all;
     bool other = identity.len > 0 && in->identity.len > 0 && !slice_eq(identity, text_of(&in->identity));
-    if (other && !may_begin_anew(in)) {
+    if (other && !may_restart(in)) {
         js_fail_text(&in->error, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, "%.*s", (int)identity.len,
                      (const char *)identity.ptr);
-        intake_retry(in, true, now);
+        upstream_retry(in, true, now);
         return false;
     }
     if (in->recreated || other) {
         source_log(
             s, 2,
             "JetStream %s stream \"%.*s\" for stream '%.*s > %.*s' was recreated, resetting source state",
-            intake_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
+            upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
             (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
             (int)s->config->name.len, (const char *)s->config->name.ptr);
         in->seq = 0;
@@ -450,7 +450,7 @@ static uint64_t start_of(const struct answer *a)
     return acked && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
 }
 
-static void run(struct intake *in, const struct answer *a, int64_t now)
+static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = start_of(a);
     const struct sourcing_sink *sink = &in->all->options.sink;
@@ -474,34 +474,34 @@ static void run(struct intake *in, const struct answer *a, int64_t now)
     in->fails = 0;
     in->stalls = 0;
     clear(&in->stalled);
-    in->heard = now;
-    in->state = INTAKE_RUNS;
+    in->last_received = now;
+    in->state = UPSTREAM_RUNNING;
     in->at = now; /* when it is due to be heard of is known there */
-    in->delivery_tag = intake_tag(in);
+    in->delivery_tag = upstream_tag(in);
     in->deliveries = sink->subscribe(sink->ctx, text_of(&in->deliver), in->delivery_tag);
     if (in->deliveries == NULL)
         fail(in, setup_error(in), "insufficient resources", now);
 }
 
-void intake_answered(struct intake *in, const struct sourcing_letter *l, int64_t now)
+void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_t now)
 {
     struct answer a = {.memory = NULL};
     struct js_failure why = {0};
     slice identity = SLICE_EMPTY;
-    intake_deaf(in, &in->answers);
+    upstream_unsubscribe(in, &in->answers);
     in->error = (struct js_failure){0};
     in->unanswered = 0;
     if (!js_document_read(&answer_table, &a, l->data, false, &why)) {
         in->error = why;
-        intake_retry(in, true, now);
+        upstream_retry(in, true, now);
         return;
     }
     if (a.has_error || !a.has_config) {
         refused(in, &a, now);
     } else if (in->config->has_consumer && !slice_eq_str(a.config.ack_policy, "flow_control")) {
-        js_fail(&in->error, intake_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_REQUIRES_ACK_FC
-                                                 : JS_ERR_SOURCE_CONSUMER_REQUIRES_ACK_FC);
-        intake_retry(in, true, now);
+        js_fail(&in->error, upstream_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_REQUIRES_ACK_FC
+                                                   : JS_ERR_SOURCE_CONSUMER_REQUIRES_ACK_FC);
+        upstream_retry(in, true, now);
     } else {
         codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
         if (note_identity(in, identity, now))
@@ -510,8 +510,8 @@ void intake_answered(struct intake *in, const struct sourcing_letter *l, int64_t
     js_document_free(&answer_table, &a);
 }
 
-void intake_unanswered(struct intake *in, int64_t now)
+void upstream_on_timeout(struct upstream *in, int64_t now)
 {
     in->unanswered++;
-    intake_retry(in, true, now);
+    upstream_retry(in, true, now);
 }

@@ -1,33 +1,33 @@
 /* How far a replica has to be before it answers who wants a message. */
-#include "jetstream/cluster/replication/read_point.h"
+#include "jetstream/cluster/replication/read_index.h"
 
 #include "unit.h"
 
 enum { ASKED_LEADER = 1, ASKED_ALL = 2, ASKED_TERMS = 4, ANEW = 8 };
 
 struct talk {
-    struct read_point point;
+    struct read_index point;
     struct read_link link;
-    struct read_scene scene;
+    struct read_view scene;
     int64_t now;
     int asked; /* since the last look */
 };
 
 static const raft_id three[] = {1, 2, 3}, five[] = {1, 2, 3, 4, 5};
 
-static void ask_leader(void *ctx, uint32_t number)
+static void request_index(void *ctx, uint32_t number)
 {
     (void)number;
     ((struct talk *)ctx)->asked |= ASKED_LEADER;
 }
 
-static void ask_all(void *ctx, uint32_t number)
+static void request_sequences(void *ctx, uint32_t number)
 {
     (void)number;
     ((struct talk *)ctx)->asked |= ASKED_ALL;
 }
 
-static void ask_terms(void *ctx, bool anew)
+static void request_terms(void *ctx, bool anew)
 {
     ((struct talk *)ctx)->asked |= anew ? ASKED_TERMS | ANEW : ASKED_TERMS;
 }
@@ -35,8 +35,8 @@ static void ask_terms(void *ctx, bool anew)
 /* We are 1 of three, and 2 leads in term 7; he has spoken our words before. */
 static void begin(struct talk *t)
 {
-    *t = (struct talk){.link = {t, ask_leader, ask_all, ask_terms},
-                       .point = {.speaks = 2},
+    *t = (struct talk){.link = {t, request_index, request_sequences, request_terms},
+                       .point = {.midge_leader = 2},
                        .scene = {.leader = 2,
                                  .term = 7,
                                  .quorum = 2,
@@ -49,7 +49,7 @@ static void begin(struct talk *t)
 
 static enum read_verdict turn(struct talk *t)
 {
-    return read_point_turn(&t->point, &t->link, &t->scene, t->now);
+    return read_index_turn(&t->point, &t->link, &t->scene, t->now);
 }
 
 static int asked(struct talk *t)
@@ -61,7 +61,7 @@ static int asked(struct talk *t)
 
 static enum read_verdict later(struct talk *t)
 {
-    t->now += READ_AGAIN;
+    t->now += READ_TICK;
     return turn(t);
 }
 
@@ -71,13 +71,13 @@ static void a_follower_comes_to_where_its_leader_was(void)
     begin(&t);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER);
-    read_point_told(&t.point, t.point.number, 2, 7, 12);
+    read_index_on_leader_reply(&t.point, t.point.number, 2, 7, 12);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     t.scene.processed = 12;
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT); /* the next one asks again */
     CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER);
-    read_point_told(&t.point, t.point.number - 1, 2, 7, 12); /* an answer to the first question */
+    read_index_on_leader_reply(&t.point, t.point.number - 1, 2, 7, 12); /* an answer to the first question */
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
 }
 
@@ -87,9 +87,9 @@ static void who_led_in_an_earlier_term_is_not_believed(void)
     begin(&t);
     t.scene.term = 8;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told(&t.point, t.point.number, 2, 7, 10);
+    read_index_on_leader_reply(&t.point, t.point.number, 2, 7, 10);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told(&t.point, t.point.number, 3, 8, 10); /* the new one */
+    read_index_on_leader_reply(&t.point, t.point.number, 3, 8, 10); /* the new one */
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
 }
 
@@ -101,15 +101,15 @@ static void a_leader_asks_whether_it_still_is(void)
     t.scene.leads = true;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     CU_ASSERT_EQUAL(asked(&t), ASKED_TERMS);
-    read_point_told_term(&t.point, 9, 7); /* no member */
+    read_index_on_term(&t.point, 9, 7); /* no member */
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told_term(&t.point, 3, 7);
+    read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told_term(&t.point, 2, 7); /* he answers the first question now */
+    read_index_on_term(&t.point, 2, 7); /* he answers the first question now */
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told_term(&t.point, 2, 8); /* and then the second: another one leads */
-    read_point_told_term(&t.point, 3, 7);
+    read_index_on_term(&t.point, 2, 8); /* and then the second: another one leads */
+    read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
 }
 
@@ -123,7 +123,7 @@ static void lost_answers_are_asked_for_in_another_place(void)
     asked(&t);
     CU_ASSERT_EQUAL(later(&t), READ_WAIT);
     CU_ASSERT_EQUAL(asked(&t), ASKED_TERMS | ANEW);
-    read_point_told_term(&t.point, 3, 7);
+    read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
 }
 
@@ -135,7 +135,7 @@ static unsigned read_over_a_slow_link(struct talk *t, unsigned rtt)
     for (unsigned age = 0; v == READ_WAIT && ticks < 100; ticks++) {
         age = asked(t) != 0 ? 0 : age + 1;
         if (age == rtt)
-            read_point_told_term(&t->point, 3, 7);
+            read_index_on_term(&t->point, 3, 7);
         v = age == rtt ? turn(t) : later(t);
     }
     CU_ASSERT_EQUAL(v, READ_NOW);
@@ -173,13 +173,13 @@ static void a_go_server_that_leads_is_confirmed_by_the_others(void)
 {
     struct talk t;
     begin(&t);
-    t.point.speaks = 0;
+    t.point.midge_leader = 0;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER | ASKED_ALL | ASKED_TERMS);
-    read_point_told_sequence(&t.point, t.point.number, 3, 5, &t.scene); /* a follower */
-    read_point_told_term(&t.point, 3, 7);
+    read_index_on_sequence(&t.point, t.point.number, 3, 5, &t.scene); /* a follower */
+    read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told_sequence(&t.point, t.point.number, 2, 6, &t.scene);
+    read_index_on_sequence(&t.point, t.point.number, 2, 6, &t.scene);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     t.scene.last = 6;
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
@@ -194,10 +194,10 @@ static void of_five_members_three_have_to_agree(void)
     t.scene.quorum = 3;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER | ASKED_TERMS);
-    read_point_told(&t.point, t.point.number, 2, 7, 10);
-    read_point_told_term(&t.point, 2, 7);
+    read_index_on_leader_reply(&t.point, t.point.number, 2, 7, 10);
+    read_index_on_term(&t.point, 2, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_point_told_term(&t.point, 4, 6); /* it has not heard of the election yet */
+    read_index_on_term(&t.point, 4, 6); /* it has not heard of the election yet */
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
 }
 
@@ -206,13 +206,13 @@ static void who_is_far_behind_is_told_so(void)
     struct talk t;
     begin(&t);
     turn(&t);
-    read_point_told(&t.point, t.point.number, 2, 7, 1000);
-    for (unsigned i = 1; i < READ_BEHIND; i++)
+    read_index_on_leader_reply(&t.point, t.point.number, 2, 7, 1000);
+    for (unsigned i = 1; i < READ_LAG_TICKS; i++)
         CU_ASSERT_EQUAL(later(&t), READ_WAIT);
     CU_ASSERT_EQUAL(later(&t), READ_LATE);
-    CU_ASSERT_FALSE(read_point_reached(&t.point, &t.scene));
+    CU_ASSERT_FALSE(read_index_reached(&t.point, &t.scene));
     t.scene.processed = 1000;
-    CU_ASSERT(read_point_reached(&t.point, &t.scene));
+    CU_ASSERT(read_index_reached(&t.point, &t.scene));
 }
 
 static void without_a_leader_there_is_an_answer_in_the_end(void)
@@ -220,7 +220,7 @@ static void without_a_leader_there_is_an_answer_in_the_end(void)
     struct talk t;
     begin(&t);
     turn(&t);
-    for (unsigned i = 0; i < 2 * READ_PATIENCE; i++) /* he is silent, and nobody else leads */
+    for (unsigned i = 0; i < 2 * READ_LEADERLESS_TICKS; i++) /* he is silent, and nobody else leads */
         CU_ASSERT_EQUAL(later(&t), READ_WAIT);
     t.scene.leader = 0;
     CU_ASSERT_EQUAL(later(&t), READ_STALE);

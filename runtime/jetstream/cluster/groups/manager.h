@@ -1,4 +1,4 @@
-/* host.h: the Raft group manager of a clustered server. It opens the groups of streams and consumers, runs
+/* manager.h: the Raft group manager of a clustered server. It opens the groups of streams and consumers, runs
  * the meta group, and carries their traffic on $NRG.* subjects.
  *
  * A group is a struct raft_group (raft/shard.h; see also raft/node.h and raft/raft.h). It stays on one
@@ -15,8 +15,8 @@
  * Each function names its thread: [any] is any loop of the server, [shard] is the group's loop, and [API
  * loop] is the last loop, which runs the JetStream API and the meta group. A `loop` argument is the index
  * of a loop. */
-#ifndef JETSTREAM_CLUSTER_HOST_H
-#define JETSTREAM_CLUSTER_HOST_H
+#ifndef JETSTREAM_CLUSTER_MANAGER_H
+#define JETSTREAM_CLUSTER_MANAGER_H
 
 #include "jetstream/cluster/groups/peers.h"
 #include "raft/shard.h"
@@ -64,9 +64,9 @@ static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
 }
 /* [shard] Returns true if another server leads the group and has sent something recently, so that it can
  * be expected to reply to requests. */
-bool js_group_hears_leader(const struct raft_group *);
+bool js_group_has_live_leader(const struct raft_group *);
 /* [shard] Returns NULL if the replica is healthy, or a static error text for health checks. */
-const char *js_group_trouble(const struct raft_group *);
+const char *js_group_health_error(const struct raft_group *);
 /* [shard] Reports that entries up to `processed` were handled, and that a snapshot would include those up
  * to `applied`. */
 static inline void js_group_applied(struct raft_group *g, uint64_t processed, uint64_t applied)
@@ -127,7 +127,7 @@ struct js_meta_upper {
 struct raft_group *js_cluster_meta(const struct js_cluster *);
 /* [API loop] Returns NULL if this server is current with the meta leader, or else the Go server's error
  * text. */
-const char *js_cluster_trouble(const struct js_cluster *);
+const char *js_cluster_health_error(const struct js_cluster *);
 /* [API loop] Returns true if this server leads the meta group. */
 bool js_cluster_leads(const struct js_cluster *);
 /* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.

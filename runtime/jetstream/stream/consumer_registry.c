@@ -7,13 +7,13 @@
 
 #define GONE_MAX (1u << 20) /* bytes of what has gone, beyond which consumers count anew */
 
-bool members_start(struct members *m, uint64_t seed)
+bool registry_init(struct consumer_registry *m, uint64_t seed)
 {
     m->filters = filter_index_new(seed);
     return m->filters != NULL;
 }
 
-void members_free(struct members *m)
+void registry_free(struct consumer_registry *m)
 {
     filter_index_free(m->filters);
     buf_free(&m->gone);
@@ -38,14 +38,15 @@ static slice filter_at(const struct consumer_config *c, size_t i)
     return c->filter_subjects.count > 0 ? c->filter_subjects.items[i] : c->filter_subject;
 }
 
-static void remove_filters(struct members *m, const struct consumer_config *c, size_t count,
-                           struct stream_member *who)
+static void remove_filters(struct consumer_registry *m, const struct consumer_config *c, size_t count,
+                           struct stream_consumer *who)
 {
     for (size_t i = 0; i < count; i++)
         filter_index_remove(m->filters, filter_at(c, i), who);
 }
 
-static bool add_filters(struct members *m, const struct consumer_config *c, struct stream_member *who)
+static bool add_filters(struct consumer_registry *m, const struct consumer_config *c,
+                        struct stream_consumer *who)
 {
     for (size_t i = 0; i < filter_count(c); i++) {
         if (!filter_index_add(m->filters, filter_at(c, i), who)) {
@@ -57,7 +58,7 @@ static bool add_filters(struct members *m, const struct consumer_config *c, stru
 }
 
 /* Where the name stands, or would. */
-static size_t place_of(const struct members *m, slice name)
+static size_t place_of(const struct consumer_registry *m, slice name)
 {
     size_t low = 0, high = m->count;
     while (low < high) {
@@ -71,7 +72,7 @@ static size_t place_of(const struct members *m, slice name)
 }
 
 /* What is stored and may not be shown yet may be news for who has just come. */
-static void note_hidden(struct stream *s, struct stream_member *who)
+static void note_hidden(struct stream *s, struct stream_consumer *who)
 {
     struct store_state st;
     store_state(s->store, &st);
@@ -79,8 +80,8 @@ static void note_hidden(struct stream *s, struct stream_member *who)
     if (st.last <= s->view.visible)
         return;
     if (who->first_new == 0) {
-        who->next_new = s->members.news;
-        s->members.news = who;
+        who->next_new = s->consumer_registry.with_matches;
+        s->consumer_registry.with_matches = who;
         who->first_new = s->view.visible + 1;
     }
     who->last_new = st.last;
@@ -94,23 +95,23 @@ static bool is_internal(const struct consumer_config *c)
 
 static void report_removals(void *owner, int64_t now)
 {
-    stream_tell_removals(owner, now);
+    stream_report_removals(owner, now);
 }
 
-struct stream_member *stream_consumer_join(struct stream *s, const struct consumer_config *config,
-                                           const struct stream_consumer_ops *ops, void *consumer)
+struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
+                                             const struct stream_consumer_ops *ops, void *consumer)
 {
-    struct members *m = &s->members;
-    struct stream_member **list = realloc(m->list, (m->count + 1) * sizeof(struct stream_member *));
-    struct stream_member *who = malloc(sizeof(*who));
+    struct consumer_registry *m = &s->consumer_registry;
+    struct stream_consumer **list = realloc(m->list, (m->count + 1) * sizeof(struct stream_consumer *));
+    struct stream_consumer *who = malloc(sizeof(*who));
     m->list = list != NULL ? list : m->list;
     if (list == NULL || who == NULL || !add_filters(m, config, who)) {
         free(who);
         return NULL;
     }
-    *who = (struct stream_member){.config = config, .ops = ops, .consumer = consumer};
+    *who = (struct stream_consumer){.config = config, .ops = ops, .consumer = consumer};
     size_t at = place_of(m, name_of(config));
-    memmove(&m->list[at + 1], &m->list[at], (m->count - at) * sizeof(struct stream_member *));
+    memmove(&m->list[at + 1], &m->list[at], (m->count - at) * sizeof(struct stream_consumer *));
     m->list[at] = who;
     m->count++;
     m->internal += is_internal(config);
@@ -121,9 +122,10 @@ struct stream_member *stream_consumer_join(struct stream *s, const struct consum
     return who;
 }
 
-bool stream_consumer_update(struct stream *s, struct stream_member *who, const struct consumer_config *config)
+bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
+                            const struct consumer_config *config)
 {
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     remove_filters(m, who->config, filter_count(who->config), who);
     bool done = add_filters(m, config, who);
     if (!done)
@@ -132,56 +134,56 @@ bool stream_consumer_update(struct stream *s, struct stream_member *who, const s
         who->config = config;
     note_hidden(s, who);
     if (done && s->config.retention == RETENTION_INTEREST)
-        members_sweep(s, 1);
+        retention_sweep(s, 1);
     return done;
 }
 
-static void forget_news(struct members *m, const struct stream_member *who)
+static void unlink_matches(struct consumer_registry *m, const struct stream_consumer *who)
 {
-    struct stream_member **at = &m->news;
+    struct stream_consumer **at = &m->with_matches;
     while (*at != NULL && *at != who)
         at = &(*at)->next_new;
     if (*at != NULL)
         *at = who->next_new;
 }
 
-void stream_consumer_leave(struct stream *s, struct stream_member *who, bool deleted)
+void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool deleted)
 {
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     size_t at = 0;
     while (m->list[at] != who)
         at++;
     uint64_t floor = who->ops->floor(who->consumer);
     remove_filters(m, who->config, filter_count(who->config), who);
-    forget_news(m, who);
+    unlink_matches(m, who);
     m->internal -= is_internal(who->config);
     m->count--;
-    memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_member *));
+    memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
     free(who);
     if (deleted && s->config.retention == RETENTION_INTEREST)
-        members_sweep(s, m->count == 0 ? 1 : floor + 1);
+        retention_sweep(s, m->count == 0 ? 1 : floor + 1);
 }
 
 void *stream_consumer_find(const struct stream *s, slice name)
 {
-    const struct members *m = &s->members;
+    const struct consumer_registry *m = &s->consumer_registry;
     size_t at = place_of(m, name);
     return at < m->count && slice_eq(name_of(m->list[at]->config), name) ? m->list[at]->consumer : NULL;
 }
 
 size_t stream_consumer_count(const struct stream *s)
 {
-    return s->members.count - s->members.internal;
+    return s->consumer_registry.count - s->consumer_registry.internal;
 }
 
 void stream_consumer_each(struct stream *s, bool (*fn)(void *ctx, void *consumer), void *ctx)
 {
-    const struct members *m = &s->members;
+    const struct consumer_registry *m = &s->consumer_registry;
     for (size_t i = 0; i < m->count && fn(ctx, m->list[i]->consumer); i++) {
     }
 }
 
-void members_fetched(const struct members *m)
+void registry_fetched(const struct consumer_registry *m)
 {
     for (size_t i = 0; i < m->count; i++) {
         if (m->list[i]->ops->fetched != NULL)
@@ -191,34 +193,34 @@ void members_fetched(const struct members *m)
 
 /* ---- news ---- */
 
-struct news {
-    struct members *members;
+struct with_matches {
+    struct consumer_registry *consumer_registry;
     uint64_t seq;
 };
 
 static bool note_new(void *ctx, void *who)
 {
-    struct news *n = ctx;
-    struct stream_member *m = who;
+    struct with_matches *n = ctx;
+    struct stream_consumer *m = who;
     if (m->first_new == 0) {
         m->first_new = n->seq;
-        m->next_new = n->members->news;
-        n->members->news = m;
+        m->next_new = n->consumer_registry->with_matches;
+        n->consumer_registry->with_matches = m;
     }
     m->last_new = n->seq;
     return true;
 }
 
 /* Whoever a lack of memory has hidden is told all the same: he looks for himself. */
-static void note_all(struct news *n)
+static void note_all(struct with_matches *n)
 {
-    for (size_t i = 0; i < n->members->count; i++)
-        note_new(n, n->members->list[i]);
+    for (size_t i = 0; i < n->consumer_registry->count; i++)
+        note_new(n, n->consumer_registry->list[i]);
 }
 
-void members_stored(struct members *m, uint64_t seq, slice subject)
+void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
 {
-    struct news n = {m, seq};
+    struct with_matches n = {m, seq};
     bool failed = false;
     if (m->count > 0)
         filter_index_each(m->filters, subject, note_new, &n, &failed);
@@ -233,17 +235,17 @@ static bool stop(void *ctx, void *who)
     return false;
 }
 
-bool members_interest(struct members *m, slice subject)
+bool registry_has_interest(struct consumer_registry *m, slice subject)
 {
     bool failed = false;
     return m->count > 0 && (!filter_index_each(m->filters, subject, stop, NULL, &failed) || failed);
 }
 
-static void wake(struct members *m, uint64_t visible)
+static void wake(struct consumer_registry *m, uint64_t visible)
 {
-    struct stream_member *list = m->news, *later = NULL;
-    m->news = NULL;
-    for (struct stream_member *who = list, *next; who != NULL; who = next) {
+    struct stream_consumer *list = m->with_matches, *later = NULL;
+    m->with_matches = NULL;
+    for (struct stream_consumer *who = list, *next; who != NULL; who = next) {
         next = who->next_new;
         bool due = who->first_new <= visible;
         if (due && who->quiet_from < who->first_new && who->ops->no_match != NULL)
@@ -258,12 +260,12 @@ static void wake(struct members *m, uint64_t visible)
         if (due)
             who->ops->wake(who->consumer);
     }
-    m->news = later;
+    m->with_matches = later;
 }
 
 /* ---- removals ---- */
 
-void members_gone(struct members *m, uint64_t seq, slice subject)
+void registry_removed(struct consumer_registry *m, uint64_t seq, slice subject)
 {
     if (m->count == 0 || m->many_gone)
         return;
@@ -279,17 +281,17 @@ struct removal {
     int64_t now;
 };
 
-static bool tell_removed(void *ctx, void *who)
+static bool notify_removed(void *ctx, void *who)
 {
     const struct removal *r = ctx;
-    const struct stream_member *m = who;
+    const struct stream_consumer *m = who;
     m->ops->removed(m->consumer, r->seq, r->now);
     return true;
 }
 
-static void tell_gone(struct stream *s, int64_t now)
+static void report_removed(struct stream *s, int64_t now)
 {
-    struct members *m = &s->members;
+    struct consumer_registry *m = &s->consumer_registry;
     struct byte_buf gone = m->gone;
     struct byte_reader r = byte_reader_of(buf_view(&gone));
     struct store_state st;
@@ -299,52 +301,52 @@ static void tell_gone(struct stream *s, int64_t now)
     while (!many && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
         slice subject = take_bytes(&r, take_u32(&r));
-        filter_index_each(m->filters, subject, tell_removed, &one, &many);
+        filter_index_each(m->filters, subject, notify_removed, &one, &many);
     }
     buf_free(&gone);
     store_state(s->store, &st);
     if (many)
-        members_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
+        registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
 }
 
 /* Queued removals come first: they must not be subtracted from a new count. They may cause a new count
  * themselves, from which the listed messages must not be subtracted either. */
-void members_report_purge(struct stream *s, struct purge_report report, int64_t now)
+void registry_report_purge(struct stream *s, struct purge_report report, int64_t now)
 {
-    const struct members *m = &s->members;
+    const struct consumer_registry *m = &s->consumer_registry;
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;
-    stream_tell_removals(s, now);
+    stream_report_removals(s, now);
     for (size_t i = 0; i < m->count; i++)
         m->list[i]->ops->purged(m->list[i]->consumer, &report.range, now);
 }
 
-void members_purged(struct stream *s, const struct stream_purged *p, int64_t now)
+void registry_purged(struct stream *s, const struct stream_purged *p, int64_t now)
 {
-    members_report_purge(s, (struct purge_report){.range = *p}, now);
+    registry_report_purge(s, (struct purge_report){.range = *p}, now);
 }
 
-void stream_tell_removals(struct stream *s, int64_t now)
+void stream_report_removals(struct stream *s, int64_t now)
 {
-    if (s->members.gone.len > 0 || s->members.many_gone)
-        tell_gone(s, now);
+    if (s->consumer_registry.gone.len > 0 || s->consumer_registry.many_gone)
+        report_removed(s, now);
 }
 
-void members_retention_changed(struct stream *s)
+void registry_retention_changed(struct stream *s)
 {
-    const struct members *m = &s->members;
+    const struct consumer_registry *m = &s->consumer_registry;
     for (size_t i = 0; i < m->count; i++)
         m->list[i]->ops->wake(m->list[i]->consumer);
     if (s->config.retention == RETENTION_INTEREST)
-        members_sweep(s, 1);
+        retention_sweep(s, 1);
 }
 
-void members_rewound(struct stream *s, uint64_t last, int64_t now)
+void registry_rewound(struct stream *s, uint64_t last, int64_t now)
 {
-    const struct members *m = &s->members;
-    stream_tell_removals(s, now);
+    const struct consumer_registry *m = &s->consumer_registry;
+    stream_report_removals(s, now);
     for (size_t i = 0; i < m->count; i++) {
-        struct stream_member *who = m->list[i];
+        struct stream_consumer *who = m->list[i];
         who->quiet_from = last + 1; /* the sequences from there on will be used again */
         if (who->first_new > last)
             who->first_new = last + 1;
@@ -352,11 +354,11 @@ void members_rewound(struct stream *s, uint64_t last, int64_t now)
     }
 }
 
-void members_tell(struct stream *s, int64_t now)
+void registry_notify(struct stream *s, int64_t now)
 {
-    stream_tell_removals(s, now);
+    stream_report_removals(s, now);
     /* Until recovery is over the store may hold messages that limits had evicted, or half a batch. */
     s->view.visible = s->ready ? stream_visible(s) : 0;
-    if (s->members.news != NULL)
-        wake(&s->members, s->view.visible);
+    if (s->consumer_registry.with_matches != NULL)
+        wake(&s->consumer_registry, s->view.visible);
 }

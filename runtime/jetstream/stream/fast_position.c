@@ -31,7 +31,7 @@ static bool read_number(slice text, uint64_t *out)
 }
 
 /* PREFIX.id.flow.gap.seq.op.$FI */
-static bool read_place(slice reply, struct fast_place *p)
+static bool read_place(slice reply, struct fast_position *p)
 {
     slice op, seq, gap, flow;
     uint64_t n;
@@ -79,13 +79,13 @@ static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX
     return info.reply;
 }
 
-bool fast_place_read(const struct stream_message *m, char text[FAST_REPLY_MAX], struct fast_place *p)
+bool fast_position_read(const struct stream_message *m, char text[FAST_REPLY_MAX], struct fast_position *p)
 {
     bool imported = slice_starts(m->reply, SLICE_LIT("_R_.")) && !is_fast(m->reply);
     slice reply = imported ? said_reply(m, text) : m->reply;
     if (!is_fast(reply))
         return false;
-    *p = (struct fast_place){0};
+    *p = (struct fast_position){0};
     p->good = read_place(reply, p);
     return true;
 }

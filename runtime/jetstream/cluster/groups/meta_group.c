@@ -21,7 +21,7 @@
 
 static void publish(const struct js_cluster *c, slice subject, slice data)
 {
-    const struct js_wire *w = &c->wires[c->home->index];
+    const struct js_wire *w = &c->wires[c->api_loop->index];
     struct origin from = {.from = FROM_INTERNAL};
     struct message_sizes sizes;
     struct message m = {.subject = subject, .data = data};
@@ -30,7 +30,7 @@ static void publish(const struct js_cluster *c, slice subject, slice data)
 }
 
 /* Servers that hear this tell how they are. */
-static void ask_all(const struct js_cluster *c)
+static void request_statsz(const struct js_cluster *c)
 {
     publish(c, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY);
 }
@@ -38,7 +38,7 @@ static void ask_all(const struct js_cluster *c)
 static void advise_elected(const struct js_cluster *c)
 {
     const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED");
-    const struct js_wire *w = &c->wires[c->home->index];
+    const struct js_wire *w = &c->wires[c->api_loop->index];
     struct codec_out out = js_out();
     struct codec_json_writer j = codec_json_writer_on(&out);
     char id[9];
@@ -90,7 +90,7 @@ static void check_size(struct js_cluster *c)
     js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_BOOT_SIZE, .index = with});
 }
 
-static void tell_leader(struct js_cluster *c)
+static void report_leader(struct js_cluster *c)
 {
     struct js_meta_group *m = &c->meta;
     struct raft_status s;
@@ -108,18 +108,18 @@ static void tell_leader(struct js_cluster *c)
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
     advise_elected(c);
-    ask_all(c);
+    request_statsz(c);
     check_size(c);
-    m->size_checked = c->home->now;
+    m->size_checked = c->api_loop->now;
 }
 
-static void run_news(struct net_task *task, struct net_loop *l)
+static void run_leader_task(struct net_task *task, struct net_loop *l)
 {
-    struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, meta.news);
+    struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, meta.leader_task);
     (void)l;
-    c->meta.news_posted = false;
+    c->meta.leader_task_posted = false;
     if (c->meta.group != NULL)
-        tell_leader(c);
+        report_leader(c);
 }
 
 /* ---- between the group and the upper layer ---- */
@@ -151,9 +151,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct js_cluster *c = ctx;
     struct js_meta_group *m = &c->meta;
-    if ((note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER) && !m->news_posted) {
-        m->news_posted = true;
-        net_post(c->home, &m->news);
+    if ((note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER) && !m->leader_task_posted) {
+        m->leader_task_posted = true;
+        net_post(c->api_loop, &m->leader_task);
     }
     if (note->note == RAFT_NOTE_CLOSED)
         log_err(c->options.log, "The JetStream meta group is closed: its log could not be written: %s",
@@ -197,7 +197,7 @@ static void campaign_within(struct js_cluster *c, int64_t least, int64_t most)
     uint64_t random;
     env_random(c->options.env, &random, sizeof random);
     int64_t wait = least + (int64_t)(random % (uint64_t)(most - least));
-    net_arm(c->home, &c->meta.campaign, c->home->now + wait, campaign, c);
+    net_arm(c->api_loop, &c->meta.campaign, c->api_loop->now + wait, campaign, c);
 }
 
 /* Soon after the start, and again when two servers shared the votes: a new group need not wait as long as one
@@ -225,16 +225,16 @@ static void watch(void *ctx)
         m->saved = s.snapshot_index;
         m->saved_at = env_wall_ns(c->options.env);
     }
-    if (s.leading && c->home->now - m->size_checked >= CHECK_SIZE) {
-        m->size_checked = c->home->now;
+    if (s.leading && c->api_loop->now - m->size_checked >= CHECK_SIZE) {
+        m->size_checked = c->api_loop->now;
         check_size(c);
     }
-    net_arm(c->home, &m->watch, c->home->now + SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
 }
 
 void js_meta_online(struct js_cluster *c)
 {
-    ask_all(c);
+    request_statsz(c);
     if (c->meta.boots)
         js_meta_campaign(c);
 }
@@ -242,12 +242,12 @@ void js_meta_online(struct js_cluster *c)
 void js_meta_campaign(struct js_cluster *c)
 {
     c->meta.campaigns = 0;
-    net_disarm(c->home, &c->meta.campaign);
+    net_disarm(c->api_loop, &c->meta.campaign);
     campaign_within(c, RAFT_CAMPAIGN_MIN, RAFT_CAMPAIGN_MAX);
 }
 
 /* Who answers a heartbeat becomes a member; the next one may be a second away. */
-void js_meta_greet(struct js_cluster *c)
+void js_meta_heartbeat(struct js_cluster *c)
 {
     if (c->meta.group != NULL)
         js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
@@ -260,7 +260,7 @@ static bool has_members(const struct js_cluster *c)
     char path[DISK_PATH_MAX];
     struct disk_stat st;
     int n = snprintf(path, sizeof path, "%s/%.*s/_js_/_meta_/peers.idx", c->options.dir,
-                     LOG_SLICE(c->wires[c->home->index].account->name));
+                     LOG_SLICE(c->wires[c->api_loop->index].account->name));
     return (size_t)n < sizeof path && disk_stat(c->options.env->disk, path, &st) == 0;
 }
 
@@ -280,22 +280,22 @@ int js_meta_open(struct js_cluster *c, unsigned expected)
     m->boots = !has_members(c);
     log_inf(c->options.log,
             m->boots ? "JetStream cluster bootstrapping" : "JetStream cluster recovering state");
-    m->news.fn = run_news;
-    int rc = js_cluster_open_group(c, c->home->index, &config, &between, c, NULL, &m->group);
+    m->leader_task.fn = run_leader_task;
+    int rc = js_cluster_open_group(c, c->api_loop->index, &config, &between, c, NULL, &m->group);
     if (rc != 0)
         return rc;
     struct raft_status s;
     js_group_status(m->group, &s);
     m->saved = s.snapshot_index;
     m->saved_at = STORE_TIME_NONE;
-    net_arm(c->home, &m->watch, c->home->now + SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
     return 0;
 }
 
 void js_meta_close(struct js_cluster *c)
 {
-    net_disarm(c->home, &c->meta.watch);
-    net_disarm(c->home, &c->meta.campaign);
+    net_disarm(c->api_loop, &c->meta.watch);
+    net_disarm(c->api_loop, &c->meta.campaign);
     c->meta.group = NULL; /* its loop closes it */
 }
 
@@ -304,7 +304,7 @@ struct raft_group *js_cluster_meta(const struct js_cluster *c)
     return c->meta.group;
 }
 
-const char *js_cluster_trouble(const struct js_cluster *c)
+const char *js_cluster_health_error(const struct js_cluster *c)
 {
     struct raft_status s;
     if (c->meta.group == NULL)

@@ -1,4 +1,4 @@
-/* claims.h: an index from the subjects of an account to the streams that own them.
+/* subject_owners.h: an index from the subjects of an account to the streams that own them.
  *
  * Entries are sorted by their literal prefix, the bytes before the first wildcard. Two patterns can
  * overlap only if one prefix starts the other, so a lookup compares few entries. Adding and removing take
@@ -6,30 +6,32 @@
  *
  * The index borrows the subjects, so an owner must be removed before its subjects are freed. One thread
  * owns the index. Zeroed memory is an empty index; free `items` at the end. */
-#ifndef JETSTREAM_CLAIMS_H
-#define JETSTREAM_CLAIMS_H
+#ifndef JETSTREAM_SUBJECT_OWNERS_H
+#define JETSTREAM_SUBJECT_OWNERS_H
 
 #include <midge/json.h>
 
-struct claim {
+struct owned_subject {
     slice subject;
     size_t fixed; /* bytes before the first wildcard */
     const void *owner;
 };
 
-struct claims {
-    struct claim *items;
+struct subject_owners {
+    struct owned_subject *items;
     size_t count;
     size_t cap;
 };
 
 /* Reserves room for `more` subjects. Returns false on allocation failure. */
-bool claims_reserve(struct claims *, size_t more);
+bool subject_owners_reserve(struct subject_owners *, size_t more);
 /* Adds an owner's subjects. Room for them must have been reserved. */
-void claims_add(struct claims *, const struct codec_json_strings *subjects, const void *owner);
+void subject_owners_add(struct subject_owners *, const struct codec_json_strings *subjects,
+                        const void *owner);
 /* Removes all subjects of the owner. */
-void claims_remove(struct claims *, const void *owner);
+void subject_owners_remove(struct subject_owners *, const void *owner);
 /* Returns an owner other than `owner` whose subjects overlap these, or NULL. */
-const void *claims_clash(const struct claims *, const struct codec_json_strings *subjects, const void *owner);
+const void *subject_owners_find_overlap(const struct subject_owners *,
+                                        const struct codec_json_strings *subjects, const void *owner);
 
 #endif

@@ -1,20 +1,20 @@
-/* members.h: a stream's registry of its consumers. Private to this directory; stream.h has the interface
- * that consumers use.
+/* consumer_registry.h: a stream's registry of its consumers. Private to this directory; stream.h has the
+ * interface that consumers use.
  *
  * The registry matches stored and removed messages against the consumers' filters and notifies the
  * consumers once per turn. It also drives interest and work queue retention (retention.c). A *sweep* is a
  * pass over a range of messages that removes those that no consumer needs.
  *
  * All functions run on the stream's thread. */
-#ifndef JETSTREAM_MEMBERS_H
-#define JETSTREAM_MEMBERS_H
+#ifndef JETSTREAM_CONSUMER_REGISTRY_H
+#define JETSTREAM_CONSUMER_REGISTRY_H
 
 #include "jetstream/consumer/filter_index.h"
 #include "jetstream/stream/stream.h"
 #include "store/format/bytes.h"
 
 /* One registered consumer. */
-struct stream_member {
+struct stream_consumer {
     const struct consumer_config *config;
     const struct stream_consumer_ops *ops;
     void *consumer;
@@ -22,16 +22,16 @@ struct stream_member {
     uint64_t last_new;
     /* No message from here up to first_new matches, or up to the stream's end when first_new is 0. */
     uint64_t quiet_from;
-    struct stream_member *next_new; /* the next consumer that has new matches */
+    struct stream_consumer *next_new; /* the next consumer that has new matches */
 };
 
-struct members {
-    struct stream_member **list; /* sorted by name */
+struct consumer_registry {
+    struct stream_consumer **list; /* sorted by name */
     size_t count;
     size_t internal; /* how many are direct consumers of mirrors and sources */
     struct filter_index *filters;
     /* The consumers that have new matches. */
-    struct stream_member *news;
+    struct stream_consumer *with_matches;
     struct byte_buf gone; /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
@@ -42,30 +42,30 @@ struct members {
 };
 
 /* Initializes a zeroed registry. `seed` is random. Returns false on allocation failure. */
-bool members_start(struct members *, uint64_t seed);
+bool registry_init(struct consumer_registry *, uint64_t seed);
 /* Frees the registry. All consumers must have left. */
-void members_free(struct members *);
+void registry_free(struct consumer_registry *);
 
 /* Notifies all consumers that the store has completed a read from disk. */
-void members_fetched(const struct members *);
-/* Records a stored message for the consumers whose filters match. members_tell wakes them. */
-void members_stored(struct members *, uint64_t seq, slice subject);
-/* Queues the removal of a message for members_tell. Sequence 0 stands for a bulk removal. */
-void members_gone(struct members *, uint64_t seq, slice subject);
+void registry_fetched(const struct consumer_registry *);
+/* Records a stored message for the consumers whose filters match. registry_notify wakes them. */
+void registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
+/* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal. */
+void registry_removed(struct consumer_registry *, uint64_t seq, slice subject);
 /* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
-bool members_interest(struct members *, slice subject);
+bool registry_has_interest(struct consumer_registry *, slice subject);
 
 /* Reports the queued removals, then wakes the consumers that have new visible messages. */
-void members_tell(struct stream *, int64_t now);
+void registry_notify(struct stream *, int64_t now);
 /* Reports the queued removals and then a purge to all consumers, at once. */
-void members_purged(struct stream *, const struct stream_purged *, int64_t now);
+void registry_purged(struct stream *, const struct stream_purged *, int64_t now);
 /* Wakes all consumers after a change of the retention policy, and starts a sweep for interest retention. */
-void members_retention_changed(struct stream *);
+void registry_retention_changed(struct stream *);
 /* Notifies all consumers that the store now ends at `last`. */
-void members_rewound(struct stream *, uint64_t last, int64_t now);
+void registry_rewound(struct stream *, uint64_t last, int64_t now);
 /* Takes one bounded step of retention. Returns true if more work is ready. */
-bool members_retain(struct stream *);
+bool retention_step(struct stream *);
 /* Starts a sweep from sequence `from` to the stream's current end, or extends the running sweep. */
-void members_sweep(struct stream *, uint64_t from);
+void retention_sweep(struct stream *, uint64_t from);
 
 #endif

@@ -1,40 +1,40 @@
-/* assignment_draft.h: a builder with which the meta leader edits the group of an assignment, and queries
+/* group_builder.h: a builder with which the meta leader edits the group of an assignment, and queries
  * about groups.
  *
  * The meta leader never swaps a group's servers at once. It sets a target (`desired`), which the group
- * approaches step by step (docs/spec/jetstream-cluster.md 10.2), so most changes end in regroup_aim.
+ * approaches step by step (docs/spec/jetstream-cluster.md 10.2), so most changes end in regroup_target.
  *
  * A builder contains its lists and needs no freeing, but it borrows the strings of the group that it was
  * made from. One thread uses it. An argument named `chance` supplies the random numbers. */
-#ifndef JETSTREAM_CLUSTER_ASSIGNMENT_DRAFT_H
-#define JETSTREAM_CLUSTER_ASSIGNMENT_DRAFT_H
+#ifndef JETSTREAM_CLUSTER_GROUP_BUILDER_H
+#define JETSTREAM_CLUSTER_GROUP_BUILDER_H
 
 #include "jetstream/cluster/metagroup/assignment.h"
 #include "jetstream/cluster/metagroup/placement.h"
 
-enum { DRAFT_NAME_MAX = 32, DRAFT_ID_LEN = 22 };
+enum { BUILDER_NAME_MAX = 32, BUILDER_ID_LEN = 22 };
 
-struct group_draft {
+struct group_builder {
     struct asset_group group; /* its lists are valid only after regroup_done */
     struct peer_set peers, excluded;
     struct peer_set desired, removed, members, origin; /* the lists of group.desired */
-    char name[DRAFT_NAME_MAX], id[DRAFT_ID_LEN];
+    char name[BUILDER_NAME_MAX], id[BUILDER_ID_LEN];
 };
 
 /* Initializes the builder from a group. Returns false if a list has more than PEER_SET_MAX servers. */
-bool regroup_begin(struct group_draft *, const struct asset_group *);
+bool regroup_begin(struct group_builder *, const struct asset_group *);
 /* Returns the edited group. It points into the builder, and is valid until that changes. */
-const struct asset_group *regroup_done(struct group_draft *);
+const struct asset_group *regroup_done(struct group_builder *);
 
 /* Fills `to` with `len` random letters and digits, and returns them. */
-slice regroup_text(struct placement_scene *chance, char *to, size_t len);
+slice regroup_random_text(struct placement_state *chance, char *to, size_t len);
 /* Gives the group a new name, such as "S-R3F-iVyzGNSn". `kind` is 'S' for a stream and 'C' for a consumer. */
-void regroup_name(struct group_draft *, char kind, size_t replicas, struct placement_scene *chance);
+void regroup_name(struct group_builder *, char kind, size_t replicas, struct placement_state *chance);
 /* Gives the target a new step id, which makes reports about the previous step obsolete. */
-void regroup_step(struct group_draft *, struct placement_scene *chance);
+void regroup_step(struct group_builder *, struct placement_state *chance);
 
 /* The new target of a group. */
-struct regroup_aim {
+struct regroup_target {
     const struct peer_set *peers;
     slice cluster;
     slice preferred; /* may be empty */
@@ -42,12 +42,12 @@ struct regroup_aim {
 };
 /* Sets the target and starts a new step. If a reconfiguration is already running, it keeps its start time,
  * origin and leader's term. */
-void regroup_aim(struct group_draft *, const struct regroup_aim *, struct placement_scene *chance);
+void regroup_target(struct group_builder *, const struct regroup_target *, struct placement_state *chance);
 /* Removes these servers from the group at once, so that it may continue without them. */
-void regroup_drop(struct group_draft *, const struct peer_set *);
+void regroup_drop(struct group_builder *, const struct peer_set *);
 /* Clears a preferred leader that is neither a peer nor a target. If no peer is left, the target servers
  * become the group. */
-void regroup_tidy(struct group_draft *);
+void regroup_tidy(struct group_builder *);
 /* Returns true if both sets have the same servers in the same order. */
 bool peer_set_equal(const struct peer_set *, const struct peer_set *);
 

@@ -1,7 +1,7 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/stream_impl.h"
 
-uint64_t tell_mark(const struct stream *s)
+uint64_t reply_mark(const struct stream *s)
 {
     struct store_progress p;
     if (is_replicated(s))
@@ -19,40 +19,41 @@ static bool is_due(const struct stream *s, uint64_t mark)
     return mark <= p.durable;
 }
 
-static void emit(struct stream *s, const struct mark_item *it)
+static void emit(struct stream *s, const struct reply_item *it)
 {
-    if (it->kind == MARK_REPUBLISH)
+    if (it->kind == REPLY_REPUBLISH)
         s->options.sink.republish(s->options.sink.ctx, &it->message);
     else
         s->options.sink.answer(s->options.sink.ctx, &it->message);
 }
 
-static void tell(struct stream *s, const struct mark_item *it)
+static void send_or_queue(struct stream *s, const struct reply_item *it)
 {
-    struct mark_item first;
-    if (!mark_queue_first(&s->waiting, &first) && is_due(s, it->mark))
+    struct reply_item first;
+    if (!reply_queue_first(&s->waiting, &first) && is_due(s, it->mark))
         emit(s, it);
-    else if (!mark_queue_put(&s->waiting, it)) /* then he asks again when his time is up */
+    else if (!reply_queue_put(&s->waiting, it)) /* then he asks again when his time is up */
         stream_log(s, 3, "Out of memory for a reply on stream '%.*s'", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
 }
 
-void tell_flow(struct stream *s, slice reply, slice payload, uint64_t mark)
+void reply_fast_batch(struct stream *s, slice reply, slice payload, uint64_t mark)
 {
     if (reply.len > 0 && s->leads)
-        tell(s, &(struct mark_item){
-                    .kind = MARK_ANSWER, .mark = mark, .message = {.subject = reply, .data = payload}});
+        send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
+                                              .mark = mark,
+                                              .message = {.subject = reply, .data = payload}});
 }
 
-void tell_answer(struct stream *s, slice reply, slice payload, uint64_t mark)
+void reply_to_publisher(struct stream *s, slice reply, slice payload, uint64_t mark)
 {
     if (!s->config.no_ack)
-        tell_flow(s, reply, payload, mark);
+        reply_fast_batch(s, reply, payload, mark);
 }
 
-void tell_republish(struct stream *s, const struct stream_message *m, uint64_t mark)
+void reply_republish(struct stream *s, const struct stream_message *m, uint64_t mark)
 {
-    tell(s, &(struct mark_item){.kind = MARK_REPUBLISH, .mark = mark, .message = *m});
+    send_or_queue(s, &(struct reply_item){.kind = REPLY_REPUBLISH, .mark = mark, .message = *m});
 }
 
 /* {"error":{...},"stream":"S","seq":0} */
@@ -67,20 +68,20 @@ static void write_failure(slice stream, const struct js_failure *f, struct codec
     codec_json_object_end(&w);
 }
 
-void tell_get(struct stream *s, const struct stream_message *m)
+void reply_to_get(struct stream *s, const struct stream_message *m)
 {
-    tell(s, &(struct mark_item){.kind = MARK_GET, .mark = tell_mark(s), .message = *m});
+    send_or_queue(s, &(struct reply_item){.kind = REPLY_GET, .mark = reply_mark(s), .message = *m});
 }
 
-void tell_failure(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
+void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
     write_failure(s->config.name, f, &out);
-    tell_answer(s, reply, codec_out_slice(&out), mark);
+    reply_to_publisher(s, reply, codec_out_slice(&out), mark);
 }
 
-struct stream_message stream_dropped(slice stream, uint8_t text[STREAM_FAILURE_MAX])
+struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FAILURE_MAX])
 {
     struct js_failure why = {0};
     struct codec_out out = codec_out_on(text, STREAM_FAILURE_MAX);
@@ -91,18 +92,18 @@ struct stream_message stream_dropped(slice stream, uint8_t text[STREAM_FAILURE_M
 }
 
 /* What was to be told of did not happen. */
-static void emit_undone(struct stream *s, const struct mark_item *it)
+static void emit_undone(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};
     js_fail_text(&f, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(it->failed));
-    if (it->kind == MARK_DONE) {
+    if (it->kind == REPLY_CALLBACK) {
         it->done(it->ctx, &f, 0);
-    } else if (it->kind == MARK_GET) {
+    } else if (it->kind == REPLY_GET) {
         s->options.sink.answer(
             s->options.sink.ctx,
             &(struct stream_message){.subject = it->message.subject,
                                      .hdr = SLICE_LIT("NATS/1.0 500 Write Failed\r\n\r\n")});
-    } else if (it->kind == MARK_ANSWER) {
+    } else if (it->kind == REPLY_PUBACK) {
         uint8_t text[STREAM_FAILURE_MAX];
         struct codec_out out = codec_out_on(text, sizeof(text));
         write_failure(s->config.name, &f, &out);
@@ -111,12 +112,12 @@ static void emit_undone(struct stream *s, const struct mark_item *it)
     }
 }
 
-void tell_due(struct stream *s)
+void reply_send_due(struct stream *s)
 {
-    struct mark_item it;
-    while (mark_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, it.mark))) {
-        if (it.kind == MARK_DONE) { /* may call the stream, and so add to the queue */
-            mark_queue_drop_first(&s->waiting);
+    struct reply_item it;
+    while (reply_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, it.mark))) {
+        if (it.kind == REPLY_CALLBACK) { /* may call the stream, and so add to the queue */
+            reply_queue_drop_first(&s->waiting);
             if (it.failed == STORE_OK)
                 it.done(it.ctx, NULL, it.count);
             else
@@ -127,17 +128,18 @@ void tell_due(struct stream *s)
             emit(s, &it);
         else
             emit_undone(s, &it);
-        mark_queue_drop_first(&s->waiting);
+        reply_queue_drop_first(&s->waiting);
     }
 }
 
-void stream_after(struct stream *s, stream_done_fn done, void *ctx, uint64_t count)
+void stream_when_durable(struct stream *s, stream_done_fn done, void *ctx, uint64_t count)
 {
-    struct mark_item it = {.kind = MARK_DONE, .mark = tell_mark(s), .done = done, .ctx = ctx, .count = count};
-    struct mark_item first;
-    if (!mark_queue_first(&s->waiting, &first) && is_due(s, it.mark)) {
+    struct reply_item it = {
+        .kind = REPLY_CALLBACK, .mark = reply_mark(s), .done = done, .ctx = ctx, .count = count};
+    struct reply_item first;
+    if (!reply_queue_first(&s->waiting, &first) && is_due(s, it.mark)) {
         done(ctx, NULL, count);
-    } else if (!mark_queue_put(&s->waiting, &it)) {
+    } else if (!reply_queue_put(&s->waiting, &it)) {
         it.failed = STORE_NO_MEMORY;
         emit_undone(s, &it);
     }

@@ -4,7 +4,7 @@
 #include <midge/headers.h>
 
 /* The block goes to whichever buffer it does not lie in. */
-static struct codec_out *other_buffer(struct draft *d)
+static struct codec_out *other_buffer(struct incoming *d)
 {
     struct stream *s = d->s;
     struct codec_out *out = &s->hdr[d->hdr.ptr == s->hdr[0].ptr];
@@ -12,7 +12,7 @@ static struct codec_out *other_buffer(struct draft *d)
     return out;
 }
 
-static bool take(struct draft *d, struct codec_out *out)
+static bool take(struct incoming *d, struct codec_out *out)
 {
     if (!codec_out_ok(out))
         return false;
@@ -21,14 +21,14 @@ static bool take(struct draft *d, struct codec_out *out)
     return true;
 }
 
-bool draft_set_header(struct draft *d, enum header name, slice value)
+bool incoming_set_header(struct incoming *d, enum header name, slice value)
 {
     struct codec_out *out = other_buffer(d);
     codec_headers_set(out, d->hdr, header_name(name), value);
     return take(d, out);
 }
 
-bool draft_remove_header(struct draft *d, enum header name)
+bool incoming_remove_header(struct incoming *d, enum header name)
 {
     struct codec_out *out = other_buffer(d);
     codec_headers_remove(out, d->hdr, header_name(name));
@@ -42,7 +42,7 @@ bool draft_remove_header(struct draft *d, enum header name)
 }
 
 /* A status in the first line is not stored; a block that had nothing else is none. */
-static bool drop_status(struct draft *d)
+static bool drop_status(struct incoming *d)
 {
     static const char bare[] = "NATS/1.0\r\n";
     const uint8_t *end = d->hdr.len == 0 ? NULL : memchr(d->hdr.ptr, '\r', d->hdr.len);
@@ -59,7 +59,7 @@ static bool drop_status(struct draft *d)
     return take(d, out);
 }
 
-bool draft_begin(struct draft *d)
+bool incoming_begin(struct incoming *d)
 {
     const struct stream_entry *e = d->entry;
     if (e->decision.made)
@@ -71,9 +71,9 @@ bool draft_begin(struct draft *d)
     if (!e->sourced && !drop_status(d))
         return false;
     headers_read(&d->headers, d->hdr);
-    if (header_found(&d->headers, HEADER_REQUEST_INFO) && !draft_remove_header(d, HEADER_REQUEST_INFO))
+    if (header_found(&d->headers, HEADER_REQUEST_INFO) && !incoming_remove_header(d, HEADER_REQUEST_INFO))
         return false;
     /* Who reads it later does not trace it again. */
     return e->trace == NULL || e->trace_only || !header_found(&d->headers, HEADER_TRACE_DEST) ||
-           draft_set_header(d, HEADER_TRACE_DEST, SLICE_LIT("trace disabled"));
+           incoming_set_header(d, HEADER_TRACE_DEST, SLICE_LIT("trace disabled"));
 }

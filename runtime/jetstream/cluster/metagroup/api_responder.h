@@ -1,4 +1,4 @@
-/* api_who.h: decides which server of a cluster replies to a JetStream API request.
+/* api_responder.h: decides which server of a cluster replies to a JetStream API request.
  *
  * Every server receives every request and decides for itself (docs/spec/jetstream-cluster.md 7.2). The
  * meta leader handles requests about the cluster, and the leader of a stream or consumer handles requests
@@ -6,14 +6,14 @@
  * wait for its timeout.
  *
  * The function is pure. It runs on the thread that owns the assignment table. */
-#ifndef JETSTREAM_CLUSTER_API_WHO_H
-#define JETSTREAM_CLUSTER_API_WHO_H
+#ifndef JETSTREAM_CLUSTER_API_RESPONDER_H
+#define JETSTREAM_CLUSTER_API_RESPONDER_H
 
 #include "jetstream/api/api.h"
 #include "jetstream/cluster/metagroup/meta_engine.h"
 
 /* This server's role in the group of a stream or consumer. */
-enum api_part {
+enum api_role {
     API_ABSENT,
     API_FOLLOWS,
     API_LEADS,      /* also if it has the only replica */
@@ -21,20 +21,20 @@ enum api_part {
 };
 
 /* This server's view of the cluster. */
-struct api_scene {
+struct api_view {
     const struct meta_engine *table; /* on the meta leader, including its proposals */
     bool leader;                     /* this server is the meta leader */
     bool leaderless;                 /* the meta group has had no leader for some time */
     void *ctx;
     /* Returns this server's role in the consumer's group, or in the stream's if the consumer is NULL. */
-    enum api_part (*part)(void *ctx, const struct asset_stream *, const struct asset_consumer *);
+    enum api_role (*part)(void *ctx, const struct asset_stream *, const struct asset_consumer *);
     /* Returns true if the server with this id is online. */
     bool (*online)(void *ctx, slice peer);
 };
 
 /* Returns what this server does with a request. `stream` and `consumer` are empty if the request names
- * none. For JS_SHARE_ERROR and JS_SHARE_LATE_ERROR it fills in the failure. */
-enum js_share api_whose(const struct api_scene *, enum js_asked, slice account, slice stream, slice consumer,
-                        struct js_failure *);
+ * none. For JS_REFUSE and JS_REFUSE_LATER it fills in the failure. */
+enum js_disposition api_responder(const struct api_view *, enum js_request_scope, slice account, slice stream,
+                                  slice consumer, struct js_failure *);
 
 #endif

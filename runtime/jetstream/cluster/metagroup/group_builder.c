@@ -1,4 +1,4 @@
-#include "jetstream/cluster/metagroup/assignment_draft.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
 
 #include <stdio.h>
 
@@ -11,7 +11,7 @@ static struct peer_set set_of(const struct codec_json_strings *ids)
     return s;
 }
 
-bool regroup_begin(struct group_draft *d, const struct asset_group *g)
+bool regroup_begin(struct group_builder *d, const struct asset_group *g)
 {
     d->group = *g;
     d->peers = set_of(&g->peers);
@@ -24,7 +24,7 @@ bool regroup_begin(struct group_draft *d, const struct asset_group *g)
            !d->origin.cut;
 }
 
-const struct asset_group *regroup_done(struct group_draft *d)
+const struct asset_group *regroup_done(struct group_builder *d)
 {
     d->group.peers = peer_set_list(&d->peers);
     d->group.excluded = peer_set_list(&d->excluded);
@@ -41,31 +41,31 @@ const struct asset_group *regroup_done(struct group_draft *d)
 
 /* ---- names ---- */
 
-slice regroup_text(struct placement_scene *chance, char *to, size_t len)
+slice regroup_random_text(struct placement_state *chance, char *to, size_t len)
 {
     static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     for (size_t i = 0; i < len; i++)
-        to[i] = digits[placement_chance(chance, sizeof(digits) - 1)];
+        to[i] = digits[placement_random(chance, sizeof(digits) - 1)];
     return slice_make(to, len);
 }
 
-void regroup_name(struct group_draft *d, char kind, size_t replicas, struct placement_scene *chance)
+void regroup_name(struct group_builder *d, char kind, size_t replicas, struct placement_state *chance)
 {
     char random[9] = {0};
-    regroup_text(chance, random, 8);
+    regroup_random_text(chance, random, 8);
     int len = snprintf(d->name, sizeof(d->name), "%c-R%zu%c-%s", kind, replicas,
                        d->group.store == STORE_MEMORY ? 'M' : 'F', random);
     d->group.name = slice_make(d->name, (size_t)len);
 }
 
-void regroup_step(struct group_draft *d, struct placement_scene *chance)
+void regroup_step(struct group_builder *d, struct placement_state *chance)
 {
-    d->group.desired.id = regroup_text(chance, d->id, sizeof(d->id));
+    d->group.desired.id = regroup_random_text(chance, d->id, sizeof(d->id));
 }
 
 /* ---- changes ---- */
 
-void regroup_aim(struct group_draft *d, const struct regroup_aim *to, struct placement_scene *chance)
+void regroup_target(struct group_builder *d, const struct regroup_target *to, struct placement_state *chance)
 {
     struct group_desired *desired = &d->group.desired;
     if (!d->group.has_desired) {
@@ -93,7 +93,7 @@ void regroup_aim(struct group_draft *d, const struct regroup_aim *to, struct pla
     regroup_step(d, chance);
 }
 
-void regroup_drop(struct group_draft *d, const struct peer_set *ids)
+void regroup_drop(struct group_builder *d, const struct peer_set *ids)
 {
     bool known = d->members.count > 0;
     for (size_t i = 0; i < ids->count; i++) {
@@ -114,13 +114,13 @@ bool peer_set_equal(const struct peer_set *a, const struct peer_set *b)
     return same == a->count && same == b->count;
 }
 
-static void tidy_preferred(const struct group_draft *d, slice *preferred)
+static void tidy_preferred(const struct group_builder *d, slice *preferred)
 {
     if (!peer_set_has(&d->peers, *preferred) && !peer_set_has(&d->desired, *preferred))
         *preferred = SLICE_EMPTY;
 }
 
-void regroup_tidy(struct group_draft *d)
+void regroup_tidy(struct group_builder *d)
 {
     tidy_preferred(d, &d->group.preferred);
     tidy_preferred(d, &d->group.desired.preferred);

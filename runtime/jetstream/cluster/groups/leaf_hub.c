@@ -106,14 +106,14 @@ bool js_cluster_joins(struct js_cluster *c, bool same_domain)
         if (atomic_exchange(&c->hub.known, APART) != APART) {
             atomic_store(&c->hub.unsaved, true);
             c->hub.free.fn = run_free;
-            net_post(c->home, &c->hub.free);
+            net_post(c->api_loop, &c->hub.free);
         }
         return false;
     }
     if (atomic_compare_exchange_strong(&c->hub.known, &known, JOINED)) {
         atomic_store(&c->hub.unsaved, true);
         c->hub.joined.fn = run_joined;
-        net_post(c->home, &c->hub.joined);
+        net_post(c->api_loop, &c->hub.joined);
     } else if (known == APART) {
         log_wrn(c->options.log,
                 "JetStream of this cluster stays independent, although its hub has the same domain");

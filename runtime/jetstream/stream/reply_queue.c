@@ -1,18 +1,18 @@
-#include "jetstream/stream/mark_queue.h"
+#include "jetstream/stream/reply_queue.h"
 
 #include <stdalign.h>
 #include <stdlib.h>
 
 /* An item, then the bytes of its four slices; each begins on a multiple of ALIGN. */
 struct stored {
-    struct mark_item item; /* slices hold their lengths alone */
+    struct reply_item item; /* slices hold their lengths alone */
     size_t size;
 };
 
 #define ALIGN      alignof(max_align_t)
 #define KEEP_BYTES 65536u /* an empty queue that is larger gives its memory back */
 
-static void parts_of(struct mark_item *it, slice *parts[4])
+static void parts_of(struct reply_item *it, slice *parts[4])
 {
     parts[0] = &it->message.subject;
     parts[1] = &it->message.reply;
@@ -21,7 +21,7 @@ static void parts_of(struct mark_item *it, slice *parts[4])
 }
 
 /* Room for `size` bytes behind the last item. */
-static bool make_room(struct mark_queue *w, size_t size)
+static bool make_room(struct reply_queue *w, size_t size)
 {
     if (w->cap - w->len >= size)
         return true;
@@ -41,7 +41,7 @@ static bool make_room(struct mark_queue *w, size_t size)
     return true;
 }
 
-bool mark_queue_put(struct mark_queue *w, const struct mark_item *item)
+bool reply_queue_put(struct reply_queue *w, const struct reply_item *item)
 {
     struct stored s = {.item = *item, .size = sizeof(s)};
     slice *part[4];
@@ -63,7 +63,7 @@ bool mark_queue_put(struct mark_queue *w, const struct mark_item *item)
     return true;
 }
 
-bool mark_queue_first(const struct mark_queue *w, struct mark_item *item)
+bool reply_queue_first(const struct reply_queue *w, struct reply_item *item)
 {
     if (w->head == w->len)
         return false;
@@ -79,17 +79,17 @@ bool mark_queue_first(const struct mark_queue *w, struct mark_item *item)
     return true;
 }
 
-void mark_queue_drop_first(struct mark_queue *w)
+void reply_queue_drop_first(struct reply_queue *w)
 {
     w->head += ((const struct stored *)(const void *)(w->ptr + w->head))->size;
     if (w->head < w->len)
         return;
     w->head = w->len = 0;
     if (w->cap > KEEP_BYTES)
-        mark_queue_free(w);
+        reply_queue_free(w);
 }
 
-void mark_queue_fail(struct mark_queue *w, uint64_t durable, enum store_rc rc)
+void reply_queue_fail(struct reply_queue *w, uint64_t durable, enum store_rc rc)
 {
     for (size_t at = w->head; at < w->len;) {
         struct stored *s = (struct stored *)(void *)(w->ptr + at);
@@ -99,8 +99,8 @@ void mark_queue_fail(struct mark_queue *w, uint64_t durable, enum store_rc rc)
     }
 }
 
-void mark_queue_free(struct mark_queue *w)
+void reply_queue_free(struct reply_queue *w)
 {
     free(w->ptr);
-    *w = (struct mark_queue){0};
+    *w = (struct reply_queue){0};
 }

@@ -15,7 +15,7 @@
 
 #define NONE UINT32_MAX
 
-struct ear {
+struct group_sub {
     struct sub *sub;         /* NULL: unused */
     struct account *account; /* in which it hears: a reference */
     struct raft_group *group;
@@ -35,23 +35,23 @@ static uint32_t take_unused(struct js_wire *w)
 {
     if (w->free == NONE) {
         uint32_t count = w->count == 0 ? 16 : 2 * w->count;
-        struct ear *grown = realloc(w->ears, count * sizeof *grown);
+        struct group_sub *grown = realloc(w->subs, count * sizeof *grown);
         if (grown == NULL)
             return NONE;
-        w->ears = grown;
+        w->subs = grown;
         for (; w->count < count; w->count++) {
-            grown[w->count] = (struct ear){.next = w->free};
+            grown[w->count] = (struct group_sub){.next = w->free};
             w->free = w->count;
         }
     }
     uint32_t i = w->free;
-    w->free = w->ears[i].next;
+    w->free = w->subs[i].next;
     return i;
 }
 
 static void put_back(struct js_wire *w, uint32_t i)
 {
-    w->ears[i] = (struct ear){.next = w->free};
+    w->subs[i] = (struct group_sub){.next = w->free};
     w->free = i;
 }
 
@@ -62,7 +62,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
     struct sub *sub = a == NULL ? NULL : letterbox_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
     if (sub != NULL) {
         uint32_t *first = &w->groups[bucket_of(g)];
-        w->ears[i] = (struct ear){sub, a, g, *first};
+        w->subs[i] = (struct group_sub){sub, a, g, *first};
         *first = i;
         return;
     }
@@ -78,7 +78,7 @@ static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
 {
     for (uint32_t *at = &w->groups[bucket_of(g)]; *at != NONE;) {
         uint32_t i = *at;
-        struct ear *e = &w->ears[i];
+        struct group_sub *e = &w->subs[i];
         if (e->group != g || (subject.len > 0 && !slice_eq(sub_subject(e->sub), subject))) {
             at = &e->next;
             continue;
@@ -111,11 +111,11 @@ static void wire_send(void *ctx, struct raft_group *g, slice subject, slice repl
     delivery_publish(w->delivery, &from, js_wire_account(w, g), &m);
 }
 
-static void forget_deaf(struct js_wire *w, const struct raft_group *g)
+static void forget_offline(struct js_wire *w, const struct raft_group *g)
 {
-    for (size_t i = 0; i < w->deaf_count; i++) {
-        if (w->deaf[i] == g) {
-            w->deaf[i] = w->deaf[--w->deaf_count];
+    for (size_t i = 0; i < w->offline_count; i++) {
+        if (w->offline[i] == g) {
+            w->offline[i] = w->offline[--w->offline_count];
             return;
         }
     }
@@ -124,8 +124,8 @@ static void forget_deaf(struct js_wire *w, const struct raft_group *g)
 static void wire_forget(void *ctx, struct raft_group *g)
 {
     drop(ctx, g, SLICE_EMPTY);
-    js_wire_rise(ctx, g);
-    forget_deaf(ctx, g);
+    js_traffic_detach(ctx, g);
+    forget_offline(ctx, g);
 }
 
 /* More letters wait than a quiet shard ever has, and the last one that was read is older than `since`. */
@@ -140,9 +140,9 @@ const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire
 static bool read_letter(struct letterbox *box, const struct letter *l)
 {
     struct js_wire *w = CONTAINER_OF(box, struct js_wire, box);
-    const struct ear *e = l->tag < w->count ? &w->ears[l->tag] : NULL;
+    const struct group_sub *e = l->tag < w->count ? &w->subs[l->tag] : NULL;
     w->read_through = l->came;
-    if (w->delivery->loop == w->cluster->home)
+    if (w->delivery->loop == w->cluster->api_loop)
         js_hub_save(w->cluster);
     if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject))
         raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
@@ -162,23 +162,23 @@ void js_wire_join(struct js_wire *w, struct raft_group *g)
         join(g);
         return;
     }
-    if (w->deaf_count == w->deaf_cap) {
-        size_t cap = w->deaf_cap == 0 ? 8 : 2 * w->deaf_cap;
-        struct raft_group **grown = realloc(w->deaf, cap * sizeof *grown);
+    if (w->offline_count == w->offline_cap) {
+        size_t cap = w->offline_cap == 0 ? 8 : 2 * w->offline_cap;
+        struct raft_group **grown = realloc(w->offline, cap * sizeof *grown);
         if (grown == NULL) {
             join(g); /* too early, which costs it an election at the most */
             return;
         }
-        w->deaf = grown;
-        w->deaf_cap = cap;
+        w->offline = grown;
+        w->offline_cap = cap;
     }
-    w->deaf[w->deaf_count++] = g;
+    w->offline[w->offline_count++] = g;
 }
 
 void js_wire_online(struct js_wire *w)
 {
-    while (w->deaf_count > 0)
-        join(w->deaf[--w->deaf_count]);
+    while (w->offline_count > 0)
+        join(w->offline[--w->offline_count]);
 }
 
 /* ---- life ---- */
@@ -215,6 +215,6 @@ void js_wire_close(struct js_wire *w)
 
 void js_wire_free(struct js_wire *w)
 {
-    free(w->ears);
-    free(w->deaf);
+    free(w->subs);
+    free(w->offline);
 }

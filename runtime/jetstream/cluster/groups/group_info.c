@@ -28,7 +28,7 @@ static bool find_status(const struct raft *r, raft_id id, struct raft_peer_statu
     return false;
 }
 
-bool js_group_hears_leader(const struct raft_group *g)
+bool js_group_has_live_leader(const struct raft_group *g)
 {
     struct raft_status s;
     struct raft_peer_status p;
@@ -42,7 +42,7 @@ bool js_group_hears_leader(const struct raft_group *g)
 }
 
 /* Whoever follows needs to have looked at all that is committed; what it has on disk comes later. */
-const char *js_group_trouble(const struct raft_group *g)
+const char *js_group_health_error(const struct raft_group *g)
 {
     struct raft_status s;
     struct raft_peer_status leader;
@@ -215,7 +215,7 @@ void js_group_put(const struct js_cluster *c, const struct raft_group *g, struct
     codec_json_put_uint(w, "pterm", s.pterm);
     codec_json_put_uint(w, "pindex", s.pindex);
     const struct account *carries = js_wire_account(&c->wires[raft_group_loop(g)], g);
-    codec_json_put_bool(w, "system_account", carries == c->wires[c->home->index].account);
+    codec_json_put_bool(w, "system_account", carries == c->wires[c->api_loop->index].account);
     codec_json_put_string(w, "traffic_account", carries->name);
     for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++)
         codec_json_put_uint(w, queues[i], 0); /* what comes is dealt with at once */

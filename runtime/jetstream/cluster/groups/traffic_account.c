@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-struct seat {
+struct traffic {
     struct table_link link;
     struct raft_group *group;
     struct account *account; /* that carries it now: a reference */
@@ -15,9 +15,9 @@ struct seat {
     uint8_t owner[]; /* a name */
 };
 
-struct seat *js_seat_new(slice owner)
+struct traffic *js_traffic_new(slice owner)
 {
-    struct seat *s = calloc(1, sizeof *s + owner.len);
+    struct traffic *s = calloc(1, sizeof *s + owner.len);
     if (s == NULL)
         return NULL;
     s->len = owner.len;
@@ -25,17 +25,17 @@ struct seat *js_seat_new(slice owner)
     return s;
 }
 
-static struct seat *find(const struct js_wire *w, const struct raft_group *g)
+static struct traffic *find(const struct js_wire *w, const struct raft_group *g)
 {
-    struct table_link *link = table_first(&w->seats, table_hash_u64(&w->seats, (uintptr_t)g));
-    while (link != NULL && CONTAINER_OF(link, struct seat, link)->group != g)
+    struct table_link *link = table_first(&w->traffics, table_hash_u64(&w->traffics, (uintptr_t)g));
+    while (link != NULL && CONTAINER_OF(link, struct traffic, link)->group != g)
         link = table_next(link);
-    return CONTAINER_OF(link, struct seat, link);
+    return CONTAINER_OF(link, struct traffic, link);
 }
 
 struct account *js_wire_account(const struct js_wire *w, const struct raft_group *g)
 {
-    const struct seat *s = find(w, g);
+    const struct traffic *s = find(w, g);
     return s == NULL ? w->account : s->account;
 }
 
@@ -53,7 +53,7 @@ static bool all_can(const struct js_cluster *c, const struct raft_group *g)
     return true;
 }
 
-static struct account *carrier(const struct js_wire *w, const struct seat *s)
+static struct account *carrier(const struct js_wire *w, const struct traffic *s)
 {
     const struct accounts *t = accounts_now(w->cluster->options.accounts);
     slice owner = slice_make(s->owner, s->len);
@@ -63,7 +63,7 @@ static struct account *carrier(const struct js_wire *w, const struct seat *s)
 }
 
 /* With new inboxes, so that nothing that is on its way in the other account is taken for an answer. */
-static void reconsider(struct js_wire *w, struct seat *s)
+static void reconsider(struct js_wire *w, struct traffic *s)
 {
     struct account *to = carrier(w, s), *from = s->account;
     if (to == from || (to = account_ref(to)) == NULL)
@@ -73,20 +73,20 @@ static void reconsider(struct js_wire *w, struct seat *s)
     account_unref(from, &w->delivery->loop->reader);
 }
 
-void js_wire_sit(struct js_wire *w, struct seat *s, struct raft_group *g)
+void js_traffic_attach(struct js_wire *w, struct traffic *s, struct raft_group *g)
 {
     s->group = g;
     s->account = account_ref(w->account);
-    table_add(&w->seats, &s->link, table_hash_u64(&w->seats, (uintptr_t)g));
+    table_add(&w->traffics, &s->link, table_hash_u64(&w->traffics, (uintptr_t)g));
     reconsider(w, s);
 }
 
-void js_wire_rise(struct js_wire *w, const struct raft_group *g)
+void js_traffic_detach(struct js_wire *w, const struct raft_group *g)
 {
-    struct seat *s = find(w, g);
+    struct traffic *s = find(w, g);
     if (s == NULL)
         return;
-    table_remove(&w->seats, &s->link);
+    table_remove(&w->traffics, &s->link);
     account_unref(s->account, &w->delivery->loop->reader);
     free(s);
 }
@@ -96,8 +96,8 @@ void js_cluster_reloaded(struct js_cluster *c, unsigned loop)
     struct js_wire *w = &c->wires[loop];
     if (!w->open)
         return;
-    for (struct table_link *l = table_after(&w->seats, NULL); l != NULL; l = table_after(&w->seats, l))
-        reconsider(w, CONTAINER_OF(l, struct seat, link));
+    for (struct table_link *l = table_after(&w->traffics, NULL); l != NULL; l = table_after(&w->traffics, l))
+        reconsider(w, CONTAINER_OF(l, struct traffic, link));
 }
 
 static void look_here(struct net_loop *l, void *ctx)
@@ -105,7 +105,7 @@ static void look_here(struct net_loop *l, void *ctx)
     js_cluster_reloaded(ctx, l->index);
 }
 
-void js_traffic_look(struct js_cluster *c)
+void js_traffic_recheck(struct js_cluster *c)
 {
     if (net_gather(c->options.loops, look_here, NULL, c) != 0)
         log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");

@@ -42,7 +42,7 @@ int js_cluster_make_group_parent(struct js_cluster *c, const char *dir)
 }
 
 int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_config *config,
-                          const struct raft_upper *upper, void *ctx, struct seat *seat,
+                          const struct raft_upper *upper, void *ctx, struct traffic *traffic,
                           struct raft_group **out)
 {
     char dir[DISK_PATH_MAX];
@@ -59,8 +59,8 @@ int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_
     config->dir = NULL;
     if (rc != 0)
         return rc;
-    if (seat != NULL)
-        js_wire_sit(w, seat, *out);
+    if (traffic != NULL)
+        js_traffic_attach(w, traffic, *out);
     js_wire_join(w, *out);
     return 0;
 }
@@ -83,10 +83,11 @@ int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_con
                   struct raft_group **out)
 {
     struct raft_node_config config = js_group_node_config(g);
-    struct seat *seat = js_seat_new(g->account);
-    int rc = seat == NULL ? -ENOMEM : js_cluster_open_group(c, loop, &config, g->upper, g->ctx, seat, out);
+    struct traffic *traffic = js_traffic_new(g->account);
+    int rc =
+        traffic == NULL ? -ENOMEM : js_cluster_open_group(c, loop, &config, g->upper, g->ctx, traffic, out);
     if (rc != 0)
-        free(seat);
+        free(traffic);
     return rc;
 }
 
@@ -134,7 +135,7 @@ static void online_here(struct net_loop *l, void *ctx)
 {
     struct js_cluster *c = ctx;
     js_wire_online(&c->wires[l->index]);
-    if (l == c->home)
+    if (l == c->api_loop)
         js_meta_online(c);
 }
 
@@ -151,7 +152,7 @@ static void look(void *ctx)
             return;
         atomic_store(&c->online, false);
     }
-    net_arm(c->home, &c->look, c->home->now + LOOK_EVERY, look, c);
+    net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
 }
 
 struct link_task {
@@ -165,7 +166,7 @@ static void run_linked(struct net_task *task, struct net_loop *l)
 {
     const struct link_task *t = CONTAINER_OF(task, struct link_task, post);
     struct js_cluster *c = t->cluster;
-    if (l == c->home)
+    if (l == c->api_loop)
         js_peers_linked(c->peers, t->server, t->there);
     if (!t->there && !l->stopping)
         raft_shard_peer_gone(c->shards[l->index], t->server);
@@ -224,7 +225,7 @@ struct js_cluster *js_cluster_new(const struct js_cluster_options *o)
     if (c == NULL)
         return NULL;
     c->count = o->loops->count;
-    c->home = &o->loops->loops[c->count - 1];
+    c->api_loop = &o->loops->loops[c->count - 1];
     c->self = js_peer_id(o->server);
     if (keep_options(c, o) && make_shards(c) && (c->peers = js_peers_new(c)) != NULL) {
         js_hub_open(c);
@@ -241,12 +242,12 @@ bool js_cluster_begin(struct js_cluster *c, unsigned loop)
 
 int js_cluster_start(struct js_cluster *c, unsigned expected)
 {
-    const struct js_wire *w = &c->wires[c->home->index];
+    const struct js_wire *w = &c->wires[c->api_loop->index];
     if (!w->open)
         return -ENOTCONN;
     if (!js_peers_listen(c->peers, w->account))
         return -ENOMEM;
-    net_arm(c->home, &c->look, c->home->now + LOOK_EVERY, look, c);
+    net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
     return js_meta_open(c, expected);
 }
 
@@ -264,7 +265,7 @@ void js_cluster_stop(struct js_cluster *c, unsigned loop)
 {
     struct net_loop *l = &c->options.loops->loops[loop];
     bool stopped = false;
-    if (l == c->home) {
+    if (l == c->api_loop) {
         net_disarm(l, &c->look);
         js_meta_close(c);
         js_peers_close(c->peers);

@@ -3,14 +3,14 @@
 #include "jetstream/config/metadata.h"
 #include <stdlib.h>
 
-void answer_type(struct codec_json_writer *w, const char *type)
+void reply_type(struct codec_json_writer *w, const char *type)
 {
     char text[96] = "io.nats.jetstream.api.v1.";
     strncat(text, type, sizeof(text) - 1 - strlen(text));
     codec_json_put_string(w, "type", slice_str(text));
 }
 
-void answer_members(struct codec_json_writer *w, slice members)
+void reply_fields(struct codec_json_writer *w, slice members)
 {
     if (members.len == 0)
         return;
@@ -20,33 +20,33 @@ void answer_members(struct codec_json_writer *w, slice members)
     w->comma = true;
 }
 
-struct codec_json_writer answer_begin(const struct js_call *call, struct codec_out *out)
+struct codec_json_writer reply_begin(const struct js_call *call, struct codec_out *out)
 {
     *out = js_out();
     struct codec_json_writer w = codec_json_writer_on(out);
     codec_json_object(&w);
-    answer_type(&w, call->route->type);
+    reply_type(&w, call->route->type);
     return w;
 }
 
-void answer_end(struct js_call *call, struct codec_json_writer *w)
+void reply_end(struct js_call *call, struct codec_json_writer *w)
 {
     codec_json_object_end(w);
-    call_answer(call, w->out);
+    call_reply(call, w->out);
 }
 
-void answer_success(struct js_call *call)
+void reply_success(struct js_call *call)
 {
     struct codec_out out;
-    struct codec_json_writer w = answer_begin(call, &out);
+    struct codec_json_writer w = reply_begin(call, &out);
     codec_json_put_bool(&w, "success", true);
-    answer_end(call, &w);
+    reply_end(call, &w);
 }
 
-void answer_bare(struct js_call *call, struct codec_out *out)
+void reply_bare(struct js_call *call, struct codec_out *out)
 {
     call->unaudited = true;
-    call_answer(call, out);
+    call_reply(call, out);
 }
 
 static void put_raw(struct codec_json_writer *w, const char *key, slice json)
@@ -63,14 +63,14 @@ static void put_stream_config(const struct js_api *api, struct codec_json_writer
                               struct stream_config shown, bool versions)
 {
     struct codec_json_pair *metadata =
-        versions ? js_metadata_answer(&shown.metadata, api->options.version) : NULL;
+        versions ? js_metadata_for_reply(&shown.metadata, api->options.version) : NULL;
     codec_json_key(w, SLICE_LIT("config"));
     stream_config_write(w, &shown);
     free(metadata);
 }
 
-void answer_stream(const struct js_api *api, int64_t now, struct codec_json_writer *w,
-                   const struct meta_stream *s, const struct js_answer *a, int parts)
+void reply_stream_info(const struct js_api *api, int64_t now, struct codec_json_writer *w,
+                       const struct meta_stream *s, const struct js_task_result *a, int parts)
 {
     const struct js_api_options *o = &api->options;
     put_stream_config(api, w, s->config, (parts & STREAM_VERSIONS) != 0);
@@ -98,13 +98,13 @@ void answer_stream(const struct js_api *api, int64_t now, struct codec_json_writ
 
 static void put_consumer_config(struct codec_json_writer *w, struct consumer_config shown, slice version)
 {
-    struct codec_json_pair *metadata = js_metadata_answer(&shown.metadata, version);
+    struct codec_json_pair *metadata = js_metadata_for_reply(&shown.metadata, version);
     consumer_config_write(w, &shown);
     free(metadata);
 }
 
-void answer_consumer(struct codec_json_writer *w, const struct consumer_config *config, slice version,
-                     slice object)
+void reply_consumer_info(struct codec_json_writer *w, const struct consumer_config *config, slice version,
+                         slice object)
 {
     struct codec_json p;
     struct codec_json_token token;

@@ -1,33 +1,33 @@
-/* mark_queue.h: a FIFO queue of replies that wait until the writes that they report are durable.
+/* reply_queue.h: a FIFO queue of replies that wait until the writes that they report are durable.
  *
  * Each item has a *mark*, a position in the store's writes (store_progress). The stream sends the first
  * item once the store's durable watermark has reached that mark. Items never overtake each other, so even
  * a reply that depends on no write waits for the earlier ones.
  *
  * One thread owns the queue. Zeroed memory is an empty queue. The queue has no limit of its own. */
-#ifndef JETSTREAM_MARK_QUEUE_H
-#define JETSTREAM_MARK_QUEUE_H
+#ifndef JETSTREAM_REPLY_QUEUE_H
+#define JETSTREAM_REPLY_QUEUE_H
 
 #include "jetstream/stream/stream.h"
 
-enum mark_kind {
-    MARK_ANSWER,    /* a reply to a publisher; becomes an error if the write fails */
-    MARK_REPUBLISH, /* a republished message; dropped if the write fails */
-    MARK_GET,       /* a reply to a direct get; becomes status 500 if the write fails */
-    MARK_DONE,      /* a call of `done` with `ctx` and `count` */
+enum reply_kind {
+    REPLY_PUBACK,    /* a reply to a publisher; becomes an error if the write fails */
+    REPLY_REPUBLISH, /* a republished message; dropped if the write fails */
+    REPLY_GET,       /* a reply to a direct get; becomes status 500 if the write fails */
+    REPLY_CALLBACK,  /* a call of `done` with `ctx` and `count` */
 };
 
-struct mark_item {
-    enum mark_kind kind;
+struct reply_item {
+    enum reply_kind kind;
     uint64_t mark;                 /* 0: the item depends on no write */
-    struct stream_message message; /* for every kind except MARK_DONE */
+    struct stream_message message; /* for every kind except REPLY_CALLBACK */
     stream_done_fn done;
     void *ctx;
     uint64_t count;
     enum store_rc failed; /* not STORE_OK: the write was rolled back */
 };
 
-struct mark_queue {
+struct reply_queue {
     uint8_t *ptr;
     /* The offset of the first item. */
     size_t head;
@@ -36,15 +36,15 @@ struct mark_queue {
 };
 
 /* Appends a copy of the item and of its message. Returns false on allocation failure. */
-bool mark_queue_put(struct mark_queue *, const struct mark_item *);
+bool reply_queue_put(struct reply_queue *, const struct reply_item *);
 /* Reads the first item without removing it, or returns false if the queue is empty. The item's slices are
  * valid until the queue changes. */
-bool mark_queue_first(const struct mark_queue *, struct mark_item *);
+bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 /* Removes the first item, which must exist. */
-void mark_queue_drop_first(struct mark_queue *);
+void reply_queue_drop_first(struct reply_queue *);
 /* Records the error in every item whose mark is above `durable`. */
-void mark_queue_fail(struct mark_queue *, uint64_t durable, enum store_rc);
+void reply_queue_fail(struct reply_queue *, uint64_t durable, enum store_rc);
 /* Frees the memory and leaves an empty queue. */
-void mark_queue_free(struct mark_queue *);
+void reply_queue_free(struct reply_queue *);
 
 #endif
