@@ -21,7 +21,7 @@
  * With LOG set in the environment, the servers' logs and all replies are printed. */
 #include "fuzz.h"
 #include "script.h"
-#include "server/server_i.h"
+#include "server/server_private.h"
 #include "sim/sim_bytes.h"
 
 #include <ctype.h>

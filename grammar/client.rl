@@ -1,7 +1,7 @@
 /* client.rl: the lines that a client sends to a server (docs/spec/client-protocol.md, sections 4, 5, 7 and 8).
  *
  * Payloads are not part of the grammar: the line gives their length, and runtime/codec/client.c counts them off. */
-#include "codec/client_line.h"
+#include "codec/client_line_private.h"
 
 %%{
     machine client;

@@ -1,7 +1,7 @@
 /* server_client.rl: the lines that a server sends to a client (docs/spec/client-protocol.md 5.7).
  *
  * Payloads are not here: their length is known from the line, codec_server_next takes them. */
-#include "codec/line.h"
+#include "codec/line_private.h"
 #include <midge/client.h>
 
 %%{

@@ -1,4 +1,4 @@
-#include "server/server_i.h"
+#include "server/server_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

@@ -1,5 +1,5 @@
 /* Clients in the server's own process, which connect without the listener. */
-#include "server/server_i.h"
+#include "server/server_private.h"
 
 #include "base/container_of.h"
 

@@ -1,5 +1,5 @@
 /* New options for a running server. */
-#include "server/server_i.h"
+#include "server/server_private.h"
 
 #include "base/arena.h"
 #include "base/errtext.h"

@@ -1,5 +1,5 @@
 /* From the first listener to "Server is ready". */
-#include "server/server_i.h"
+#include "server/server_private.h"
 
 #include "base/container_of.h"
 #include "base/errtext.h"

@@ -2,7 +2,7 @@
 #include "account/accounts.h"
 
 #include "account/callout.h"
-#include "account/name_index.h"
+#include "account/name_index_private.h"
 #include "base/container_of.h"
 #include <midge/nkeys.h>
 #include <midge/quote.h>

@@ -1,5 +1,5 @@
 /* Permissions: compiled lists, and the cache of a connection. Responses stand in replies.c. */
-#include "account/permissions_impl.h"
+#include "account/permissions_private.h"
 
 #include "base/hash.h"
 #include <midge/json.h>

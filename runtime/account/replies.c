@@ -1,5 +1,5 @@
 /* allow_responses: the reply subjects that deliveries opened to a connection. */
-#include "account/permissions_impl.h"
+#include "account/permissions_private.h"
 
 #include "base/hash.h"
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * exports of streams, then of services, the imports of streams, then of services; so an import finds every
  * export, and a cycle is told of the import that closes it. */
 #include "account/accounts.h"
-#include "account/name_index.h"
+#include "account/name_index_private.h"
 #include "account/share.h"
 #include "base/arena.h"
 #include "interest/transform.h"

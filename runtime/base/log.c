@@ -1,7 +1,7 @@
 #include "base/container_of.h"
 #include "base/log.h"
 #include "base/blocking.h"
-#include "base/log_queue.h"
+#include "base/log_queue_private.h"
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>

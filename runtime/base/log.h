@@ -5,7 +5,7 @@
  * A log is an object that every server owns one of; there is no global one. It writes to one sink at a time:
  * stderr (the start), a file with size rotation, syslog, or a function (tests, the simulator). All calls are
  * allowed from any thread. A new log writes each line before the call returns. After log_start_writer a
- * thread of the log does that, and no caller waits for the sink (log_queue.h).
+ * thread of the log does that, and no caller waits for the sink (log_queue_private.h).
  *
  * Texts are printf formats; a slice prints as log_inf(l, "%.*s", LOG_SLICE(s)). Texts from the network are
  * written as they are: whoever logs them quotes them first, or uses log_text (a format stops at a NUL). Lines

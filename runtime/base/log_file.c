@@ -1,7 +1,7 @@
 /* The file sink: append, rotate by size, keep a number of files, reopen. */
 #include "base/container_of.h"
 #include "base/errtext.h"
-#include "base/log_sink.h"
+#include "base/log_sink_private.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

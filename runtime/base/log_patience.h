@@ -7,7 +7,7 @@
 #ifndef BASE_LOG_PATIENCE_H
 #define BASE_LOG_PATIENCE_H
 
-#include "base/log_sink.h"
+#include "base/log_sink_private.h"
 
 #define LOG_SLOW_NS INT64_C(100000000)
 #define LOG_WAIT_MS 250 /* what a try may take */

@@ -1,4 +1,4 @@
-#include "base/log_queue.h"
+#include "base/log_queue_private.h"
 
 #include "base/c_locale.h"
 

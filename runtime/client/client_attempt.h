@@ -4,7 +4,7 @@
 #ifndef CLIENT_CLIENT_ATTEMPT_H
 #define CLIENT_CLIENT_ATTEMPT_H
 
-#include "client/client_internal.h"
+#include "client/client_private.h"
 
 /* A password hash or signature being checked off the loop. The client may be gone when it ends. */
 struct auth_attempt {

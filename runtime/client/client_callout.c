@@ -5,7 +5,7 @@
  * own, which nobody can guess. */
 #include "account/callout.h"
 #include "base/container_of.h"
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "client/client_view.h"
 #include "client/urls.h"
 #include "delivery/letters.h"

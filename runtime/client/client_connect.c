@@ -1,5 +1,5 @@
 /* CONNECT: what a client says of itself, and what follows from that at once. Who it is: client_auth.c. */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "client/client_view.h"
 
 #include <midge/json.h>

@@ -1,5 +1,5 @@
 /* What CONNECT adds to the log's name of a client. */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "client/client_view.h"
 
 #include <midge/quote.h>

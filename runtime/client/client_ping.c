@@ -1,4 +1,4 @@
-#include "client/client_internal.h"
+#include "client/client_private.h"
 
 #define SECOND         ((int64_t)1000000000)
 #define FIRST_PING_MAX (2 * SECOND)

@@ -1,6 +1,6 @@
 /* The PROXY header of a load balancer (docs/spec/client-protocol.md, section 16): who the client really is.
  * It comes behind our INFO and before every byte of the client, those of TLS among them. */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 
 #include <midge/proxy.h>
 

@@ -1,4 +1,4 @@
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
 

@@ -1,4 +1,4 @@
-#include "client/client_internal.h"
+#include "client/client_private.h"
 
 #include "delivery/peers.h"
 

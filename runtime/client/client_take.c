@@ -1,5 +1,5 @@
 /* A client as the target of subscriptions. Everything here runs on the loop of whoever publishes. */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "delivery/msg_trace.h"
 
 #include <stdlib.h>

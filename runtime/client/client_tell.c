@@ -1,6 +1,6 @@
 /* Who a client is, for services of other accounts and for metrics. */
 #include "base/container_of.h"
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "client/client_view.h"
 #include "client/urls.h"
 

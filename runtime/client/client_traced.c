@@ -1,5 +1,5 @@
 /* Publishers whose messages ask to be traced (docs/spec/client-protocol.md, section 23). */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "delivery/msg_trace.h"
 
 #include <midge/headers.h>

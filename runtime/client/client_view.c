@@ -1,6 +1,6 @@
 #include "client/client_view.h"
 
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "net/tls.h"
 #include <midge/memory.h>
 #include <midge/subject.h>

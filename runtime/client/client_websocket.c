@@ -1,5 +1,5 @@
 /* Clients that come over WebSocket. */
-#include "client/client_internal.h"
+#include "client/client_private.h"
 
 #include "websocket/door.h"
 

@@ -1,6 +1,6 @@
 #include "client/urls.h"
 
-#include "client/client_internal.h"
+#include "client/client_private.h"
 #include "codec/bytes.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* The client-to-server parser: what becomes of the lines that the machine in grammar/client.rl has found. */
-#include "codec/client_line.h"
+#include "codec/client_line_private.h"
 
 void codec_client_init(struct codec_client *p)
 {

@@ -1,6 +1,6 @@
 /* Encoders of both directions of the client protocol. An event is first run through a sink that only counts.
  */
-#include "codec/line.h"
+#include "codec/line_private.h"
 #include "codec/sink.h"
 #include <midge/client.h>
 

@@ -2,7 +2,7 @@
 #ifndef CODEC_FABRIC_H
 #define CODEC_FABRIC_H
 
-#include "codec/line.h"
+#include "codec/line_private.h"
 #include <midge/fabric.h>
 
 /* The generated machines: run over the bytes from ln->pos on, up to the LF of one line. */

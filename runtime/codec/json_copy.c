@@ -1,6 +1,6 @@
 /* Deep copies of structs described by tables. When the arena is full the walk goes on, writing nothing, so
  * that the arena's `used` tells what would have been enough. */
-#include "codec/json_table.h"
+#include "codec/json_table_private.h"
 
 struct frame {
     const struct codec_json_table *table;

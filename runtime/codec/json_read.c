@@ -1,7 +1,7 @@
 /* Typed reading: a table of fields drives the pull parser. Structs inside structs are kept on a stack of
  * frames. */
 #include "codec/json_lex.h"
-#include "codec/json_table.h"
+#include "codec/json_table_private.h"
 #include "codec/sink.h"
 #include <midge/base64.h>
 

@@ -1,4 +1,4 @@
-#include "codec/json_table.h"
+#include "codec/json_table_private.h"
 
 void codec_json_put_integer(uint8_t *member, size_t size, uint64_t value)
 {

@@ -1,5 +1,5 @@
 /* The writer: bytes as Go's encoding/json makes them. */
-#include "codec/json_table.h"
+#include "codec/json_table_private.h"
 #include "codec/utf8.h"
 #include <midge/base64.h>
 #ifndef CODEC_FREESTANDING

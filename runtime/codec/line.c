@@ -1,4 +1,4 @@
-#include "codec/line.h"
+#include "codec/line_private.h"
 
 bool codec_line_breach(const struct codec_line *ln, slice in, size_t end, size_t limit, size_t *breach)
 {

@@ -1,6 +1,6 @@
 /* The server-to-client parser: what becomes of the lines that the machine in grammar/server_client.rl has
  * found. */
-#include "codec/line.h"
+#include "codec/line_private.h"
 #include <midge/client.h>
 
 void codec_server_init(struct codec_server *p)

@@ -1,5 +1,5 @@
 /* Answers on their way back, and those that never come. */
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 
 /* ---- asked ---- */
 

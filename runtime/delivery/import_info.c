@@ -1,6 +1,6 @@
 /* The Nats-Request-Info header, which names the requester to the exporter of a service. JetStream and the
  * system services act on it, so a request never crosses an import with a header that its publisher wrote. */
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 
 #include <midge/headers.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 
 #include "delivery/latency_remote.h"
 #include "delivery/trace_headers.h"

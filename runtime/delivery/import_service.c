@@ -1,5 +1,5 @@
 /* Requests on their way through service imports. */
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 #include "delivery/msg_trace.h"
 
 #include "interest/transform.h"

@@ -1,6 +1,6 @@
 /* The imports of a table of accounts: in place before it counts, gone after everybody has passed it; and the
  * looks at answers that are due. */
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 
 #include "base/container_of.h"
 

@@ -1,5 +1,5 @@
 /* Traced messages on their way into another account. */
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 #include "delivery/msg_trace.h"
 
 #include <midge/headers.h>

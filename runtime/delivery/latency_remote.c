@@ -1,7 +1,7 @@
 #include "delivery/latency_remote.h"
 
 #include "delivery/event.h"
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 #include "delivery/reply_notes.h"
 #include "delivery/way_back.h"
 

@@ -1,7 +1,7 @@
 /* Claims from their JSON. Most members are rows of a table; a few have forms that no table knows: maps from
  * text to numbers or objects, and lists of strings and objects mixed. Those walk over the value themselves.
  */
-#include "identity/claims_read.h"
+#include "identity/claims_read_private.h"
 
 #include "base/container_of.h"
 

@@ -4,7 +4,7 @@
  * to be made. How large that must be is found out by reading once into a scratch that grows. */
 #include "identity/token.h"
 
-#include "identity/claims_read.h"
+#include "identity/claims_read_private.h"
 #include "identity/nkey.h"
 #include <midge/base64.h>
 #include <midge/quote.h>

@@ -1,5 +1,5 @@
 /* Matching: the literal hash, the cached patterns, and the result made of both. */
-#include "interest/sublist_impl.h"
+#include "interest/sublist_private.h"
 
 #include "base/hash.h"
 #include <assert.h>

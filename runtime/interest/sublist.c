@@ -1,5 +1,5 @@
 /* The sublist: what changes it. */
-#include "interest/sublist_impl.h"
+#include "interest/sublist_private.h"
 #include "codec/bytes.h"
 
 #include <assert.h>

@@ -1,5 +1,5 @@
 /* Subject transforms: compiled into one step for each token of the destination. */
-#include "interest/transform_impl.h"
+#include "interest/transform_private.h"
 
 #include "interest/token.h"
 #include <stdio.h>

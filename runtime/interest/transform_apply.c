@@ -1,5 +1,5 @@
 /* What a compiled transform makes of subjects, and the way back. */
-#include "interest/transform_impl.h"
+#include "interest/transform_private.h"
 
 #include "base/hash.h"
 #include "interest/token.h"

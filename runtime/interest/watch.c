@@ -1,7 +1,7 @@
 /* Interest watches: each counts the subscriptions that are exactly its own, and tells when the count leaves
  * or reaches 0. They stand in a hash by their subject: there may be as many as there are push consumers, and
  * what a subscription costs must not grow with them. */
-#include "interest/sublist_impl.h"
+#include "interest/sublist_private.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Questions to JetStream: a message with a reply subject that says which loop asked, and which question it
  * is.
  */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include "base/container_of.h"
 #include "client/urls.h"

@@ -1,5 +1,5 @@
 /* An MQTT connection: packets in, and its end. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include "websocket/door.h"
 

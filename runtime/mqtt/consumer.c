@@ -2,7 +2,7 @@
  *
  * A shared subscription has one pull consumer for its whole group. Each member session has an empty message
  * on $MQTT.sess.$share.<consumer>.<session>, and the last one to leave deletes the consumer. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
 #include "mqtt/message.h"
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 #include "mqtt/sparkplug.h"
 
 #include <midge/headers.h>

@@ -1,5 +1,5 @@
 /* Feeds: their lifetime, the order of their requests to JetStream, and what their consumers deliver. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <midge/ack.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* A session's filters. Each is a NATS subscription of the connection, for messages of QoS 0, and with QoS 1
  * or 2 also a feed. A filter that ends in "#" has a second one of each for its parent. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <stdlib.h>
 

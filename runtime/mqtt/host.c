@@ -1,5 +1,5 @@
 #include "mqtt/reaper.h"
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include "store/format/hash.h"
 #include <stdlib.h>

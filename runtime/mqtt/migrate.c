@@ -1,7 +1,7 @@
 /* Sessions of old versions of the Go server had a stream each, "$MQTT_sess_<hash>": their records move into
  * the one stream when that is made. One at a time; what fails is tried again later, and nobody waits for
  * that. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include <midge/json.h>
 #include <stdio.h>

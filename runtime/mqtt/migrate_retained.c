@@ -1,6 +1,6 @@
 /* Retained messages of old versions of the Go server: JSON, all on the one subject "$MQTT.rmsgs". Each moves
  * to a subject of its own, one at a time, before the account's first client is let in. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include <midge/json.h>
 #include <midge/subject.h>

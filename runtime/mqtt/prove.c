@@ -6,7 +6,7 @@
  *
  * Who came in so may do it again with AUTH 19 in place of CONNECT, say with a token that lives longer, and is
  * told by AUTH 0 that all is well. Meanwhile it goes on as who it was. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* What MQTT clients publish. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <midge/headers.h>
 #include <midge/json.h>

@@ -1,5 +1,5 @@
-/* The entries of a session's delivery queue: how they arrive, change state and leave. See queue_i.h. */
-#include "mqtt/queue_i.h"
+/* The entries of a session's delivery queue: how they arrive, change state and leave. See queue_private.h. */
+#include "mqtt/queue_private.h"
 
 #include <assert.h>
 #include <midge/headers.h>

@@ -1,7 +1,7 @@
 #include "mqtt/reaper.h"
 
 #include "mqtt/retained.h"
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 #ifndef MQTT_REAPER_H
 #define MQTT_REAPER_H
 
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 /* Creates the reaper of an account. Returns NULL on allocation failure. */
 struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a);

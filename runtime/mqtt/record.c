@@ -11,7 +11,7 @@
  * | delivery.flight | four numbers for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the
  * filter | | delivery.topics | the subjects of the retained messages among those, in their order | |
  * delivery.retained | for each filter with retained messages left to send: where they go on | */
-#include "mqtt/queue_i.h"
+#include "mqtt/queue_private.h"
 
 #include <midge/json.h>
 #include <midge/subject.h>

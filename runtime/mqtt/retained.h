@@ -8,7 +8,7 @@
 #define MQTT_RETAINED_H
 
 #include "mqtt/message.h"
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #define MQTT_RETAINED_PREFIX "$MQTT.rmsgs."
 

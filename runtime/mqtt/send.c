@@ -1,5 +1,6 @@
-/* Sends the entries of a session's delivery queue, in order and within the client's window. See queue_i.h. */
-#include "mqtt/queue_i.h"
+/* Sends the entries of a session's delivery queue, in order and within the client's window. See
+ * queue_private.h. */
+#include "mqtt/queue_private.h"
 
 #include "mqtt/retained.h"
 #include <midge/headers.h>

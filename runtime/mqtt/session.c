@@ -1,5 +1,5 @@
 /* A session's claim, its steps, its saves and its close. */
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include "mqtt/reaper.h"
 #include <assert.h>

@@ -4,7 +4,7 @@
  * index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete the consumers,
  * save the record, send UNSUBACK. */
 #include "mqtt/retained.h"
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
  * If that times out, or one of the two is a Go server, the old server sees the ack of the new record and
  * closes. */
 #include "mqtt/reaper.h"
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

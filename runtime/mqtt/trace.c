@@ -1,5 +1,5 @@
 /* What the log shows of packets while protocol traces are on: the lines of docs/spec/mqtt.md, section 2. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

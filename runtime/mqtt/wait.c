@@ -4,7 +4,7 @@
  * SUBACK, but programs that subscribe on one connection and publish on another rely on the order. A publisher
  * on the same server therefore waits for the consumer: for a second at most, and for a fifth of its time at
  * most. */
-#include "mqtt/mqtt_i.h"
+#include "mqtt/mqtt_private.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Wills. One with a delay waits in reaper.c. */
 #include "codec/bytes.h"
 #include "mqtt/reaper.h"
-#include "mqtt/session.h"
+#include "mqtt/session_private.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 #include "net/addr.h"
-#include "net/tls_internal.h"
+#include "net/tls_private.h"
 
 #include <assert.h>
 #include <errno.h>

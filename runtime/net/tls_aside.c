@@ -1,4 +1,4 @@
-#include "net/tls_internal.h"
+#include "net/tls_private.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "net/tls_internal.h"
+#include "net/tls_private.h"
 #include "net/tls_name.h"
 #include "net/tls_verify.h"
 #include "net/tls_groups.h"

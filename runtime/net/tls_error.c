@@ -1,5 +1,5 @@
 /* What went wrong, in the words of Go's library: operators know them and search for them. */
-#include "net/tls_internal.h"
+#include "net/tls_private.h"
 
 #include <openssl/err.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "net/tls_verify.h"
 
 #include "base/time_text.h"
-#include "net/tls_internal.h"
+#include "net/tls_private.h"
 #include "net/tls_name.h"
 
 #include <openssl/err.h>

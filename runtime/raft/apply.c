@@ -1,5 +1,5 @@
 /* What is committed goes up to the upper layer, which reports how far it is. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* "If commitIndex > lastApplied: increment lastApplied, apply log[lastApplied] to state machine." */
 void raft_hand_up(struct raft *r)

@@ -4,7 +4,7 @@
  * first leader. That many new servers may come to a group that has no leader just then. One of them would
  * lead it with an empty log. So they ask before each election who has a log, and while somebody has, they
  * neither campaign nor vote for each other. New servers that reach none of the old ones cannot know. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* Who had the only log may be gone for good. */
 #define REMEMBERED (2 * RAFT_ELECTION_MAX)

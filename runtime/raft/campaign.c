@@ -1,5 +1,5 @@
 /* The election timer fires: becoming candidate, asking for votes, counting them. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 static bool may_campaign(struct raft *r)
 {

@@ -1,5 +1,5 @@
 /* A follower misses entries and asks for them. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 void raft_catchup_begin(struct raft *r, const struct raft_append *ae, struct raft_addr reply)
 {

@@ -1,5 +1,5 @@
 /* Who belongs to the group: changes through the log, one at a time, and the two ways around it. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* A single change is safe because the majorities before and after it overlap. That needs the one before it to
  * be settled, and an entry of our own term to be committed (else a change of an earlier leader that we do not

@@ -1,5 +1,5 @@
 /* What the disk says: done, or damaged. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 static void release(struct raft *r, const struct raft_held *h)
 {

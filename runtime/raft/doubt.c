@@ -19,7 +19,7 @@
  *    does not count it. So a group can grow while one of its members is dead.
  *
  * The flags are kept on the disk until they are resolved. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 bool raft_forgot(const struct raft *r)
 {

@@ -1,5 +1,5 @@
 /* The leader's own work: taking proposals, sending, counting acknowledgements. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 #include <midge/raft.h>
 

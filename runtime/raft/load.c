@@ -1,5 +1,5 @@
 /* From what the disk held to a member. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 static struct raft_peers bounded(struct raft_peers peers)
 {

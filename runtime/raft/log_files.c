@@ -4,7 +4,7 @@
  * Block numbers only rise while the log is open, also over a truncation: a block whose removal a power cut
  * undoes can never be mistaken for one that came later. At start a later block wins over an earlier one that
  * holds the same indexes. */
-#include "raft/log_files_i.h"
+#include "raft/log_files_private.h"
 
 #include "base/container_of.h"
 

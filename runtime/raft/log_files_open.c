@@ -1,5 +1,5 @@
 /* Opening a log in files: which entries are there, and where they end. */
-#include "raft/log_files_i.h"
+#include "raft/log_files_private.h"
 #include "store/files.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "raft/node_i.h"
+#include "raft/node_private.h"
 #include "raft/replay.h"
 
 #include <assert.h>

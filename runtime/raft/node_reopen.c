@@ -1,6 +1,6 @@
 /* Recovery from a write error without a restart of the process: a new node takes over the closed one's files.
  */
-#include "raft/node_i.h"
+#include "raft/node_private.h"
 
 #include <assert.h>
 

@@ -1,5 +1,5 @@
 /* A node's own snapshots: saved at once, or by the storage while the node goes on (node.h). */
-#include "raft/node_i.h"
+#include "raft/node_private.h"
 
 #include "base/container_of.h"
 

@@ -1,5 +1,5 @@
 /* A node's syncs, in three steps: what is asked for, the disk, what may be told now (node.h). */
-#include "raft/node_i.h"
+#include "raft/node_private.h"
 
 #include "base/container_of.h"
 

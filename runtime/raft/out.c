@@ -3,7 +3,7 @@
  * All that a step asks of the disk carries one op number. Promises to peers (votes, successes) are held with
  * the op that was the latest when they were made; RAFT_EV_DURABLE lets go of them. So whatever the order of
  * events, no promise overtakes what it rests on. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 enum {
     EFFECTS_FIXED = 64, /* more than any single event causes apart from what is counted below */

@@ -1,5 +1,5 @@
 /* Life, the step, and what can be asked. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 void raft_free(struct raft *r)
 {

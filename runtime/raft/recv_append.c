@@ -1,5 +1,5 @@
 /* A leader sends entries, or a heartbeat. The order of the checks is that of docs/spec/raft.md section 6. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 #include <midge/raft.h>
 

@@ -1,5 +1,5 @@
 /* A follower answers. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 static void success(struct raft *r, struct raft_peer *p, const struct raft_append_response *a)
 {

@@ -1,5 +1,5 @@
 /* A candidate asks for our vote. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* "If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's log, grant
  * vote." Our log is what we acknowledged, even if some of it was lost since. */

@@ -1,5 +1,5 @@
 /* A voter answers. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 void raft_recv_vote_response(struct raft *r, const struct raft_vote_response *a)
 {

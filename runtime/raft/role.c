@@ -1,5 +1,5 @@
 /* Changes of role and term. Each leaves a member that is ready for the next message. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 void raft_election_in(struct raft *r, int64_t delay)
 {

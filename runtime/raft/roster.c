@@ -3,7 +3,7 @@
  * It follows the membership in effect. But a log that has lost entries may have lost those that added
  * members, and then tells of a smaller group that is long gone: perhaps of this member alone. So while the
  * log is in doubt nobody is taken off the roster, and "all have voted" means all who are on it, too. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 bool raft_roster_reserve(struct raft *r, size_t count)
 {

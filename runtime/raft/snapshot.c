@@ -1,5 +1,5 @@
 /* Snapshots: taken by our upper layer, or sent by a leader whose log does not reach back to us. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* A leader's snapshot takes the place of ours, of our log, and of the membership. */
 void raft_install(struct raft *r, const struct raft_append *ae)

@@ -1,6 +1,6 @@
 /* A leader gives a follower what it misses: a snapshot when the log does not reach back far enough, then the
  * entries, at most 2 MiB of them unconfirmed. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 #define STREAM_CHECK_EVERY (100 * RAFT_MS)
 

@@ -1,5 +1,5 @@
 /* Time has come. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 /* A leader that no majority answers cannot commit anything; others may have elected somebody else. */
 static void check_quorum(struct raft *r)

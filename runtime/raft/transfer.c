@@ -1,5 +1,5 @@
 /* A leader hands over; the chosen one campaigns at once. */
-#include "raft/raft_i.h"
+#include "raft/raft_private.h"
 
 #define TRANSFER_DELAY (10 * RAFT_MS)
 

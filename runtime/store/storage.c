@@ -1,6 +1,6 @@
 #include "base/blocking.h"
 #include "store/files.h"
-#include "store/storage_i.h"
+#include "store/storage_private.h"
 
 #include <errno.h>
 #include <stdlib.h>

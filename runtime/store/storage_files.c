@@ -1,4 +1,4 @@
-#include "store/storage_i.h"
+#include "store/storage_private.h"
 
 #include <errno.h>
 #include <stdio.h>

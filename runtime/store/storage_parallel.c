@@ -1,6 +1,6 @@
 /* Many fsyncs at once. The file system covers those that overlap with one commit and one flush of the device.
  */
-#include "store/storage_i.h"
+#include "store/storage_private.h"
 
 enum {
     THREADS_MAX = 32,

@@ -1,6 +1,6 @@
 /* Compressed messages are inflated straight into the reader's buffer, one read at a time. A message of any
  * size therefore costs one inflater and one read's worth of input; limits on packets are the reader's. */
-#include "websocket/layer_i.h"
+#include "websocket/layer_private.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "websocket/layer_i.h"
+#include "websocket/layer_private.h"
 
 #include "base/container_of.h"
 

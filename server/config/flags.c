@@ -1,6 +1,6 @@
 #include "server/config/flags.h"
 #include "base/arena.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <errno.h>
 #include <midge/memory.h>
 #include <midge/quote.h>

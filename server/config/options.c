@@ -2,9 +2,9 @@
 #include "base/arena.h"
 #include "base/config_tree.h"
 #include "server/config/flags.h"
-#include "server/config/options_cluster.h"
-#include "server/config/options_gateway.h"
-#include "server/config/options_read.h"
+#include "server/config/options_cluster_private.h"
+#include "server/config/options_gateway_private.h"
+#include "server/config/options_read_private.h"
 #include "server/config/options_report.h"
 #include <midge/memory.h>
 #include <limits.h>

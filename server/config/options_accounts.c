@@ -1,7 +1,7 @@
 /* authorization { ... } and accounts { ... } */
 #include <midge/nkeys.h>
 #include "base/float_text.h"
-#include "server/config/options_jetstream.h"
+#include "server/config/options_jetstream_private.h"
 #include "server/config/options_share.h"
 
 /* ---- authorization ----------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 /* authorization { auth_callout { ... } } */
 #include "account/callout.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <midge/nkeys.h>
 
 struct callout_block {

@@ -1,5 +1,5 @@
 /* The cluster block. */
-#include "server/config/options_cluster.h"
+#include "server/config/options_cluster_private.h"
 
 #include "server/config/options_compression.h"
 

@@ -1,7 +1,7 @@
 /* How routes and leaf nodes compress: docs/spec/config.md 2.4, docs/spec/fabric.md 2.1. */
 #include "server/config/options_compression.h"
 
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 #include <midge/duration.h>
 #include <strings.h>

@@ -10,7 +10,7 @@ struct cfg_entry;
 struct opt_reader;
 
 /* Reads a string, boolean or map into *out. Returns false if an error ends the enclosing block
- * (options_read.h). */
+ * (options_read_private.h). */
 bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struct opt_compression *out);
 
 /* Converts the key to settings in *out. `on` is the mode that "on" means, and `unset` the mode without the

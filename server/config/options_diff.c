@@ -1,12 +1,12 @@
 #include "server/config/options_compression.h"
-#include "server/config/options_leafnodes.h"
+#include "server/config/options_leafnodes_private.h"
 #include "server/config/options_diff.h"
 #include "account/callout.h"
 #include "base/arena.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
-#include "server/config/options_gateway.h"
-#include "server/config/options_listener.h"
+#include "server/config/options_gateway_private.h"
+#include "server/config/options_listener_private.h"
 #include "base/float_text.h"
 #include <assert.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* options_diff.h: what a reload changes.
  *
- * The rows of the option tables (options_key.h) say which keys need a restart. A change to one of them is an
- * error, and then nothing may be applied. Otherwise the caller applies the areas that changed and logs the
- * lines, which are those of the Go server, in its order.
+ * The rows of the option tables (options_key_private.h) say which keys need a restart. A change to one of
+ * them is an error, and then nothing may be applied. Otherwise the caller applies the areas that changed and
+ * logs the lines, which are those of the Go server, in its order.
  *
  * Pure; any thread. Facts: docs/spec/config.md section 25. */
 #ifndef SERVER_OPTIONS_DIFF_H

@@ -3,7 +3,7 @@
 #include "base/float_text.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
-#include "server/config/options_leafnodes.h"
+#include "server/config/options_leafnodes_private.h"
 
 #include <inttypes.h>
 #include <midge/duration.h>

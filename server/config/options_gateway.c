@@ -1,5 +1,5 @@
 /* The gateway block: docs/spec/config.md 8. */
-#include "server/config/options_gateway.h"
+#include "server/config/options_gateway_private.h"
 
 #include "fabric/gateway/gateways.h"
 

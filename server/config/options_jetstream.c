@@ -1,5 +1,5 @@
 /* The jetstream block, and that of an account. */
-#include "server/config/options_jetstream.h"
+#include "server/config/options_jetstream_private.h"
 
 #include <strings.h>
 

@@ -1,5 +1,5 @@
 /* What follows from the rows of the option tables: look-up by name, defaults and refused reloads. */
-#include "server/config/options_key.h"
+#include "server/config/options_key_private.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* What an operator hangs on a server for others to see (tags and metadata), and the flags of features that
  * are new or old. */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 #include <midge/json.h>
 

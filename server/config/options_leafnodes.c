@@ -1,5 +1,5 @@
 /* The leafnodes block: docs/spec/config.md 9. */
-#include "server/config/options_leafnodes.h"
+#include "server/config/options_leafnodes_private.h"
 
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"

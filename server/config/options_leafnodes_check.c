@@ -1,7 +1,7 @@
 /* What the Go server wants of the leafnodes block at the start: docs/spec/config.md 9 and 16. */
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
-#include "server/config/options_leafnodes.h"
+#include "server/config/options_leafnodes_private.h"
 #include <midge/nkeys.h>
 #include <midge/subject.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "server/config/options_listener.h"
+#include "server/config/options_listener_private.h"
 
 bool opt_set_listen(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {

@@ -1,8 +1,8 @@
 /* mqtt { ... } */
-#include "server/config/options_listener.h"
+#include "server/config/options_listener_private.h"
 
 #define ACK_PENDING_MAX    65535
-#define MQTT_REFERENCE_MAX 1024 /* as in mqtt/mqtt_i.h */
+#define MQTT_REFERENCE_MAX 1024 /* as in mqtt/mqtt_private.h */
 
 static struct opt_mqtt *of(void *into)
 {

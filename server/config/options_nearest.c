@@ -1,5 +1,5 @@
 /* Which key was meant? Slips of the fingers, and the same words written together or apart. */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 enum { KEY_MAX = 40 };
 

@@ -1,5 +1,5 @@
 /* ocsp, ocsp_cache, and ocsp_peer of a tls block. */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 #include <strings.h>
 

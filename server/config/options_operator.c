@@ -4,7 +4,7 @@
 
 #include "base/errtext.h"
 #include "identity/check.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include "server/process/spread.h"
 #include <midge/nkeys.h>
 #include <stdio.h>

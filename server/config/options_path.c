@@ -1,5 +1,5 @@
 /* File names with variables and the home folder in them. */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 #include "base/path.h"
 

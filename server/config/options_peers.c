@@ -1,6 +1,6 @@
 /* What the cluster, gateway and leafnodes blocks read in the same way: addresses, names and logins of other
  * servers. */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 #include <stdlib.h>
 

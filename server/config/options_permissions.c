@@ -1,5 +1,5 @@
 /* permissions { publish, subscribe, allow_responses } */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <midge/subject.h>
 
 /* ---- subjects ---------------------------------------------------------------------------------------------

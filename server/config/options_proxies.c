@@ -1,5 +1,5 @@
 /* proxies { trusted: [ { key: K } ] } */
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <midge/nkeys.h>
 
 static bool set_key(struct opt_reader *r, void *into, const struct cfg_entry *e)

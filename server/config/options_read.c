@@ -1,4 +1,4 @@
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include "base/float_text.h"
 #include <assert.h>
 #include <inttypes.h>

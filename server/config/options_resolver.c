@@ -1,7 +1,7 @@
 /* resolver: MEMORY, URL(...), or a folder with its options; resolver_tls. */
 #include "server/config/options_operator.h"
 
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <midge/duration.h>
 #include <sys/stat.h>
 

@@ -1,9 +1,9 @@
 /* The keys of the file's top level. */
-#include "server/config/options_cluster.h"
-#include "server/config/options_gateway.h"
-#include "server/config/options_leafnodes.h"
-#include "server/config/options_jetstream.h"
-#include "server/config/options_listener.h"
+#include "server/config/options_cluster_private.h"
+#include "server/config/options_gateway_private.h"
+#include "server/config/options_leafnodes_private.h"
+#include "server/config/options_jetstream_private.h"
+#include "server/config/options_listener_private.h"
 #include "server/config/options_share.h"
 #include <midge/duration.h>
 

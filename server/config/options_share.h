@@ -2,11 +2,11 @@
  * Private to this directory.
  *
  * The functions run on the thread that loads the options. They allocate in the reader's arena, and report
- * errors to the reader (options_read.h). */
+ * errors to the reader (options_read_private.h). */
 #ifndef SERVER_OPTIONS_SHARE_H
 #define SERVER_OPTIONS_SHARE_H
 
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 
 /* These read the list `v` into the account's exports or imports. */
 void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct account_config *account);

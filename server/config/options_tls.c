@@ -1,6 +1,6 @@
 /* tls { ... }. The first error ends the block, as in Go. */
 #include "base/float_text.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include "server/config/tls_names.h"
 #include "net/tls_groups.h"
 

@@ -1,7 +1,7 @@
 /* Do the certificates, keys and authorities of a tls block load? The texts are Go's where it has one of its
  * own; for what only a parser of X.509 or keys can say, the parsers differ. */
 #include "base/errtext.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>

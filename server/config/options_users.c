@@ -1,7 +1,7 @@
 /* users: [ {user, password, permissions, ...} or {nkey, ...} ], of the authorization block and of accounts.
  */
 #include <midge/nkeys.h>
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include <stdlib.h>
 
 /* ---- names seen, to find duplicates ---- */

@@ -1,5 +1,5 @@
 /* websocket { ... } */
-#include "server/config/options_listener.h"
+#include "server/config/options_listener_private.h"
 
 #include "websocket/handshake.h"
 #include <strings.h>

@@ -3,9 +3,9 @@
 #include "server/wiring/jetstream.h"
 #include "server/config/options.h"
 #include "server/config/options_compression.h"
-#include "server/config/options_gateway.h"
-#include "server/config/options_leafnodes.h"
-#include "server/config/options_listener.h"
+#include "server/config/options_gateway_private.h"
+#include "server/config/options_leafnodes_private.h"
+#include "server/config/options_listener_private.h"
 #include <midge/duration.h>
 
 static const char *keep(slice text)

@@ -1,5 +1,5 @@
 /* Claims are changed as text, so that members which this program does not know stay. */
-#include "server/creds/creds.h"
+#include "server/creds/creds_private.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "server/creds/creds.h"
+#include "server/creds/creds_private.h"
 
 #include <errno.h>
 #include <fcntl.h>

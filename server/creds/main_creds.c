@@ -1,5 +1,5 @@
 /* midge-creds: keys, tokens and credentials of an operator, its accounts and their users. */
-#include "server/creds/creds.h"
+#include "server/creds/creds_private.h"
 
 #include "identity/check.h"
 

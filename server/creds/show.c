@@ -1,5 +1,5 @@
 /* What a token says, for people. Seeds are never shown. */
-#include "server/creds/creds.h"
+#include "server/creds/creds_private.h"
 
 #include "base/time_text.h"
 #include "identity/check.h"

@@ -1,5 +1,5 @@
 /* The functions of <midge.h>, which run on the host's threads. */
-#include "server/embed/embed_i.h"
+#include "server/embed/embed_private.h"
 
 #include "base/errtext.h"
 #include "net/env_uv.h"

@@ -1,5 +1,5 @@
 /* The control thread of an embedded server: one run, from the configuration text to the last free. */
-#include "server/embed/embed_i.h"
+#include "server/embed/embed_private.h"
 
 #include "base/c_locale.h"
 #include "net/env_uv.h"

@@ -1,4 +1,4 @@
-#include "server/monitor/connz.h"
+#include "server/monitor/connz_private.h"
 
 #include "client/closed.h"
 

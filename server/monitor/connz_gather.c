@@ -1,5 +1,5 @@
 /* The open clients of all loops: choose, then copy. */
-#include "server/monitor/connz.h"
+#include "server/monitor/connz_private.h"
 
 #include "base/container_of.h"
 #include "net/walk.h"

@@ -1,5 +1,5 @@
 /* Leaf nodes and hubs among the connections: docs/spec/monitoring-events.md 7.3. */
-#include "server/monitor/connz.h"
+#include "server/monitor/connz_private.h"
 
 #include "fabric/view.h"
 #include "codec/bytes.h"

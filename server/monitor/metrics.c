@@ -2,7 +2,7 @@
  *
  * Names and labels are those of the NATS exporter for Prometheus, so that its dashboards work. The number of
  * series is bounded: client connections have none, and at most METRICS_ACCOUNTS accounts have theirs. */
-#include "server/monitor/metrics.h"
+#include "server/monitor/metrics_private.h"
 #include "server/monitor/jsz.h"
 #include "server/monitor/subsz.h"
 

@@ -3,7 +3,7 @@
  * They come from the documents that /jsz shows. All samples of a metric must be adjacent, so the documents
  * are read once and written metric by metric. At most METRICS_ROWS accounts, streams, consumers and sources
  * have series, in the order of account and stream names; the server_omitted_* series count the rest. */
-#include "server/monitor/metrics.h"
+#include "server/monitor/metrics_private.h"
 #include "server/monitor/jsz_rows.h"
 
 #include "base/arena.h"

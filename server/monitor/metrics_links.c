@@ -3,7 +3,7 @@
  * At most METRICS_LINKS connections of each kind have series; the *_omitted_connections series count the
  * rest. */
 #include "server/monitor/jsz_rows.h"
-#include "server/monitor/metrics.h"
+#include "server/monitor/metrics_private.h"
 
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"

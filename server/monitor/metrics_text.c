@@ -1,5 +1,5 @@
 /* The Prometheus text format, in the subset that is also valid OpenMetrics. */
-#include "server/monitor/metrics.h"
+#include "server/monitor/metrics_private.h"
 
 #include "base/float_text.h"
 

@@ -1,7 +1,7 @@
 /* Converts the JSON of /varz, /healthz, /connz, /routez, /leafz and /gatewayz to series.
  *
  * A number of /varz is named by its path, so a member that is added there appears here too. */
-#include "server/monitor/metrics.h"
+#include "server/monitor/metrics_private.h"
 
 #include "jetstream/config/js_time.h"
 

@@ -1,5 +1,5 @@
 /* The surveyor: runs one survey at a time, and shares the last one among its readers. */
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

@@ -4,7 +4,7 @@
  * before its streams, and a stream before its consumers. Numbers are the leader's: a follower does not know a
  * consumer's backlog, nor how far the other followers are. */
 #include "server/monitor/jsz_rows.h"
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"

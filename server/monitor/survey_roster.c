@@ -2,7 +2,7 @@
  *
  * With JetStream, a member of the meta group is listed until an operator removes it. Any other server may
  * have been shut down for good, so it is listed as offline for FORGET_NS after its last route ended. */
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
 #include "fabric/view.h"

@@ -1,6 +1,6 @@
 /* Reads what each server of a survey replied, and finds the state of the meta group. */
 #include "server/monitor/jsz_rows.h"
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"

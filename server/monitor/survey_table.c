@@ -1,5 +1,5 @@
 /* Copies the meta group's table for a survey. */
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

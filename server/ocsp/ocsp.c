@@ -1,4 +1,4 @@
-#include "server/ocsp/ocsp_i.h"
+#include "server/ocsp/ocsp_private.h"
 
 #include "account/certmap.h"
 #include "fabric/leaf/leaf_nodes.h"

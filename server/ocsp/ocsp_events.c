@@ -2,7 +2,7 @@
 #include "account/certmap.h"
 #include "base/container_of.h"
 #include "delivery/event.h"
-#include "server/ocsp/ocsp_i.h"
+#include "server/ocsp/ocsp_private.h"
 #include <midge/base64.h>
 #include <stdio.h>
 #include <stdlib.h>

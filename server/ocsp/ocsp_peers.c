@@ -1,6 +1,6 @@
 /* The certificates of others. Runs in their handshakes: in a job, or on a loop where nobody is
  * asked. */
-#include "server/ocsp/ocsp_i.h"
+#include "server/ocsp/ocsp_private.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The server's own certificate: its status is got when a context is made, and renewed at half its time. */
-#include "server/ocsp/ocsp_i.h"
+#include "server/ocsp/ocsp_private.h"
 
 #include "base/time_text.h"
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "server/operator/claims_i.h"
+#include "server/operator/claims_private.h"
 
 #include "delivery/event.h"
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Accounts that are not here: other servers are asked, or an account server. */
-#include "server/operator/claims_i.h"
+#include "server/operator/claims_private.h"
 #include "server/operator/resolver_url.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* What requests do with the tokens: in a job, between two tables. */
-#include "server/operator/claims_i.h"
+#include "server/operator/claims_private.h"
 
 #include "account/claimed.h"
 #include "identity/check.h"

@@ -1,5 +1,5 @@
 /* Requests that change something: docs/spec/monitoring-events.md 23. */
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #include "base/container_of.h"
 #include "client/client.h"

@@ -1,7 +1,7 @@
 /* An account's limits hold for all servers together, so each tells the others how many connections it has. */
 #include "server/cull.h"
 #include "server/config/options.h"
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
 

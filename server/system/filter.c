@@ -1,5 +1,5 @@
 /* Filters of requests to all servers: docs/spec/monitoring-events.md 20.3. */
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #include "client/urls.h"
 #include "server/config/options.h"

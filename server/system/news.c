@@ -1,5 +1,5 @@
 /* Events about accounts and the server: docs/spec/monitoring-events.md 19. */
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #include "delivery/event.h"
 #include "server/monitor/ask.h"

@@ -1,5 +1,5 @@
 /* Requests that the views of monitoring answer. */
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 static const struct question {
     const char *name;

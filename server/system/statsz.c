@@ -1,7 +1,7 @@
 /* How the server is doing: asked for, and told now and then (docs/spec/monitoring-events.md 19.3 and 19.4).
  */
 #include "fabric/gateway/gateway_view.h"
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #include "server/process/processors.h"
 #include "base/time_text.h"

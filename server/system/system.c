@@ -1,4 +1,4 @@
-#include "server/system/system_i.h"
+#include "server/system/system_private.h"
 
 #include "base/container_of.h"
 #include "delivery/import.h"

@@ -4,7 +4,7 @@
  * SEEDS in the environment: how many are played; SEED: only that one. */
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 #include "sim/apply_game.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"

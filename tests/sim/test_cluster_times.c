@@ -2,7 +2,7 @@
  * how long the table's log grows. In virtual time, which clients can not wait for. */
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
-#include "server/server_i.h"
+#include "server/server_private.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"
 #include "unit.h"

@@ -1,7 +1,7 @@
 /* The game of servers that belong together has teeth: with a mistake in one kind of link it is lost. The
  * linker puts the functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
 #include "delivery/peers.h"
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 #include "sim/fabric_game.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"

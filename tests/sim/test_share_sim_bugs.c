@@ -2,7 +2,7 @@
  * functions below in the place of those that they call (--wrap in CMakeLists.txt); nothing of it is in the
  * server itself. */
 #include "delivery/delivery.h"
-#include "delivery/import_internal.h"
+#include "delivery/import_private.h"
 #include "delivery/import_stream.h"
 #include "sim/share_game.h"
 #include "sim/sim_seeds.h"

@@ -1,5 +1,5 @@
 /* Who may wait: a connection loop aborts, a worker passes on its output first, and a log waits for nobody. */
-#include "base/log_queue.h"
+#include "base/log_queue_private.h"
 #include "net/env_uv.h"
 #include "net/mailbox.h"
 #include "unit.h"

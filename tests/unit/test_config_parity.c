@@ -7,7 +7,7 @@
 #include "base/config_tree.h"
 #include "config_cases.h"
 #include "config_folder.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include "unit.h"
 
 enum { ANSWER_MAX = 64 * 1024, ASKED_MAX = 30, RANDOM_DOCUMENTS = 300 };

@@ -1,5 +1,5 @@
 /* The order of /connz does not depend on when each loop took its view of a connection. */
-#include "server/monitor/connz.h"
+#include "server/monitor/connz_private.h"
 #include "unit.h"
 
 enum { NOW = 100 };

@@ -3,7 +3,7 @@
  * covers: ST-122 ST-182 ST-187 ST-190 ST-213 */
 #include "unit.h"
 #include "store/mem_store.h"
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 
 #include <stdlib.h>
 

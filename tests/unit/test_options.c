@@ -8,7 +8,7 @@
 #include "identity/nkey.h"
 #include "server/config/flags.h"
 #include "server/config/options_compression.h"
-#include "server/config/options_read.h"
+#include "server/config/options_read_private.h"
 #include "server/config/options_report.h"
 #include "unit.h"
 #include "net/tls_groups.h"

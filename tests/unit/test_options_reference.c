@@ -5,7 +5,7 @@
 #include "config_folder.h"
 #include "server/config/flags.h"
 #include "server/config/options_diff.h"
-#include "server/config/options_key.h"
+#include "server/config/options_key_private.h"
 #include "server/config/options_report.h"
 #include "unit.h"
 

@@ -3,7 +3,7 @@
  * The disk holds every call that changes a path with "SLOW" in it until the test releases it. No test
  * measures time: a reply that waited for the disk would never come. */
 #include "net/env_uv.h"
-#include "server/server_i.h"
+#include "server/server_private.h"
 #include "sim/sim_server.h"
 #include "store/files.h"
 #include "unit.h"

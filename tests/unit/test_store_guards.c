@@ -3,7 +3,7 @@
  */
 #include "store_fixture.h"
 #include "sim/sim_disk.h"
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 #include "store/meta_file.h"
 
 #include <dirent.h>

@@ -4,7 +4,7 @@
  * The cost is counted in bytes read: the cache is so small that no block stays in it. */
 #include "store_fixture.h"
 #include "sim/sim_disk.h"
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 #include "store/format/index_db.h"
 #include "store/mem_store.h"
 

@@ -2,7 +2,7 @@
  * in. The cache is so small that no more than one part of a block stays in it. */
 #include "store_fixture.h"
 #include "sim/sim_disk.h"
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 #include "store/mem_store.h"
 
 #define SUBJECTS 40

@@ -3,7 +3,7 @@
  */
 #include "base/arena.h"
 #include "server/monitor/problems.h"
-#include "server/monitor/survey_i.h"
+#include "server/monitor/survey_private.h"
 #include "unit.h"
 
 #include <math.h>

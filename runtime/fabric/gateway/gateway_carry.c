@@ -1,6 +1,6 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
 #include "fabric/link/frame.h"
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/traced.h"
 

@@ -1,5 +1,5 @@
 /* Which clusters are dialled, and where: docs/spec/fabric.md 4.2 and 4.6. */
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 
 #include "base/container_of.h"
 

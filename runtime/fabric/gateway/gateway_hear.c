@@ -3,7 +3,7 @@
  * Each RS+ becomes a subscription of the account here, whose target is the gateway: one match finds clients,
  * routes and other clusters alike. Old servers do not say all that they want; of these, and of an account
  * that A+ has brought back, it is kept what they do not want, and the rest is sent (gateways_guess). */
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 
 #include "account/loader.h"
 

@@ -1,5 +1,5 @@
 /* INFO and CONNECT between clusters, and what INFO says later: docs/spec/fabric.md 4.3 to 4.6. */
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 #include "fabric/link/peer_auth.h"
 
 #include <midge/connect.h>

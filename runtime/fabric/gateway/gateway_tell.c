@@ -3,7 +3,7 @@
  * It is told of each account once, and then of each change: first of all queue groups, then account by
  * account of the rest, between two commands. What the whole cluster wants counts: clients here, the other
  * servers and leaf nodes; not what other clusters want. */
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 #include "fabric/gateway/gateway_view.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "fabric/gateway/gateway_view.h"
 
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 
 static const struct gateway_set *all(const struct fabric *f)
 {

@@ -1,4 +1,4 @@
-#include "fabric/gateway/gateway.h"
+#include "fabric/gateway/gateway_private.h"
 
 #include <errno.h>
 #include <sodium.h>

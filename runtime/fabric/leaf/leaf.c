@@ -1,4 +1,4 @@
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "account/certmap.h"
 #include "base/container_of.h"

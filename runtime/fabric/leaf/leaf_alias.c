@@ -1,6 +1,6 @@
 /* The hub's names for the accounts of this server. Requests that have come through an import say for whom
  * they are; in another system that is the account to which ours is bound there (docs/spec/fabric.md 5.12). */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "delivery/client_info.h"
 

@@ -1,9 +1,9 @@
-#include "fabric/leaf/leaf_auth.h"
+#include "fabric/leaf/leaf_auth_private.h"
 
 #include "account/certmap.h"
 #include "base/container_of.h"
 #include "client/callout_ask.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* A hub that is out of reach. With `migrate` other servers of the cluster, which may still reach theirs, lead
  * the streams of the account until it is there again. [first loop] */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "base/container_of.h"
 

@@ -1,6 +1,6 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
 
 #include <stdlib.h>

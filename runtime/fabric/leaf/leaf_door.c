@@ -1,6 +1,6 @@
 /* What comes before the first INFO: TLS that may begin first; towards a hub the tunnel of an HTTP proxy, and
  * the upgrade to WebSocket. docs/spec/fabric.md 5.8 to 5.10. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "websocket/handshake.h"
 

@@ -1,6 +1,6 @@
 /* INFO and CONNECT between a leaf node and its hub: docs/spec/fabric.md 5.3. */
 #include "fabric/link/frame.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
  * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
  * leaf node can notice costs no such step. `told` keeps what each has heard already. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
 

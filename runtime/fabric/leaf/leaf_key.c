@@ -1,5 +1,5 @@
 /* By which key this server says who it is towards a hub: docs/spec/fabric.md 5.3. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "base/container_of.h"
 #include "base/errtext.h"

@@ -1,5 +1,5 @@
 /* The expiry and the limits of a leaf connection (account/principal.h). */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #define SUBS_EXCEEDED "maximum subscriptions exceeded"
 

@@ -1,5 +1,5 @@
 /* Which hubs are dialled, and what a reload changes in that. [first loop] */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

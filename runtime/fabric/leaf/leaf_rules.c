@@ -1,4 +1,4 @@
-#include "fabric/leaf/leaf_rules.h"
+#include "fabric/leaf/leaf_rules_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

@@ -1,5 +1,5 @@
 /* Which subjects cross a leaf connection: docs/spec/fabric.md 5.6 and 5.12. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Where else leaf nodes may go: a hub tells them of all servers of its cluster, and a remote remembers it.
  * docs/spec/fabric.md 5.9 and 5.13. */
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 #include "codec/bytes.h"
 
 #include <stdio.h>

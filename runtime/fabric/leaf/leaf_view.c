@@ -1,6 +1,6 @@
 /* Leaf nodes as others are told of them: events, and views for monitoring. */
 #include "base/container_of.h"
-#include "fabric/leaf/leaf.h"
+#include "fabric/leaf/leaf_private.h"
 #include "fabric/view.h"
 
 #include "client/closed.h"

@@ -1,5 +1,5 @@
 /* The requests INFO and ACCOUNT.PURGE, and the reply for an account without JetStream. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include <stdio.h>
 
 static void put_limits(struct codec_json_writer *w, const struct js_account_limits *l)

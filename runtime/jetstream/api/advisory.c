@@ -1,5 +1,5 @@
 #include "jetstream/api/advisory.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/api/requester.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The lifecycle of an API request: routing, its tasks, and its reply. */
 #include "jetstream/api/advisory.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/api/screen.h"
 #include "codec/bytes.h"
 #include <assert.h>

@@ -1,5 +1,5 @@
 /* Parses the bodies of API requests. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include <stdio.h>
 #include <stdlib.h>
 

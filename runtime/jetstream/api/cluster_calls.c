@@ -1,6 +1,6 @@
 /* Requests that change the servers or the leader of a stream or consumer, which need a cluster, and the
  * infos that other servers request for their lists. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 

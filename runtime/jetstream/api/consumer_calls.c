@@ -1,6 +1,6 @@
 /* Requests that create, update, delete, pause, unpin or describe a consumer. */
 #include "jetstream/api/advisory.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/fields.h"

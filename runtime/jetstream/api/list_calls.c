@@ -1,5 +1,5 @@
 /* Requests for the names or infos of streams and consumers, one page at a time. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 #include <midge/subject.h>
 #include <stdlib.h>

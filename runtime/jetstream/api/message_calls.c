@@ -1,5 +1,5 @@
 /* Requests that get or delete one message of a stream. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 
 /* What direct gets know, too; of that much is refused here. */

@@ -1,5 +1,5 @@
 /* Writes the parts that API replies share: the type, and the infos of streams and consumers. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/metadata.h"
 #include <stdlib.h>
 

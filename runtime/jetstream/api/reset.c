@@ -1,5 +1,5 @@
 #include "jetstream/api/reset.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 
 struct reset_body {

@@ -1,5 +1,5 @@
 /* The table of API endpoints, by subject. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include <midge/subject.h>
 
 /* Members that stand in answers even when they are errors. */

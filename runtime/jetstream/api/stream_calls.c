@@ -1,6 +1,6 @@
 /* Requests that create, update, delete, purge or describe a stream. */
 #include "jetstream/api/advisory.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/js_time.h"
 

@@ -1,5 +1,5 @@
 /* Operator requests about a cluster: meta leader step-down, server removal and stream moves. */
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 
 struct server_body {

@@ -1,6 +1,6 @@
 /* The start and the end of backups and restores (docs/spec/jetstream-api.md 12). */
 #include "jetstream/api/advisory.h"
-#include "jetstream/api/api_i.h"
+#include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 #include <midge/subject.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Validates a consumer's configuration. The rules run in the Go server's order, so that both report the
  * same one of several errors (docs/spec/jetstream-api.md 8.2 and 8.3). */
-#include "jetstream/config/check.h"
+#include "jetstream/config/check_private.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Validates a stream's configuration. The rules run in the Go server's order, so that both report the same
  * one of several errors (docs/spec/jetstream-api.md 7.2). */
-#include "jetstream/config/check.h"
+#include "jetstream/config/check_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
 #include <midge/duration.h>

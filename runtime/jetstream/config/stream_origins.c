@@ -1,5 +1,5 @@
 /* Validates a stream's mirror and sources (docs/spec/jetstream-api.md 7.3). */
-#include "jetstream/config/check.h"
+#include "jetstream/config/check_private.h"
 #include "jetstream/config/document.h"
 #include "interest/transform.h"
 #include "base/names.h"

@@ -1,6 +1,6 @@
 /* Validates a stream's subjects, subject transform and republishing (docs/spec/jetstream-api.md 7.2, rows
  * 33 to 46). */
-#include "jetstream/config/check.h"
+#include "jetstream/config/check_private.h"
 #include "interest/transform.h"
 #include "jetstream/config/overlap.h"
 #include <midge/quote.h>

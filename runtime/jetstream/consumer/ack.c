@@ -1,5 +1,5 @@
 /* Acknowledgements (semantics 13.9). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <midge/ack.h>
 

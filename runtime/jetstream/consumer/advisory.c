@@ -1,5 +1,5 @@
 /* Advisories and metrics (semantics 13.18). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #define ADVISORY "$JS.EVENT.ADVISORY.CONSUMER."
 #define TYPE     "io.nats.jetstream.advisory.v1."

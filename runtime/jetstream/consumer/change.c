@@ -1,5 +1,5 @@
 /* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14), and a step of the wall clock. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 /* ---- pause ---- */
 

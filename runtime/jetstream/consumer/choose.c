@@ -1,5 +1,5 @@
 /* Selects the waiting pull request that gets the next message (semantics 13.7, 13.8). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 /* ---- the pinned client ---- */
 

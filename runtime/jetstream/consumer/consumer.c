@@ -1,5 +1,5 @@
 /* The lifecycle, the timer and the turn of a consumer. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <stdarg.h>
 #include <stdio.h>

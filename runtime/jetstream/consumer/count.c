@@ -5,7 +5,7 @@
  * not yet visible count.
  * The count must only advance after catch_up: a queued removal would be subtracted from a count that never
  * included the message. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #define STEP_SIZE  65536 /* messages that one piece looks at */
 #define ONE_BY_ONE 256   /* so many new messages are counted by looking at them */

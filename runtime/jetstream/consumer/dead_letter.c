@@ -7,7 +7,7 @@
  *
  * Each marked message is in exactly one of `fresh`, `failed` and `flights`. Fresh ones never wait for failed
  * ones, so a message that its stream always refuses delays no other. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/config/document.h"
 #include "jetstream/consumer/dead_copy.h"

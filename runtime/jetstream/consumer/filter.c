@@ -1,6 +1,6 @@
 /* A consumer's subject filters, their index if there are many, and the range in which the stream has found
  * no match. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "base/container_of.h"
 #include "jetstream/consumer/filter_index.h"

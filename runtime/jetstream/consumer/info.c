@@ -1,5 +1,5 @@
 /* The consumer's info document (jetstream-api.md 9.2). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 static void put_position(struct codec_json_writer *w, const char *key, struct consumer_position p,
                          int64_t active)

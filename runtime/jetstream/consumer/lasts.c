@@ -3,7 +3,7 @@
  * Only its bound, consumer_state.lasts_through, is stored. The list is read from the store when the consumer
  * is created, and again after a restart, a change of leader, a reset or a change of filters. A long
  * list is read in steps, before the consumer counts or delivers anything. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "store/repair.h"
 

@@ -1,7 +1,7 @@
 /* Selects the next message (semantics 13.5). Redeliveries come first. While max_ack_pending allows, they
  * are followed by messages that a raised max_deliver revived, the last message of each subject, and new
  * messages. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 /* Behind its last delivery it is not pending any more; the message stays in the stream. */
 void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)

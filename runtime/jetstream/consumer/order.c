@@ -6,7 +6,7 @@
  *
  * Keys are not stored. The leader builds a key_index by reading every pending message, in steps, whenever
  * c->order is NULL. It delivers nothing new until that is done, and a lack of memory only drops the index. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
 #include "jetstream/consumer/key_index.h"

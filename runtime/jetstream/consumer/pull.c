@@ -1,5 +1,5 @@
 /* Validates and queues a pull request (semantics 13.7, jetstream-api.md 14). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <midge/ack.h>
 #include <midge/duration.h>

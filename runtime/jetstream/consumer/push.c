@@ -1,5 +1,5 @@
 /* Push consumers: interest, heartbeats, flow control and pacing (semantics 13.6, 13.16, 13.17). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <midge/headers.h>
 

@@ -1,6 +1,6 @@
 /* Ack timeouts and redelivery (semantics 13.10). Every pending message that is not queued for redelivery
  * has an entry in the heap, no later than its timeout. The message's own record has the exact time. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #define SLACK     MS   /* messages that are due within it are taken together */
 #define STEP_SIZE 1024 /* due messages taken in one go */

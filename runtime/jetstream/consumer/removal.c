@@ -1,6 +1,6 @@
 /* Handles messages that the stream has removed while the consumer still tracked or counted them (semantics
  * 12.6, 12.7). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/consumer/purge_list.h"
 #include "store/repair.h"

@@ -1,5 +1,5 @@
 /* Delivers one message: prepares it, passes it to the sink, and records the delivery if it was accepted. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* Chooses the first sequence of a new consumer (semantics 13.4). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include "store/repair.h"
 

@@ -1,5 +1,5 @@
 /* Subjects, statuses and header lines. */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 #include <midge/ack.h>
 #include <stdarg.h>

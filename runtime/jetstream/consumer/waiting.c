@@ -1,5 +1,5 @@
 /* The queue of waiting pull requests, which is served from the front (semantics 13.7). */
-#include "jetstream/consumer/consumer_i.h"
+#include "jetstream/consumer/consumer_private.h"
 
 static void unlink_request(struct waiting *w, struct request *r)
 {

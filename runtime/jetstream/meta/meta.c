@@ -1,5 +1,5 @@
 /* The catalog's lifecycle and its accounts. */
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 #include <assert.h>
 #include <stdlib.h>
 

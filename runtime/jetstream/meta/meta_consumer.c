@@ -1,6 +1,6 @@
 /* Decides on creating and updating consumers (docs/spec/jetstream-api.md 9.1). */
 #include "jetstream/config/metadata.h"
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 #include <stdlib.h>
 
 struct meta_consumer *meta_consumer(const struct meta_stream *s, slice name)

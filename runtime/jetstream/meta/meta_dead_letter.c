@@ -4,7 +4,7 @@
 #include "interest/transform.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Checks a consumer against the other consumers of its stream (docs/spec/jetstream-semantics.md 12.4, 17). */
 #include "jetstream/config/overlap.h"
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 
 #include <midge/subject.h>
 

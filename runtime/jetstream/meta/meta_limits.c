@@ -1,5 +1,5 @@
 /* Counts what an account has, and checks streams against its limits (docs/spec/jetstream-api.md 6). */
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 
 const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)
 {

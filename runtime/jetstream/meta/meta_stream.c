@@ -1,5 +1,5 @@
 /* Decides on creating, restoring and updating streams (docs/spec/jetstream-api.md 6, 7.4 and 7.5). */
-#include "jetstream/meta/meta_i.h"
+#include "jetstream/meta/meta_private.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>

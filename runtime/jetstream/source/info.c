@@ -1,5 +1,5 @@
 /* Writes the status of the mirror and the sources for a stream's info. */
-#include "jetstream/source/intake.h"
+#include "jetstream/source/source_private.h"
 
 #include "jetstream/config/js_time.h"
 

@@ -1,5 +1,5 @@
 /* Derives the names of sources and of their consumers, in the same way on every server. */
-#include "jetstream/source/intake.h"
+#include "jetstream/source/source_private.h"
 
 #include "store/format/hash.h"
 

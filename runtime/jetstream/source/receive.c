@@ -1,5 +1,5 @@
 /* Handles what the origin's consumer delivers: messages, heartbeats and flow control requests. */
-#include "jetstream/source/intake.h"
+#include "jetstream/source/source_private.h"
 
 #include <inttypes.h>
 #include <midge/ack.h>

@@ -1,5 +1,5 @@
 /* Requests a consumer from the origin, and handles the reply. */
-#include "jetstream/source/intake.h"
+#include "jetstream/source/source_private.h"
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"

@@ -1,4 +1,4 @@
-#include "jetstream/source/intake.h"
+#include "jetstream/source/source_private.h"
 
 #include "jetstream/stream/clock_step.h"
 

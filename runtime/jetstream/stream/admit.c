@@ -1,6 +1,6 @@
 /* What is asked before a message is stored by somebody else: by all replicas, or with the rest of its batch
  * (docs/spec/jetstream-semantics.md 1.6). Beside the stream counts what is on its way into it. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 

@@ -1,5 +1,5 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "codec/sink.h"
 

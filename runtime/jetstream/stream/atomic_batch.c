@@ -5,7 +5,7 @@
  * part. Limits and rollups remove nothing before the last message is stored. After a power cut, recovery
  * can therefore cut off the partial batch (recover.c) and leave the stream as it was. */
 #include "jetstream/stream/clock_step.h"
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>

@@ -1,6 +1,6 @@
 #include "jetstream/stream/batch_limits.h"
 
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 void stream_limit_batches(struct stream *s, struct stream_batch_limits limits)
 {

@@ -1,6 +1,6 @@
 #include "jetstream/stream/clock_step.h"
 
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 void stream_clock_stepped(struct stream *s, int64_t step, int64_t now)
 {

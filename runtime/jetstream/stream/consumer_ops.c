@@ -1,8 +1,8 @@
 /* Implements struct stream_consumer_ops for a struct consumer (consumer.h). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "base/container_of.h"
-#include "jetstream/stream/purge_report.h"
+#include "jetstream/stream/purge_report_private.h"
 
 static void stored(void *c)
 {

@@ -1,7 +1,7 @@
 /* The registry of a stream's consumers, and their notifications. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
-#include "jetstream/stream/purge_report.h"
+#include "jetstream/stream/purge_report_private.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Counter streams: a message carries an increment, and is stored with the new total
  * (docs/spec/jetstream-semantics.md 5). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "base/arena.h"
 #include "jetstream/stream/decimal.h"

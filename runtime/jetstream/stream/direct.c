@@ -2,7 +2,7 @@
  *
  * A get runs until it is complete, the store must read from disk, or its step is used up. It then
  * continues as a task of the stream's long work. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "jetstream/config/fields.h"
 #include "jetstream/stream/direct_stale.h"

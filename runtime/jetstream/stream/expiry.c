@@ -1,6 +1,6 @@
 /* Expires messages by max_age and TTL, and stores subject delete markers (docs/spec/jetstream-semantics.md
  * 6). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 

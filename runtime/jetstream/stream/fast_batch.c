@@ -5,7 +5,7 @@
  * stream, acks are sent when the messages are applied. Every replica tracks the batch, so that a new
  * leader can continue it. */
 #include "jetstream/stream/clock_step.h"
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>

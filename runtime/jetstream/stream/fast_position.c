@@ -1,6 +1,6 @@
 /* Parses a message's position in its fast batch from the reply subject (docs/spec/jetstream-semantics.md
  * 9.1). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <midge/headers.h>
 

@@ -1,6 +1,6 @@
 #include "jetstream/stream/history.h"
 
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 void stream_history_write(const struct stream *s, struct byte_buf *out)
 {

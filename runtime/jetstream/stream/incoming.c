@@ -1,5 +1,5 @@
 /* Prepares and rewrites an incoming message before it is stored. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <midge/headers.h>
 

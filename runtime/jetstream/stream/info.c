@@ -1,5 +1,5 @@
 /* Writes the `state` of a stream's info. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "jetstream/config/js_time.h"
 

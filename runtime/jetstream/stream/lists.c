@@ -1,5 +1,5 @@
 /* The lists of subjects and of deleted sequences in a stream's info, as a task of the stream's long work. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "store/listing.h"
 

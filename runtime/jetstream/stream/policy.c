@@ -1,5 +1,5 @@
 /* Which limits a stream enforces, and when. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #define EXPIRE_STEP  1000 /* messages in one call */
 #define REMOVAL_COST 3    /* of a message that new limits remove, in the units of a budget */

@@ -1,5 +1,5 @@
 /* Tracks how far each source has been read. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Routes a published message to the store, the log or a batch (docs/spec/jetstream-semantics.md 1.2), and
  * handles changes of leader. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <midge/headers.h>
 

@@ -1,5 +1,5 @@
 /* Rebuilds a stream's derived state from its messages after it is opened. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 

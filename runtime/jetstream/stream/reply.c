@@ -1,5 +1,5 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 uint64_t reply_mark(const struct stream *s)
 {

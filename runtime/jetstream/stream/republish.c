@@ -1,6 +1,6 @@
 /* Subjects that are changed on the way in, and copies on the way out (docs/spec/jetstream-semantics.md 11).
  */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "base/time_text.h"
 #include "codec/sink.h"

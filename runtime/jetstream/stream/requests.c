@@ -1,7 +1,7 @@
 /* The API's requests to a stream: purge, delete, get and update. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
-#include "jetstream/stream/purge_report.h"
+#include "jetstream/stream/purge_report_private.h"
 
 #include <inttypes.h>
 #include <midge/subject.h>

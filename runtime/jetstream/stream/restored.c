@@ -1,6 +1,6 @@
 #include "jetstream/stream/restored.h"
 
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 void stream_messages_restored(struct stream *s, int64_t now)
 {

@@ -1,6 +1,6 @@
 /* Interest and work queue retention, which remove messages once they are consumed
  * (docs/spec/jetstream-semantics.md 12). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #define SWEEP_STEP  256  /* messages that one turn looks at */
 #define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */

@@ -1,5 +1,5 @@
 /* The validation rules for a message, one function each. apply.c and admit.c put them in order. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 

@@ -1,5 +1,5 @@
 /* Validates, tracks and fires message schedules (docs/spec/jetstream-semantics.md 7). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include "jetstream/config/js_time.h"
 #include "store/msg_ttl.h"

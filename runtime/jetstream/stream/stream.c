@@ -1,7 +1,7 @@
 /* A stream's life, and what time does to it. */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
-#include "jetstream/stream/purge_report.h"
+#include "jetstream/stream/purge_report_private.h"
 
 #include <assert.h>
 #include <midge/quote.h>

@@ -1,6 +1,6 @@
 /* Reports the outcome of a traced message. Its error texts differ from those of the PubAck
  * (docs/spec/jetstream-semantics.md 20). */
-#include "jetstream/stream/stream_impl.h"
+#include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
 #include <midge/quote.h>

@@ -1,5 +1,5 @@
 /* New records: messages, skips, tombstones. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/msg_ttl.h"
 

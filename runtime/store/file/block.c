@@ -1,5 +1,5 @@
 /* The row of blocks. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Images of blocks, and the budget that they share. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <sys/mman.h>
 

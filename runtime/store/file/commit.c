@@ -1,5 +1,5 @@
 /* Between the store and the storage: one job at a time, a run of bytes of one block each. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "base/container_of.h"
 #include "store/file/doubt.h"

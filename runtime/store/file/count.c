@@ -3,7 +3,7 @@
  * The subject index knows it when no subject has messages on both sides of that sequence; else the shorter
  * side is walked. A long walk goes in pieces, while messages come and go: what it has counted is corrected
  * for each of them (work.h). */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 struct tally {
     struct file_store *fs;

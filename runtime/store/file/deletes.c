@@ -1,5 +1,5 @@
 /* Deleted sequences told to others, and learned from them. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/format/stream_state.h"
 

@@ -1,5 +1,5 @@
 /* A store goes with all its files: first so that it never comes back, then a little at a time. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #ifndef STORE_FILE_DOUBT_H
 #define STORE_FILE_DOUBT_H
 
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 /* Creates the marker; on failure the caller must not fsync. A disk that has no room even for an empty file is
  * no failure, because its streams must open to be emptied. */

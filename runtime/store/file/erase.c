@@ -2,7 +2,7 @@
  *
  * The record is overwritten in place, after its tombstone is durable. A power cut may tear it; recovery then
  * finds a damaged record that a tombstone explains. A compressed block is rewritten whole. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/doubt.h"
 

@@ -2,7 +2,7 @@
  *
  * With subject delete markers nothing is removed here: a message is handed up, and again if it is still there
  * after two seconds. Unless a call runs out of budget, the next one is due in 250 ms at the soonest. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/msg_ttl.h"
 

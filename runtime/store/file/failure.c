@@ -2,7 +2,7 @@
  *
  * A failure stays on record until a write succeeds. A server that reports itself unhealthy may get no more
  * publishes, so maintenance also probes the disk. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 {

@@ -4,7 +4,7 @@
  * the owner. When that is of no use (the block was written anew, the store is gone) it is dropped, and who
  * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
  * why. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "base/env.h"
 

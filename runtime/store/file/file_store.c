@@ -1,5 +1,5 @@
 /* The file store as a whole: opened, closed, destroyed. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/meta_file.h"
 

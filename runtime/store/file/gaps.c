@@ -7,7 +7,7 @@
  * A gap is a struct store_work: `stale` means unused since maintenance last looked, `found` is the time of
  * that look, and `tidies` means that its search has finished. A few finished ones are kept, for callers that
  * repeat a search because something after it had to wait. */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 #define FINISHED_MAX 16
 #define UNUSED_NS    INT64_C(30000000000)

@@ -2,7 +2,7 @@
  *
  * It is believed only if it fits: its own hash, its totals against its blocks, the last record of the last
  * block, and the presence of every file that it names. Otherwise the blocks are read. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/format/index_db.h"
 

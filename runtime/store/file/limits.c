@@ -1,5 +1,5 @@
 /* What a stream may hold. */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 static bool over(int64_t limit, uint64_t value)
 {

@@ -1,5 +1,5 @@
 /* From a block's file to its image. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/doubt.h"
 

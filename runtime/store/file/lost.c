@@ -1,5 +1,5 @@
 /* What damage took, and what comes back from a replica. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 static bool covers(const struct store_lost *l, uint64_t first, uint64_t last)
 {

@@ -1,5 +1,5 @@
 /* Background work, a bounded piece a call. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */

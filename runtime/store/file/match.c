@@ -1,4 +1,4 @@
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
 {

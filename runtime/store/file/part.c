@@ -1,5 +1,5 @@
 /* Parts of a block's file: where the bytes of a window lie, and how they are read. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 /* Of a compressed block it is whole pieces, and behind the last of them 8 bytes as they are. */
 struct file_part block_file_part(const struct block *b, uint64_t at, uint64_t end)

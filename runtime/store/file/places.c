@@ -1,5 +1,5 @@
 /* Where reading a block can begin, and what else one look at all its records tells. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #define WINDOW_RECORDS 32u
 #define WINDOW_BYTES   (16u << 10)

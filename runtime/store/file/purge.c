@@ -1,5 +1,5 @@
 /* All messages go. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <errno.h>
 #include <stdio.h>

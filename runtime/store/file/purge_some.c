@@ -3,7 +3,7 @@
  * A block of which every message goes is dropped as a whole: first its messages leave the books from the
  * front, without tombstones, then the file goes. So a purge that was cut off by a crash may find some of them
  * back. */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 /* The messages looked at, or removed, that a piece has left to do; STORE_AT_ONCE never runs out. */
 static void spend(size_t *budget, uint64_t n)

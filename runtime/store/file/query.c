@@ -1,5 +1,5 @@
 /* Subjects, and where their first and last messages are. */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 /* ---- exact ends ---- */
 

@@ -1,5 +1,5 @@
 /* Messages out. */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
 {

@@ -4,7 +4,7 @@
  * behind it stays. The damaged block is kept aside as N.blk.damaged and rewritten without the damage, because
  * the Go server would cut it off there. In the last block, damage that ends in zeros is not damage but a
  * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/salvage.h"
 #include "store/msg_ttl.h"

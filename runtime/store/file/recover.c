@@ -1,5 +1,5 @@
 /* Opening: what lies on disk becomes the state in memory. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/doubt.h"
 #include "store/file/unreadable.h"

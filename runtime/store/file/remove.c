@@ -1,5 +1,5 @@
 /* One message goes. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <assert.h>
 #include <stdio.h>

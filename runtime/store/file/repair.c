@@ -1,5 +1,5 @@
 /* What a replica's store lacks, and what it can give to a peer that lacks something (store/repair.h). */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <assert.h>
 

@@ -2,7 +2,7 @@
  *
  * A block is rewritten beside itself and renamed, so a crash leaves it with or without the messages. index.db
  * is removed first. The counts in memory are adjusted; nothing else is read again. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/msg_ttl.h"
 

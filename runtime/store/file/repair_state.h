@@ -1,5 +1,5 @@
 /* repair_state.h: the part of a file store that repair.c, repair_insert.c and scrub.c keep, and the hooks by
- * which the rest of the store reports to them. Included by fs.h. */
+ * which the rest of the store reports to them. Included by fs_private.h. */
 #ifndef STORE_FILE_REPAIR_STATE_H
 #define STORE_FILE_REPAIR_STATE_H
 

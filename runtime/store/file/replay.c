@@ -5,7 +5,7 @@
  * now, and the journal's are given up. An entry that begins inside a sound record or behind the end, or is
  * for a block that is compressed by now, is older than the block: what voided it was lost to damage of the
  * journal. It is passed over. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/salvage.h"
 

@@ -4,7 +4,7 @@
  * key, because the same keystream must not cover two different contents. Two files can not be renamed at
  * once, so the order is: N.key.new (synced), N.blk.tmp (synced), rename N.blk.tmp to N.blk, rename N.key.new
  * to N.key. Whoever finds an N.key.new at start tries which of the two keys opens N.blk (recover.c). */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/format/envelope.h"
 

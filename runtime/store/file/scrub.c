@@ -3,7 +3,7 @@
  * A job of the pool reads the file past the cache and verifies every record. It has its own copy of all that
  * it needs. Its result is only a suspicion, because the block may have been rewritten meanwhile: the owner
  * then reads the block itself, which repairs single bits and reports the rest (load.c). */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "base/env.h"
 

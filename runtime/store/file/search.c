@@ -4,7 +4,7 @@
  * for a literal subject at the start, for a set as soon as it has spent as much on reading as the index would
  * cost. With a loop it yields after PIECE_WORK, and keeps its position across STORE_AGAIN in a gap (gaps.c).
  */
-#include "store/file/match.h"
+#include "store/file/match_private.h"
 
 #define PIECE_WORK    49152 /* a unit is one message examined, */
 #define BYTES_A_UNIT  512   /* so many bytes of messages, */

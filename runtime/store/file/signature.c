@@ -2,7 +2,7 @@
  *
  * The hash is not seeded. Subjects that collide only make a search read messages that it could have skipped.
  */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #define TOKENS_MAX 16 /* later ones are left out */
 

@@ -1,7 +1,7 @@
 /* How removals are recorded, and for how long.
  *
- * A tombstone removes one sequence. A floor is a tombstone with a special timestamp (fs.h), and removes all
- * sequences up to its own. The Go server reads it as an ordinary tombstone.
+ * A tombstone removes one sequence. A floor is a tombstone with a special timestamp (fs_private.h), and
+ * removes all sequences up to its own. The Go server reads it as an ordinary tombstone.
  *
  * Invariant: the blocks, read in order up to any record, with the limits enforced on the result, give a state
  * that the stream really had. Evictions by max_msgs and max_bytes can therefore stay unrecorded while only
@@ -10,7 +10,7 @@
  * for all of them. Tombstones for a subject's limit wait in the same way while the disk is full.
  *
  * A tombstone is needed as long as an older file holds the record that it removes. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 static bool holds_record_up_to(const struct file_store *fs, uint64_t seq)
 {

@@ -5,7 +5,7 @@
  * are removed from the last one down, then the block that holds the new last sequence is cut, and last go the
  * tombstones for what is no more. A crash anywhere between leaves a store that ends somewhere between the old
  * and the new last sequence (or remembers the old one by a tombstone) and has no removal forgotten. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include <errno.h>
 

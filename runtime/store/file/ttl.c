@@ -1,5 +1,5 @@
 /* Per-message TTLs: those in memory, and thw.db. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/format/side_files.h"
 #include "store/msg_ttl.h"

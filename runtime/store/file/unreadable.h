@@ -8,7 +8,7 @@
 #ifndef STORE_FILE_UNREADABLE_H
 #define STORE_FILE_UNREADABLE_H
 
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 /* Returns whether a read of a block that ended with `rc` should be repeated by the functions below. */
 static inline bool unreadable_is_damage(const struct file_store *fs, enum store_rc rc)

@@ -4,7 +4,7 @@
  * some of its records, and what lies between two of them is read, checked and kept like a block, only
  * smaller. Windows are for what is sound: wherever one is not, the whole block is read, which finds out what
  * is wrong, mends it and reports it (load.c), and a block that is damaged is always read whole. */
-#include "store/file/fs.h"
+#include "store/file/fs_private.h"
 
 #include "store/file/unreadable.h"
 

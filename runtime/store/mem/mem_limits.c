@@ -1,6 +1,6 @@
 /* What a stream may hold, and for how long. The rules are those of the file store (spec/storage.md 11, 15.3).
  */
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 #include "store/msg_ttl.h"
 
 #define CHECK_MIN_NS INT64_C(250000000)  /* the next check is not due sooner, unless work remains */

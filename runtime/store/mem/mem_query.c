@@ -1,5 +1,5 @@
 /* Counts and subjects. */
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 #include "store/format/stream_state.h"
 
 void mem_state(struct store *s, struct store_state *st)

@@ -1,5 +1,5 @@
 /* Messages out. */
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 
 /* Messages looked at, at least, before the subject index is asked where matches are; and in one batch. */
 #define NEAR       256

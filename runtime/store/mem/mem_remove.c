@@ -1,5 +1,5 @@
 /* One message goes, or many. */
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 #include "store/format/stream_state.h"
 
 /* Take the message out of its subject's row. */

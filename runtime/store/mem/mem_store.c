@@ -1,5 +1,5 @@
 /* The memory store as a whole, and what is added to it. */
-#include "store/mem/mem.h"
+#include "store/mem/mem_private.h"
 
 #include "store/msg_ttl.h"
 

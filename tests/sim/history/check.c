@@ -1,6 +1,6 @@
 /* Comparisons of what a server reports with the model. Both sides are put into text, which a failure shows.
  */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 static unsigned number(const struct json *object, const char *key)
 {

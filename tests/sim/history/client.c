@@ -1,5 +1,5 @@
 /* The client protocol of a history: one connection, one request at a time, and a queue for each reader. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 #include "sim/sim_frame.h"
 

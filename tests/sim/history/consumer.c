@@ -1,5 +1,5 @@
 /* The steps of a history that concern consumers. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 #define NEVER (MS * 1000 * 3600 * 1000) /* an ack wait that no history reaches */
 

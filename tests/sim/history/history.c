@@ -1,5 +1,5 @@
 /* Making, playing and shrinking a history. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 #include <stdarg.h>
 

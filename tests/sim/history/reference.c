@@ -1,6 +1,6 @@
 /* What a history leaves out on the Go server, because that server departs from the model there. Each of these
  * has a line in docs/differences/consumers.md. All return false for other targets. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 static bool acks_ranges(const struct model_consumer *c)
 {

@@ -1,5 +1,5 @@
 /* Ordering by key and dead letters in a history: the consumers' settings, and the stream D. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 #include <stdlib.h>
 

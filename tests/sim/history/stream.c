@@ -1,5 +1,5 @@
 /* The steps of a history that concern streams, time and restarts. */
-#include "sim/history/history_i.h"
+#include "sim/history/history_private.h"
 
 enum { BATCH_MAX = 4, SEQS_SPARE = 20 };
 

@@ -1,5 +1,5 @@
 /* Writes the status of Raft groups for info replies, health checks and /raftz. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "jetstream/config/js_time.h"
 

@@ -1,6 +1,6 @@
 #include "jetstream/cluster/groups/group_load.h"
 
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 #include "store/files.h"
 #include "store/storage.h"
 

@@ -2,7 +2,7 @@
  * same JetStream domain both form one cluster, which the hub's servers lead
  * (docs/spec/jetstream-cluster.md 1.1). This server does not campaign until it knows the hub's domain. It
  * saves the result, so that the next start need not wait. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "account/accounts.h"
 #include "base/container_of.h"

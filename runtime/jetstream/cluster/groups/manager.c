@@ -1,4 +1,4 @@
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "base/arena.h"
 #include "base/container_of.h"

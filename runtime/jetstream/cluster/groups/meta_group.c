@@ -1,6 +1,6 @@
 /* Runs the meta group, the Raft group of all JetStream servers of a domain: its bootstrap, its size and
  * its elections (docs/spec/raft.md 9.1, 9.2). The upper layer interprets its entries. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "base/container_of.h"
 #include "delivery/event.h"

@@ -1,5 +1,5 @@
 /* Parses the fields of the servers' STATSZ, SHUTDOWN and LAMEDUCK events that JetStream needs. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "jetstream/config/document.h"
 

@@ -1,7 +1,7 @@
 /* Chooses the account that carries a group's Raft traffic. That is the stream's account if it has
  * `cluster_traffic: owner` and all members support it, and otherwise the system account (docs/spec/raft.md
  * 2.2). All members reach the same result once they know each other. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "account/accounts.h"
 

@@ -1,7 +1,7 @@
 /* Carries Raft traffic on $NRG subjects, usually in the system account. Each loop has one mailbox for all
  * its groups. A message belongs to the subscription that its tag names, but only if the subjects match,
  * because tags are reused. A group's messages are not echoed to its own server. */
-#include "jetstream/cluster/groups/host_i.h"
+#include "jetstream/cluster/groups/manager_private.h"
 
 #include "account/accounts.h"
 #include "base/container_of.h"

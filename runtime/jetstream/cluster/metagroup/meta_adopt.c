@@ -1,5 +1,5 @@
 /* Assigns streams and consumers that already exist on a server, and removes inactive consumers. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 

@@ -1,4 +1,4 @@
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 
 void lead_stream_target(const struct stream_assignment *a, struct peer_set *out)
 {

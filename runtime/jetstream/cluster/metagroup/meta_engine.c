@@ -1,5 +1,5 @@
 /* The assignment table, and how entries change it. */
-#include "jetstream/cluster/metagroup/meta_engine_i.h"
+#include "jetstream/cluster/metagroup/meta_engine_private.h"
 
 #include <stdlib.h>
 

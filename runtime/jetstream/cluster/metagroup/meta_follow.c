@@ -1,5 +1,5 @@
 /* Moves consumers so that they stay on the servers of their stream. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 
 struct follow {
     struct meta_lead *lead;

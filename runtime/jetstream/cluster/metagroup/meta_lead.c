@@ -1,5 +1,5 @@
 /* The meta leader's engine: its proposals, and the placement and deletion of streams and consumers. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 
 #include <stdlib.h>

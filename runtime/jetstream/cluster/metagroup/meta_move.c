@@ -1,5 +1,5 @@
 /* Starts or cancels the move of a stream to other servers, at an operator's request. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Advances a reconfiguration on the reports of the group's leader. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 

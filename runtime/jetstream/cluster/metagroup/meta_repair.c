@@ -1,5 +1,5 @@
 /* Replaces servers that leave a stream, and adds servers to streams that have too few. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "store/format/hash.h"
 
 /* Who is to go, and how. */

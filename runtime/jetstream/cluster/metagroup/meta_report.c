@@ -1,5 +1,5 @@
 /* Reports to the sink how the assignment table has changed since the last report. */
-#include "jetstream/cluster/metagroup/meta_engine_i.h"
+#include "jetstream/cluster/metagroup/meta_engine_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

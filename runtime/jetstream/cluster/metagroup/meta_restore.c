@@ -1,5 +1,5 @@
 /* Loads the assignment table from a snapshot, and saves it as one. */
-#include "jetstream/cluster/metagroup/meta_engine_i.h"
+#include "jetstream/cluster/metagroup/meta_engine_private.h"
 
 struct restoring {
     struct names accounts; /* what the snapshot says, all of it, before anything changes */

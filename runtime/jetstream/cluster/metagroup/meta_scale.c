@@ -1,5 +1,5 @@
 /* Updates of streams and consumers that change their replicas, placement or retention. */
-#include "jetstream/cluster/metagroup/meta_lead_i.h"
+#include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 
 /* ---- what is under way ---- */

@@ -1,5 +1,5 @@
 /* The request and the subjects that both sides of a catch-up use. */
-#include "jetstream/cluster/replication/catchup_i.h"
+#include "jetstream/cluster/replication/catchup_private.h"
 
 #include <midge/json.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The sending side of a catch-up. The receiver's acks provide flow control. */
-#include "jetstream/cluster/replication/catchup_i.h"
+#include "jetstream/cluster/replication/catchup_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

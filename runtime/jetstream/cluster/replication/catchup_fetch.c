@@ -1,6 +1,6 @@
 /* The receiving side of a catch-up: it requests the missing messages, stores them, and retries after a
  * timeout. */
-#include "jetstream/cluster/replication/catchup_i.h"
+#include "jetstream/cluster/replication/catchup_private.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 #include "jetstream/cluster/replication/clock_step.h"
 
-#include "jetstream/cluster/replication/consumer_group_i.h"
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/consumer_group_private.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 #include "jetstream/stream/clock_step.h"
 
 void stream_group_clock_stepped(struct stream_group *g, int64_t step)

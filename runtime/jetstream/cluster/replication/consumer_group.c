@@ -1,5 +1,5 @@
 /* The lifecycle, leadership, snapshots and turns of a consumer group. */
-#include "jetstream/cluster/replication/consumer_group_i.h"
+#include "jetstream/cluster/replication/consumer_group_private.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Applies committed entries to the consumer's state, in the same way on every replica. */
-#include "jetstream/cluster/replication/consumer_group_i.h"
+#include "jetstream/cluster/replication/consumer_group_private.h"
 
 #define REQUESTS_MAX (1u << 20) /* bytes of their subjects */
 

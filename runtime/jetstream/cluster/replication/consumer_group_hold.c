@@ -1,5 +1,5 @@
 /* Proposes the decisions of the leader's consumer, and holds its effects until they are committed. */
-#include "jetstream/cluster/replication/consumer_group_i.h"
+#include "jetstream/cluster/replication/consumer_group_private.h"
 
 #include <stdlib.h>
 #include <string.h>

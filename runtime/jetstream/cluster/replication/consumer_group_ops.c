@@ -1,5 +1,5 @@
 /* Implements struct stream_consumer_ops for a replicated consumer, on every replica. */
-#include "jetstream/cluster/replication/consumer_group_i.h"
+#include "jetstream/cluster/replication/consumer_group_private.h"
 
 /* By what is committed: the leader's consumer may know more. */
 static const struct consumer_state *state_of(const struct consumer_group *g)

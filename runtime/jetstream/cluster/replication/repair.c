@@ -1,5 +1,5 @@
 /* The lifecycle and the rounds of the repair engine. */
-#include "jetstream/cluster/replication/repair_i.h"
+#include "jetstream/cluster/replication/repair_private.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* One pass over the wanted ranges with one peer. */
-#include "jetstream/cluster/replication/repair_i.h"
+#include "jetstream/cluster/replication/repair_private.h"
 
 #include "store/msg_ttl.h"
 

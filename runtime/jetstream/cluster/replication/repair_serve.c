@@ -1,5 +1,5 @@
 /* Replies to a peer's request for the sequences that it lacks. No state is kept between requests. */
-#include "jetstream/cluster/replication/repair_i.h"
+#include "jetstream/cluster/replication/repair_private.h"
 
 #include <stdlib.h>
 

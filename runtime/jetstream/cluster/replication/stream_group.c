@@ -1,5 +1,5 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Applies committed entries to the stream, in the same way on every replica
  * (docs/spec/jetstream-cluster.md 4 and 5). */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "jetstream/cluster/replication/stream_group_lost.h"
 
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 #include "store/repair.h"
 
 void stream_group_abandon_catchup(struct stream_group *g, int64_t now)

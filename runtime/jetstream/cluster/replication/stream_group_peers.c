@@ -1,5 +1,5 @@
 /* Runs a stream group's catch-ups: its own fetch, and its feeds for other replicas. */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 
 #include <stdlib.h>
 #include <string.h>

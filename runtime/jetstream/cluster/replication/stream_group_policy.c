@@ -1,7 +1,7 @@
 /* Policy entries: how a leader puts the stream's limits and the time into the log
  * (docs/internals/stream-apply.md). An entry's bytes are a version, the policy record, which is also part of
  * snapshots, the time, and the sequence below which max_age applies. */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 
 #define VERSION  1
 #define TIME_MAX (INT64_MAX / 8 * 7) /* leaves room for the store to add its intervals */

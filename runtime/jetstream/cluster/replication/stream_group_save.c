@@ -1,7 +1,7 @@
 /* Decides when a snapshot replaces the log (docs/spec/jetstream-cluster.md 4). The store must be durable
  * before the log is compacted. Unless it is urgent, a snapshot is encoded first and saved once the store
  * has caught up. */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  *
  * What Go's format has no place for goes into the *extension*: the identity of a source named "$midge", which
  * other servers carry and never use. Its bytes are a version, the policy record and the stream's history. */
-#include "jetstream/cluster/replication/stream_group_i.h"
+#include "jetstream/cluster/replication/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
 #include <stdlib.h>

@@ -1,0 +1,243 @@
+/* gateway_private.h: one connection to or from another cluster. gateways.h defines the terms and the
+ * threading rules. Private to this directory.
+ *
+ *     gateways.c           the listener, the set of connections, new accounts
+ *     gateway_clusters.c   which clusters are dialled, and where
+ *     gateway.c            the lifecycle of a connection
+ *     gateway_hello.c  INFO, CONNECT and commands
+ *     gateway_tell.c  inbound: advertises this cluster's interest
+ *     gateway_hear.c   outbound: stores the remote cluster's interest
+ *     gateway_carry.c    messages, and gateway reply mapping */
+#ifndef FABRIC_GATEWAY_PRIVATE_H
+#define FABRIC_GATEWAY_PRIVATE_H
+
+#include "base/container_of.h"
+#include "delivery/way_back.h"
+#include "fabric/gateway/gateway_hooks.h"
+#include <midge/gateway.h>
+
+#define GATEWAY_PING_MOST (15 * INT64_C(1000000000)) /* the longest ping interval, in ns */
+
+struct gateway_hash {
+    char text[WAY_BACK_HASH + 1];
+};
+
+/* The remote cluster's interest in one account. */
+struct heard {
+    struct table_item item; /* first; its key is `name` */
+    enum heard_mode {
+        HEARD_MISSES,  /* optimistic mode: it receives every subject except those in `misses` */
+        HEARD_NOTHING, /* after A-: it has no interest */
+        HEARD_SOME,    /* it is switching to interest-only mode and sending its subscriptions */
+        HEARD_ALL,     /* interest-only mode */
+    } mode;
+    bool again; /* A+ has cancelled A-, so it also receives subjects that it has not advertised */
+    struct told misses;
+    size_t plain, groups;     /* subscriptions */
+    struct account *account;  /* NULL: this server has no account of that name */
+    struct held_account held; /* its interest while `account` is NULL */
+    bool moves;               /* during gateway_adopt: `account` is about to change */
+    size_t len;
+    char name[];
+};
+
+struct gateway {
+    struct link link; /* first; its owner is the gateways */
+    bool registered;  /* it is in gateways.set */
+    bool headers;     /* the peer supports headers */
+    bool heard_info;
+    bool iom; /* the peer uses interest-only mode from the start */
+    char id[ROUTE_TEXT], server[ROUTE_NAME];
+    char name[ROUTE_NAME];                /* of the other cluster */
+    const char *tls_version, *tls_cipher; /* static; empty without TLS */
+    pthread_mutex_t lock;
+    /* Outbound connections, which have a dial. */
+    struct gateway_hash hash; /* of the cluster */
+    slice user, password;     /* of the URL that was dialled */
+    struct sid_map subs;      /* the other side's interest; keys are "account subject queue" */
+    struct table heard;       /* by account, under the lock */
+    struct held_total held;
+    _Atomic size_t again; /* the number of accounts whose `again` is set */
+    /* Inbound. */
+    struct told told; /* under the lock; also holds each account's stage (gateway_tell.c) */
+    size_t strangers; /* under the lock: unknown accounts for which A- was sent */
+    struct net_timer replay_timer;
+    struct account_link *replay_first, *replay_at; /* the walk that advertises existing interest */
+    struct sublist_scan replay;                    /* its position in the current account */
+    bool replay_within;                            /* the walk of that account has begun */
+    bool replay_plain; /* the first walk is for queue groups, the second one for the rest */
+    bool greeted;      /* the peer has been sent the other clusters */
+};
+
+/* All registered gateways: immutable, replaced as a whole. */
+struct gateway_set {
+    struct epoch_node dead;
+    size_t count;
+    struct gateway *gateways[];
+};
+
+/* The gateways' state for one account, guarded by the lock of its sublist. */
+struct gateway_account {
+    struct told others; /* subscription counts of this cluster's other servers and of leaf nodes */
+    bool answers;       /* first loop: gateways.answers is subscribed in this account */
+};
+
+/* An address of a cluster. */
+struct gateway_url {
+    struct gateway_url *next;
+    struct fabric_url url;
+    bool configured;
+    char text[]; /* "host:port" */
+};
+
+/* A remote cluster and the dial that connects to it. */
+struct gateway_cluster {
+    struct epoch_node dead;
+    struct gateway_cluster *next;
+    struct dial dial; /* its owner is the gateways */
+    struct link_terms terms;
+    bool explicit;             /* the configuration names it */
+    struct gateway_url *known; /* under the gateways' lock */
+    struct fabric_url *urls;   /* the dial's copy; one block of memory */
+    char tls_name[256];        /* the TLS server name for URLs with an IP address */
+    struct gateway_hash hash;
+    char name[ROUTE_NAME];
+};
+
+/* A TLS setting. A reload renews the context in place, because connections may refer to it. */
+struct gateway_tls {
+    struct net_tls_context *context; /* NULL: there never was one */
+    bool on;
+};
+
+struct gateways {
+    struct gateways_options options; /* its TLS contexts have moved to `tls` */
+    struct link_terms secured;       /* the link parameters with TLS */
+    struct fabric *fabric;
+    struct net_listener *listener;
+    atomic_int port;
+    struct dial_kind dialling;
+    struct net_timer begin_timer;
+    struct gateway_hash cluster, server; /* hashes of this cluster and this server */
+    char url[300];                       /* the advertised "host:port" */
+    struct delivery_peer answers; /* subscribed in each account to the mapped replies of other clusters */
+    _Atomic uint64_t next_gid;
+    _Atomic(struct gateway_set *) set;
+    pthread_mutex_t lock;             /* guards the following fields and changes to `set` */
+    struct gateway_cluster *clusters; /* changed by the first loop alone */
+    bool stopped;                     /* first loop */
+    struct gateway_tls tls[];         /* under the lock: the default, then one for each remote */
+};
+
+/* ---- gateways.c ---- */
+
+/* [its loop] Adds the connection to the set. Returns false if it is outbound and that cluster already has
+ * an outbound one, or on allocation failure. */
+bool gateways_register(struct gateway *g);
+/* [its loop] Removes the connection from the set, if it is registered. */
+void gateways_unregister(struct gateway *g);
+/* [any, online] Returns the current set, which may be NULL. */
+static inline const struct gateway_set *gateways_now(const struct gateways *gs)
+{
+    return atomic_load_explicit(&gs->set, memory_order_acquire);
+}
+/* [any] Recomputes delivery_host.gateways_guess: whether any cluster receives messages optimistically.
+ * Call it after each change. */
+void gateways_weigh(struct gateways *gs);
+/* Returns the hash of a cluster name or server id that is used in mapped replies. */
+struct gateway_hash gateway_hash_of(slice name);
+
+/* [any] Returns the link parameters for a new inbound connection. */
+const struct link_terms *gateways_terms(struct gateways *gs);
+/* [any] Returns the borrowed TLS context for dialling that cluster, or NULL for no TLS. */
+struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster);
+
+/* ---- gateway_clusters.c ---- */
+
+/* [first loop] Start dialling the configured clusters after one second, and stop all dials. clusters_free
+ * frees them after the loops have ended. */
+void clusters_start(struct gateways *gs);
+void clusters_stop(struct gateways *gs);
+void clusters_free(struct gateways *gs);
+/* [any] Returns whether the cluster is configured or has been discovered. */
+bool clusters_know(struct gateways *gs, slice name);
+/* [first loop] Replaces the discovered URLs with those that the cluster itself announces. Configured URLs
+ * stay. */
+void clusters_set_urls(struct gateway_cluster *c, const struct codec_json_strings *urls);
+/* [any] Calls `fn`, under the lock, with an INFO for each cluster that has a URL. The INFO is a copy of
+ * `like` with the cluster's name and URLs. */
+void clusters_each(struct gateways *gs, const struct codec_info *like,
+                   void (*fn)(void *ctx, const struct codec_info *info), void *ctx);
+
+static inline struct gateway_cluster *cluster_of(struct dial *d)
+{
+    return CONTAINER_OF(d, struct gateway_cluster, dial);
+}
+
+/* ---- gateway.c ---- */
+
+/* [loop l] Create a gateway on an accepted or a dialled pipe, and take ownership of the pipe. */
+void gateway_accept(struct net_loop *l, struct env_pipe *pipe, void *gateways);
+bool gateway_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe);
+
+static inline bool gateway_outbound(const struct gateway *g)
+{
+    return g->link.dial != NULL;
+}
+
+/* ---- gateway_hello.c ---- */
+
+/* [any, online] Queues this server's INFO, with the cluster's gateway URLs. */
+void gateway_send_info(struct gateway *g, struct touched *t);
+/* The link_kind callbacks for CONNECT and INFO. */
+void gateway_on_connect(struct link *l, slice json);
+void gateway_on_info(struct link *l, slice json);
+/* [any, online] Gossips the remote cluster in `info` to the other servers of this cluster. */
+void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct touched *t);
+
+/* ---- gateway_tell.c ---- */
+
+/* [the connection's loop] Starts advertising the interest of all accounts that were not advertised yet. */
+void gateway_begin_telling(struct gateway *g);
+/* [the connection's loop] Stops advertising and frees the record of what was advertised. */
+void gateway_end_telling(struct gateway *g);
+/* [the connection's loop] Call this when a message found no receiver. Sends A- once if the account has no
+ * interest at all, or is unknown (`at` is NULL). */
+void gateway_tell_nobody(struct gateway *g, slice account, const struct account_link *at);
+/* gateway_each_told implements gateway_each_account (gateway_view.h) for an inbound connection. */
+struct gateway_account_view;
+void gateway_each_told(struct gateway *g, slice name,
+                       void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx);
+
+/* ---- gateway_hear.c ---- */
+
+/* The link_kind callback for RS+ and RS-. It closes an inbound connection that sends them. */
+void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* The link_kind callback for A+ and A-. */
+void gateway_on_account(struct link *l, slice account, bool gained);
+/* [the connection's loop] Records that the peer starts, or has `ended`, sending all its interest in an
+ * account. */
+void gateway_on_all(struct gateway *g, slice account, bool ended);
+/* [the connection's loop] Moves the peer's interest after accounts were loaded or removed. May close the
+ * connection. */
+void gateway_adopt(struct gateway *g);
+/* [the connection's loop] Removes all of the peer's interest. */
+void gateway_forget(struct gateway *g);
+/* The delivery_gateways_fn: collects the gateways in optimistic mode. `ctx` is the struct gateways. */
+void gateways_guess(void *ctx, struct delivery *d, struct account *a, slice subject);
+
+/* ---- gateway_carry.c ---- */
+
+/* The link_kind callback that publishes a message from the peer. */
+void gateway_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
+
+static inline struct gateway *gateway_of(struct link *l)
+{
+    return CONTAINER_OF(l, struct gateway, link);
+}
+static inline struct gateways *gateways_of(const struct gateway *g)
+{
+    return g->link.owner;
+}
+
+#endif

@@ -1,0 +1,322 @@
+/* leaf_private.h: one connection to a leaf node, or to this server's hub. leaf_nodes.h defines the terms.
+ * Functions that take a connection run on its loop unless marked otherwise. Private to this directory.
+ *
+ *     leaf_nodes.c      the listener
+ *     leaf_remotes.c    which hubs are dialled
+ *     leaf.c            the lifecycle of a connection
+ *     leaf_door.c  HTTP proxy tunnels and the WebSocket upgrade
+ *     leaf_hello.c  INFO and CONNECT
+ *     leaf_auth.c       authentication
+ *     leaf_principal.c  its expiry and limits, and what changes of the accounts mean for it
+ *     leaf_key.c        the credentials of a remote
+ *     leaf_urls.c       URL discovery
+ *     leaf_interest.c   interest in both directions
+ *     leaf_carry.c    messages
+ *     leaf_alias.c      the hub's account name in Nats-Request-Info
+ *     leaf_view.c       monitoring and system events */
+#ifndef FABRIC_LEAF_PRIVATE_H
+#define FABRIC_LEAF_PRIVATE_H
+
+#include "account/principal.h"
+#include "base/container_of.h"
+#include "delivery/import_stream.h"
+#include "fabric/leaf/leaf_auth_private.h"
+#include "fabric/leaf/leaf_hooks.h"
+#include "fabric/leaf/leaf_rules_private.h"
+#include "net/http_head.h"
+#include <midge/leaf.h>
+#include <midge/nkeys.h>
+
+#define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
+
+struct leaf {
+    struct link link;           /* first; its owner is the leaf_nodes */
+    struct principal principal; /* its permissions apply through `rules`, except allow_responses */
+    struct account_link *at;    /* the account's; NULL: not registered */
+    struct leaf *next;          /* the next leaf of the account, under leaf_account.lock */
+    struct origin_client who;   /* describes the connection as the requestor, whatever its messages claim */
+    struct told told;           /* under leaf_account.lock */
+    struct sid_map subs;        /* the other side's interest; keys are "subject queue" */
+    struct shadows shadows;     /* the shadows of `subs` in other accounts */
+    struct net_timer replay_timer;
+    struct net_timer hub_timer; /* timeout for the peer's next step in the handshake */
+    struct sublist_scan replay;
+    struct leaf_check *check;   /* the authentication in progress, or NULL */
+    struct leaf_check *known;   /* the successful one, kept for reauthentication; or NULL */
+    struct cert_identity *cert; /* of a certificate that names the user */
+    /* Set before registration, replaced after a hub's later INFO, and read under an epoch. */
+    _Atomic(struct leaf_rules *) rules;
+    bool greeted;    /* INFO has been sent to an accepted peer */
+    bool secured;    /* the TLS handshake has completed */
+    bool heard_info; /* the first INFO has arrived; CONNECT replies to it */
+    bool sent_connect;
+    char packs[20];       /* the compression mode in the hub's first INFO */
+    bool info_on_connect; /* the hub replies to CONNECT with an INFO */
+    bool headers;         /* the peer supports headers */
+    bool isolated;        /* it receives no interest of other leaf nodes */
+    uint8_t nonce[15];
+    uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
+    struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
+    const char *upgrade_error; /* why the upgrade failed */
+    char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
+    char name[ROUTE_NAME], remote_account[ROUTE_NAME];
+    char user[ROUTE_NAME], version[32]; /* of an accepted spoke */
+    char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
+    char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
+    char *tags;         /* likewise, as a JSON array */
+    char proxy[PROXY_KEY_TEXT]; /* the proxy through which it connected; empty: none */
+    uint64_t interests;         /* in the table of its account, under that lock */
+};
+
+/* A subscription that belongs to another server or to an import, not to a local client. */
+struct wish {
+    struct table_link link; /* first */
+    const struct sub *sub;
+    unsigned kind; /* enum wish_kind of leaf_interest.c */
+};
+
+struct leaf_alias;
+
+/* The leaf node state of one account. */
+struct leaf_account {
+    pthread_mutex_t lock; /* taken under the lock of the account's sublist */
+    struct leaf *leafs;
+    size_t not_isolated;   /* how many of them are not isolated */
+    struct table wishes;   /* by subject and queue */
+    char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
+};
+
+/* A configured remote and the dial that connects to it. */
+struct leaf_dial {
+    struct dial dial; /* first; its owner is the leaf_nodes */
+    struct epoch_node dead;
+    struct leaf_dial *next;
+    struct link_terms terms;
+    struct arena *arena;       /* holds the strings of `remote` */
+    struct leaf_remote remote; /* its URLs are in configuration order */
+    struct leaf *leaf;         /* its connection; NULL: none */
+    struct net_timer patience; /* the migration delay while the hub is unreachable (leaf_away.c) */
+    bool away;                 /* the delay has passed, so other servers lead the account's streams */
+    /* `configured` has the configured URLs in dialling order, `heard` the list from the hub's INFO for the
+     * next attempt, and `found` such a list in use. The last two are NULL if there is none. */
+    struct fabric_url *configured, *heard, *found;
+    size_t configured_count, heard_count;
+    /* This server's credentials for the remote, read again for each attempt. */
+    slice jwt, seed;       /* empty: none */
+    const char *key_error; /* why they could not be read, or NULL */
+    uint8_t *creds;        /* the bytes of the credentials file */
+    char creds_error[400];
+};
+
+/* The reference-counted settings of inbound connections, kept while a connection uses them. */
+struct leaf_entry {
+    struct link_terms terms; /* first */
+    struct leaf_door door;   /* holds a reference to its TLS context */
+    atomic_size_t users;     /* references; the leaf_nodes hold one to the current state */
+};
+
+struct leaf_nodes {
+    struct leaf_options options;
+    pthread_mutex_t entry_lock;
+    struct leaf_entry *entry; /* under the lock */
+    struct fabric *fabric;
+    struct net_listener *listener;
+    atomic_int port;
+    char url[300];  /* the advertised URL; empty: none */
+    slice url_item; /* `url` as a slice */
+    struct dial_kind dialling;
+    struct leaf_dial *dials;          /* first loop */
+    struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
+    bool stopped;                     /* first loop */
+    bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
+    pthread_mutex_t alias_lock;
+    struct leaf_alias *aliases; /* under the lock */
+    atomic_bool has_aliases;
+};
+
+/* ---- leaf.c ---- */
+
+/* Extra reconnect delays in ns, for leaf_hold. */
+#define LEAF_HOLD         (30 * INT64_C(1000000000))
+#define LEAF_HOLD_VERSION (5 * INT64_C(1000000000))
+
+/* Starts a timeout of `ns` for the hub's next step in the handshake. */
+void leaf_await(struct leaf *f, int64_t ns);
+/* Sends a permissions violation for a publish or subscription and closes the connection. A dialled one
+ * waits LEAF_HOLD before it reconnects. */
+void leaf_breach(struct leaf *f, bool publishes, slice subject);
+/* Delays the next reconnect by `ns`, if this side dialled. */
+void leaf_hold(struct link *l, int64_t ns);
+/* [loop l] Create a leaf connection on an accepted or a dialled pipe, and take ownership of the pipe. */
+void leaf_accept(struct net_loop *l, struct env_pipe *pipe, void *leaf_nodes);
+bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe);
+
+/* Starts the handshake of an accepted connection: TLS, INFO, or both. */
+void leaf_open(struct leaf *f);
+/* Continues once the hub is reachable: starts TLS if that comes first, or the WebSocket upgrade. Otherwise
+ * the hub's INFO is awaited. */
+void leaf_enter(struct leaf *f);
+
+/* ---- leaf_nodes.c ---- */
+
+/* [any] Returns a reference to the current inbound state. Release it with leaf_entry_drop, which allows
+ * NULL. */
+struct leaf_entry *leaf_entry_use(struct leaf_nodes *n);
+void leaf_entry_drop(struct leaf_entry *e);
+
+/* ---- leaf_door.c ---- */
+
+/* Returns whether the remote's first URL has the scheme ws or wss. */
+bool leaf_is_websocket(const struct leaf_remote *r);
+/* Requests an HTTP CONNECT tunnel from the proxy, over TLS for an https proxy. leaf_enter follows. */
+void leaf_tunnel(struct leaf *f);
+/* Sends the WebSocket upgrade request to the hub. Its INFO follows the response. */
+void leaf_upgrade(struct leaf *f);
+
+/* ---- leaf_hello.c ---- */
+
+/* Sends the first INFO, with a new nonce, to an accepted peer. Does nothing if it was sent. */
+void leaf_greet(struct leaf *f);
+/* The link_kind callbacks for CONNECT and INFO. */
+void leaf_on_connect(struct link *l, slice json);
+void leaf_on_info(struct link *l, slice json);
+/* The link_kind callback that continues the handshake after TLS. */
+void leaf_secured(struct link *l);
+/* Completes the handshake of a peer that has authenticated for account `a` with the CONNECT `c`. May still
+ * refuse and close the connection. */
+void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a);
+
+/* ---- leaf_principal.c ---- */
+
+/* Takes over the login and the permissions of a successful check. Returns false when it has closed the
+ * connection. */
+bool leaf_take_login(struct leaf *f, struct auth *a);
+/* Sends the peer an error that its user's or its account's JWT has expired, and closes the connection. */
+void leaf_expired(void *leaf, bool account);
+/* Applies the limits of its server, account and user. Closes a connection that has too many subscriptions. */
+void leaf_apply_limits(struct leaf *f);
+/* Returns whether the peer may add a subscription, and sends it an error if not. */
+bool leaf_has_room_for_sub(struct leaf *f);
+/* The accounts have changed and the connection stays: applies its account's limits and imports. */
+void leaf_follow_account(struct leaf *f);
+
+/* ---- leaf_remotes.c ---- */
+
+/* [first loop] Stops all dials. */
+void leaf_remotes_stop(struct leaf_nodes *n);
+/* Frees the dials after the loops have ended. */
+void leaf_remotes_free(struct leaf_nodes *n);
+
+/* ---- leaf_urls.c ---- */
+
+/* Sets the cluster's leaf node and WebSocket URLs in `info`. Returns their memory, which the caller frees
+ * after writing the INFO, or NULL on allocation failure. */
+void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info);
+/* [first loop] Stores the URLs in the hub's INFO. From the next attempt on they are tried before the
+ * configured ones. */
+void leaf_hear_urls(struct leaf_dial *d, const struct codec_info *info);
+/* [first loop] Switches the dial to the stored URLs at the start of an attempt. */
+void leaf_take_urls(struct leaf_dial *d);
+
+/* ---- leaf_away.c ---- */
+
+/* [first loop] The dial's `needless` callback: updates the URLs and starts the migration delay. Always
+ * returns false. */
+bool leaf_next_attempt(struct dial *leaf_dial);
+/* [first loop] Cancels or reverses the migration, because the hub is reachable or was removed. */
+void leaf_not_away(struct leaf_dial *d);
+
+/* ---- leaf_key.c ---- */
+
+struct leaf_signature {
+    slice jwt, nkey, sig; /* for CONNECT; empty: none */
+    char text[CODEC_NKEY_PUBLIC];
+    uint8_t sig_text[96];
+};
+
+/* [job] Reads the remote's credentials before an attempt, as the file may have changed. Sets `key_error`
+ * on failure. */
+void leaf_read_key(struct dial *leaf_dial);
+/* Wipes and frees the contents of the credentials file. */
+void leaf_forget_key(struct leaf_dial *d);
+/* Signs the hub's nonce if the remote has a seed. Returns NULL or an error text. The slices of `s` point
+ * into `s`, so it must not be moved. */
+const char *leaf_sign(const struct leaf *f, struct leaf_signature *s);
+
+/* ---- leaf_terms.c ---- */
+
+/* Sets the rules of a connection whose account is known: from its principal, and from what a hub says in
+ * `info` or a spoke in `c` (either may be NULL). Returns false on allocation failure or a bad subject. */
+bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct codec_leaf_connect *c,
+                    slice domain);
+
+/* ---- leaf_interest.c ---- */
+
+/* Registers the connection in its account and starts advertising local interest. Closes it if it forms a
+ * loop. Returns false if the fabric does not know the account. */
+bool leaf_begin_interest(struct leaf *f);
+/* Advertises all interest again. */
+void leaf_tell_again(struct leaf *f);
+/* The link_kind callback that adds (`gained`) or removes a subscription of the peer. */
+void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* Lets the peer's subscriptions receive the streams that the account imports now, and no others. */
+void leaf_follow_streams(struct leaf *f);
+/* Unregisters the connection and removes all of the peer's interest. */
+void leaf_drop_interest(struct leaf *f);
+
+/* ---- leaf_carry.c ---- */
+
+/* The link_kind callback that authorizes, maps and publishes a message from the peer. */
+void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
+
+/* ---- leaf_alias.c ---- */
+
+/* Records the hub's name for the bound account. Returns false on allocation failure; the caller must then
+ * close the link, because our name may mean another account there. */
+bool leaf_learn_alias(struct leaf *f);
+/* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
+ * `hdr`, which the caller frees. Returns false on allocation failure. */
+bool leaf_rename_asker(struct leaf *f, struct message *m, struct codec_out *hdr);
+void leaf_aliases_free(struct leaf_nodes *n);
+
+/* ---- leaf_view.c ---- */
+
+void leaf_introduce(struct leaf *f); /* initializes `who` */
+
+/* [its loop] Reports a disconnect or, on a hub only, a connect as a system event. The connection must have
+ * an account. */
+void leaf_report(struct leaf *f, enum client_news news);
+/* [its loop] Adds the connection to monitoring's closed connections, whether it authenticated or not. */
+void leaf_remember(struct leaf *f);
+
+/* [any, online] Returns the current rules. */
+static inline const struct leaf_rules *leaf_rules_of(const struct leaf *f)
+{
+    return atomic_load_explicit(&f->rules, memory_order_acquire);
+}
+static inline struct leaf *leaf_of(struct link *l)
+{
+    return CONTAINER_OF(l, struct leaf, link);
+}
+/* Returns the leaf connection that owns the subscription, or NULL for other kinds and for import shadows. */
+static inline struct leaf *leaf_of_sub(const struct sub *s)
+{
+    const struct delivery_peer *p = (const struct delivery_peer *)s->target;
+    return delivery_kind(s) == DELIVERY_LEAF && p->behind == NULL ? leaf_of(link_of_peer(p)) : NULL;
+}
+static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
+{
+    return f->link.owner;
+}
+/* Returns the inbound state of an accepted connection. */
+static inline struct leaf_entry *leaf_entry_of(const struct leaf *f)
+{
+    return (struct leaf_entry *)(uintptr_t)f->link.terms;
+}
+/* Returns the remote of a dialled connection, or NULL for an accepted one. */
+static inline const struct leaf_remote *leaf_remote_of(const struct leaf *f)
+{
+    return f->link.dial == NULL ? NULL : &((const struct leaf_dial *)f->link.dial)->remote;
+}
+
+#endif

@@ -1,0 +1,444 @@
+/* consumer_private.h: the state of a consumer and the functions that its source files share. Private to this
+ * directory. Everything runs on the stream's thread, and consumer.h defines the terms.
+ *
+ * The consumer_store holds what survives a restart: the pending messages, their delivery counts and the
+ * floor. Everything in struct consumer exists only on the leader and can be rebuilt from that store. The
+ * sections below name the file that implements them; change.c (update, pause, reset) and info.c implement
+ * only public functions. */
+#ifndef JETSTREAM_CONSUMER_PRIVATE_H
+#define JETSTREAM_CONSUMER_PRIVATE_H
+
+#include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/js_time.h"
+#include "jetstream/consumer/consumer.h"
+#include "store/listing.h"
+#include "base/due_heap.h"
+#include "jetstream/consumer/seq_queue.h"
+
+#define MS  INT64_C(1000000)
+#define SEC INT64_C(1000000000)
+
+/* Durations from a configuration or a client are clamped to this, so that adding them to a time cannot
+ * overflow. */
+#define SPAN_MAX (INT64_C(100) * 365 * 24 * 3600 * SEC)
+
+#define PIN_ID          22 /* characters of a pin, and of an advisory's id */
+#define NO_LIMIT        1000000
+#define FLOW_WINDOW_MAX (32 << 20)
+#define FLOW_WINDOW_MIN (2 << 20)
+
+/* The deadlines that share the consumer's one timer. consumer.timers holds their times, or CONSUMER_IDLE. */
+enum timer {
+    TIMER_READY,     /* something may be delivered */
+    TIMER_ACK_WAIT,  /* a pending message may be due again */
+    TIMER_REQUESTS,  /* a pull request expires or needs a heartbeat */
+    TIMER_HEARTBEAT, /* of a push consumer */
+    TIMER_PAUSE,
+    TIMER_PIN,
+    TIMER_INACTIVE,
+    TIMER_FLOOR, /* check whether the stream's limits have removed pending messages */
+    TIMER_FLUSH, /* write the state */
+    TIMER_DEAD_LETTERS,
+    TIMERS
+};
+
+/* A waiting pull request. */
+struct request {
+    struct request *prev, *next;
+    int64_t left; /* messages that it still wants */
+    int64_t delivered;
+    int64_t bytes_left; /* 0: no limit */
+    int64_t expires;    /* a time; 0: never */
+    int64_t heartbeat;
+    int64_t heartbeat_at;
+    int64_t min_pending;
+    int64_t min_ack_pending;
+    uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
+    bool no_wait;
+    bool no_batch; /* it named no batch size: it gets one message, and statuses report 0 as left */
+    bool blocked;  /* its last delivery met backpressure */
+    bool has_id;
+    uint8_t id[PIN_ID]; /* its pin id; zeroed if that had the wrong length */
+    slice group;        /* like `reply`, points into `text` */
+    slice reply;
+    uint8_t text[];
+};
+#define PRIORITY_LAST 255
+
+/* The queue of waiting pull requests. */
+struct waiting {
+    struct request *first, *last;
+    int64_t count;
+    int64_t no_wait; /* how many of the requests have no_wait */
+    int64_t swept;   /* when a full queue was last checked for dead requests */
+};
+
+/* The last message of each subject up to consumer_state.lasts_through, by rising sequence. The list exists
+ * while the consumer has not passed that sequence. */
+struct last_list {
+    struct store_lasts list;
+    uint64_t left; /* the number of its sequences */
+    bool loading;  /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
+    bool stale;    /* the list must be read from the store again before it is used */
+};
+
+/* The flow control state of a push consumer. */
+struct flow {
+    int64_t bytes;  /* delivered and not yet confirmed */
+    int64_t asked;  /* the part of `bytes` that the outstanding request covers */
+    int64_t window; /* 0: no flow control */
+    uint8_t id[4];  /* end of the outstanding request's subject */
+    bool open;      /* a request is outstanding */
+};
+
+struct consumer {
+    const struct consumer_stream *stream;
+    const struct consumer_sink *sink;
+    void *ctx;
+    struct consumer_store *store;
+    struct consumer_config config;
+    struct consumer_settings settings; /* of `config` */
+    int64_t created;
+    bool is_new; /* no info has been written yet; `begun` is the starting position */
+    struct consumer_position begun;
+
+    int64_t timers[TIMERS];
+    int64_t wake_requested; /* the time last given to sink.wake */
+
+    struct filter_index *filters; /* NULL: there are few filters, which are tried one by one */
+    struct store_filter_index filters_for_store;
+    struct {
+        uint64_t from, before;
+    } gap; /* no message in from..before-1 matches; searches and counts jump over it */
+
+    uint64_t next; /* stream sequence: everything below has been considered */
+    struct last_list lasts;
+    uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
+    uint64_t counted;           /* through this sequence */
+    struct store_cursor cursor; /* of the count that is running */
+    bool counting;
+    bool fetching; /* the store has returned STORE_AGAIN */
+
+    struct seq_queue again;   /* due for another delivery, in this order */
+    struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
+    bool revives;             /* the stream's retention allowed that when `revived` was filled */
+    struct due_heap due;
+    bool pending_checked; /* the pending messages were checked against the store since the start */
+
+    struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
+    struct dead_letters *dead; /* NULL: there has been no dead letter */
+
+    struct waiting waiting;
+    uint8_t pin[PIN_ID];
+    int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
+
+    struct flow flow;
+    bool bound;
+    bool blocked;           /* a delivery met backpressure, and consumer_resume has not been called */
+    int64_t last_delivery;  /* STORE_TIME_NONE: none yet */
+    int64_t last_ack;       /* STORE_TIME_NONE: none yet */
+    int64_t last_use;       /* time of the last request, delivery or ack */
+    uint64_t replay_until;  /* the original replay rate applies up to this sequence */
+    int64_t replay_ts;      /* timestamp of the previous message, or STORE_TIME_NONE */
+    int64_t replay_at;      /* when that message was delivered */
+    int64_t inactive_after; /* the inactivity timeout with its jitter; 0: none */
+    int64_t rate_tokens;    /* bytes in the rate limit's token bucket at `rate_at` */
+    int64_t rate_at;
+
+    size_t name_len;
+    uint8_t name[];
+};
+
+static inline const struct consumer_state *state_of(const struct consumer *c)
+{
+    return consumer_store_state(c->store);
+}
+static inline int64_t span(int64_t ns)
+{
+    return ns < -SPAN_MAX ? -SPAN_MAX : ns > SPAN_MAX ? SPAN_MAX : ns;
+}
+static inline bool is_push(const struct consumer *c)
+{
+    return c->config.deliver_subject.len > 0;
+}
+static inline bool keeps_interest(const struct consumer *c)
+{
+    return c->stream->config->retention != RETENTION_LIMITS;
+}
+static inline slice name_of(const struct consumer *c)
+{
+    return slice_make(c->name, c->name_len);
+}
+/* Returns the end of the pause, which may have passed, or STORE_TIME_NONE. */
+static inline int64_t paused_until(const struct consumer *c)
+{
+    return c->config.has_pause_until ? js_time_ns(c->config.pause_until) : STORE_TIME_NONE;
+}
+/* Returns the consumer sequence of the next delivery. */
+static inline uint64_t next_delivery(const struct consumer *c)
+{
+    return state_of(c)->delivered.consumer + 1;
+}
+
+/* Returns the record of a message that was delivered and can still be acknowledged or rejected, or NULL. */
+static inline const struct seqmap_entry *awaits_ack(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+    return e != NULL && !consumer_is_mark(e->b) ? e : NULL;
+}
+static inline bool is_at_ack_limit(const struct consumer *c)
+{
+    int64_t most = c->config.max_ack_pending;
+    return most > 0 && consumer_state_unacked(state_of(c)) >= (uint64_t)most;
+}
+/* Messages may still wait after an update has removed midge.order_by. */
+static inline bool is_ordered(const struct consumer *c)
+{
+    return c->settings.order_by != ORDER_BY_NOTHING ||
+           (state_of(c)->waiting > 0 && c->config.ack_policy == CONSUMER_ACK_EXPLICIT);
+}
+/* A revived message would come after later ones of its key. */
+static inline bool may_revive(const struct consumer *c)
+{
+    return keeps_interest(c) && c->settings.order_by == ORDER_BY_NOTHING;
+}
+
+/* ---- consumer.c: lifecycle and timers ---- */
+/* Reads the settings from the configuration, and derives again what depends on them or on the whole state. */
+void apply_settings(struct consumer *);
+/* Takes in queued removals and a changed retention. An input calls this first if it counts or delivers. */
+void catch_up(struct consumer *, int64_t now);
+/* Schedules a write of the state, unless one is scheduled. */
+void flush_soon(struct consumer *, int64_t now);
+/* Sets a deadline, or cancels it with CONSUMER_IDLE. Calls sink->wake if it is the earliest. */
+void set_timer(struct consumer *, enum timer, int64_t at);
+/* Requests a turn in which to deliver. */
+static inline void make_ready(struct consumer *c)
+{
+    set_timer(c, TIMER_READY, CONSUMER_NOW);
+}
+/* Applies an entry to the state and passes it to sink->decided. Returns false if the store refused it. */
+bool decide(struct consumer *, const struct consumer_entry *, int64_t now);
+/* Restarts the inactivity period. */
+void used(struct consumer *, int64_t now);
+/* Derives the inactivity timeout from the configuration and starts it. */
+void set_inactive_after(struct consumer *, int64_t now);
+/* Logs a line that starts with the consumer's name. */
+void consumer_log(const struct consumer *, int level, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* ---- start.c ---- */
+/* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */
+enum store_rc choose_start(struct consumer *, int64_t now);
+
+/* ---- lasts.c: the initial list of a last_per_subject consumer ---- */
+/* Reads the list from the store, without the entries below c->next. After a failure the list is stale. */
+enum store_rc lasts_load(struct consumer *, uint64_t through);
+/* Takes the next step of a list that lasts_load could not complete. Returns false while it is incomplete. */
+bool lasts_continue(struct consumer *, int64_t now);
+void lasts_free(struct consumer *);
+/* Returns true if the consumer has not yet passed lasts_through. */
+bool in_lasts(const struct consumer *);
+/* Returns the next sequence to deliver, or 0 when the list is used up. */
+uint64_t lasts_next(struct consumer *);
+/* Takes a delivered or removed message off the list, if it is there. */
+void lasts_remove(struct consumer *, uint64_t seq);
+/* Removes from the list all messages that the store no longer has. */
+void lasts_check(struct consumer *);
+
+/* ---- filter.c ---- */
+/* Builds the index for the present filters. Abandons a count that is under way. */
+void filters_index(struct consumer *);
+void filters_free(struct consumer *);
+struct store_filter filter_of(const struct consumer *);
+bool has_filter(const struct consumer *);
+
+/* ---- count.c ---- */
+/* Returns the number of messages that wait for a first delivery, or for another after max_deliver was
+ * raised. */
+uint64_t num_pending(const struct consumer *);
+/* Restarts the count from scratch and takes its first step. */
+void count_restart(struct consumer *);
+/* Takes the next step of the count. Returns true if the count is complete. */
+bool count_step(struct consumer *);
+/* Returns true if a stored message may match but cannot be delivered yet. */
+bool more_to_come(const struct consumer *);
+/* Adds the messages that were stored since the last count to `ahead`. */
+void count_new(struct consumer *);
+
+/* ---- next.c: selects the next message ---- */
+/* Arranges a retry after a failed read: when the store is ready for STORE_AGAIN, otherwise in a second. */
+void wait_for_store(struct consumer *, enum store_rc, int64_t now);
+/* The message that is to be delivered next. */
+struct candidate {
+    struct store_msg msg;
+    uint64_t count; /* deliveries, with this one */
+    bool counted;   /* it is part of num_pending */
+    bool waited;    /* it was parked for its key, so the consumer has passed it already */
+    uint64_t key;   /* of an ordered consumer's message that has not waited */
+};
+enum found {
+    FOUND,
+    FOUND_NONE, /* no visible message is left */
+    FOUND_FULL, /* max_ack_pending or midge.look_ahead is reached */
+    FOUND_GONE, /* a message was dropped or parked instead: call again */
+    FOUND_WAIT, /* the store is reading from disk, or has failed */
+};
+/* Selects the next message: redeliveries first, then revived messages, then new ones. */
+enum found find_next(struct consumer *, struct candidate *, int64_t now);
+/* Finds the first matching message that the consumer has not passed yet. */
+enum found find_unseen(struct consumer *, struct candidate *, int64_t now);
+/* Reads a pending message. After STORE_NOT_FOUND the consumer has forgotten it. STORE_EOF: this replica of
+ * the stream does not have it yet. */
+enum store_rc load_pending(struct consumer *, uint64_t seq, struct store_msg *, int64_t now);
+/* Arranges a retry after load_pending has failed. */
+void wait_for_pending(struct consumer *, enum store_rc, int64_t now);
+/* Moves past a message that was delivered for the first time. */
+void pass(struct consumer *, uint64_t seq, int64_t now);
+
+/* ---- order.c: ordering by key ---- */
+/* Selects the next first delivery of an ordered consumer, for find_next. */
+enum found order_find(struct consumer *, struct candidate *, int64_t now);
+/* Builds the index and parks messages up to the first deliverable one, while no client takes any. */
+void order_look_ahead(struct consumer *, int64_t now, unsigned budget);
+bool order_building(const struct consumer *);
+/* Records the first delivery of a message in the index. c->order must exist. */
+void order_delivered(struct consumer *, const struct candidate *);
+/* Removes a message that is no longer pending from the index. c->order must exist. */
+void order_forget(struct consumer *, uint64_t seq);
+void order_free(struct consumer *);
+void order_write(struct codec_json_writer *, const struct consumer *);
+
+/* ---- dead_letter.c ---- */
+/* Marks a message that awaits its ack with CONSUMER_EXHAUSTED or CONSUMER_TERMINATED, and queues its copy. */
+void dead_letter(struct consumer *, uint64_t seq, int64_t mark, slice detail, int64_t now);
+/* Publishes at most `budget` queued copies, and fails those whose PubAck has timed out. */
+void dead_letters_run(struct consumer *, int64_t now, unsigned budget);
+/* Looks for marked messages in the state, and repeats failed copies at once. */
+void dead_letters_restart(struct consumer *);
+bool dead_letters_pending(const struct consumer *);
+/* These two functions require c->dead. */
+void dead_letters_forget(struct consumer *, uint64_t seq);
+void dead_letters_clock_stepped(struct consumer *, int64_t step);
+void dead_letters_free(struct consumer *);
+void dead_letters_write(struct codec_json_writer *, struct consumer *);
+
+/* ---- send.c ---- */
+/* The result of one attempt to deliver. */
+enum sent {
+    SENT,
+    SENT_ELSE, /* nothing was delivered, but the next attempt may succeed */
+    SENT_NONE, /* there is no message, or no client to receive it */
+    SENT_FULL,
+    SENT_WAIT,
+};
+/* Tries to deliver one message. SENT_FULL and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT
+ * also covers backpressure and pacing. */
+enum sent send_next(struct consumer *, int64_t now);
+
+/* ---- pull.c ---- */
+/* Parses and validates a pull request, then queues it or replies with a status. */
+void pull(struct consumer *, const struct consumer_request *, int64_t now);
+
+/* ---- waiting.c: the queue of pull requests ---- */
+/* Queues the request and takes ownership. Returns false, without taking it, if the queue is full. */
+bool waiting_add(struct consumer *, struct request *);
+/* Removes the request from the queue and frees it. */
+void waiting_end(struct consumer *, struct request *);
+/* Sends the status with the request's remaining messages and bytes, then ends the request. */
+void waiting_refuse(struct consumer *, struct request *, const char *status);
+/* Moves the request to the end of the queue, or of its priority. */
+void waiting_requeue(struct consumer *, struct request *);
+/* Ends expired and abandoned requests and sends heartbeats. `at_end` says that no message is left for
+ * no_wait requests. Returns the number of messages that the remaining requests want. */
+uint64_t waiting_sweep(struct consumer *, bool at_end, int64_t now);
+void waiting_free(struct consumer *);
+
+/* ---- choose.c: selects a pull request ---- */
+/* Returns the request that gets a message of this size, or NULL. `first` is false for a redelivery. It
+ * ends the requests that it finds expired or unable to take the message. */
+struct request *choose_request(struct consumer *, size_t size, bool first, int64_t now);
+static inline bool is_pinned(const struct consumer *c)
+{
+    return c->pinned_at != STORE_TIME_NONE;
+}
+void renew_pin(struct consumer *, int64_t now);
+/* Unpins the client. Publishes an advisory unless `reason` is NULL. */
+void release_pin(struct consumer *, const char *reason, int64_t now);
+
+/* ---- redeliver.c ---- */
+/* Returns the message's current ack timeout, from `backoff` or `ack_wait`. */
+int64_t ack_wait_of(const struct consumer *, uint64_t seq);
+/* Returns how often a message was redelivered. */
+uint64_t redeliveries_of(const struct consumer *, uint64_t seq);
+/* Schedules the ack timeout of a message that was delivered or whose time has changed. */
+void expect_ack(struct consumer *, uint64_t seq, int64_t delivered_at);
+/* Rebuilds all ack timeouts from the state, and schedules the first check for `at`. */
+void expect_all(struct consumer *, int64_t at);
+/* Retries a bounded number of messages whose ack has timed out. */
+void check_due(struct consumer *, int64_t now);
+void queue_redelivery(struct consumer *, uint64_t seq);
+/* Queues a pending message for redelivery, or exhausts it after its last delivery. */
+void retry(struct consumer *, uint64_t seq, int64_t now);
+/* Applies a new max_deliver to queued and to exhausted messages. */
+void apply_max_deliver(struct consumer *, int64_t now);
+/* Takes a message out of the queues for redelivery. */
+void dequeue(struct consumer *, uint64_t seq);
+/* Gives up on a message that has been delivered count - 1 times: publishes the advisory, and makes the
+ * message a dead letter or stops it being pending. */
+void exhaust(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
+
+/* ---- ack.c ---- */
+/* Settles one message like an explicit ack. With `tell`, it also calls sink->settled if retention needs
+ * that. */
+void settle(struct consumer *, uint64_t dseq, uint64_t seq, bool tell, int64_t now);
+/* Applies an ack according to the ack policy. */
+void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
+
+/* ---- push.c: flow control, heartbeats and pacing ---- */
+bool window_is_full(const struct consumer *);
+/* Counts delivered bytes, and sends a flow control request when one is due. */
+void count_flow(struct consumer *, size_t size);
+void request_flow_control(struct consumer *);
+/* Sends a push consumer's idle heartbeat and schedules the next. */
+void push_heartbeat(struct consumer *, int64_t now);
+void send_heartbeat(struct consumer *, slice to);
+/* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
+int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
+/* Charges a delivered message to the rate limit and the replay clock. */
+void note_pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
+void reset_pace(struct consumer *, int64_t now);
+
+/* ---- removal.c ---- */
+/* Drops the pending messages that the stream no longer has. */
+void check_floor(struct consumer *, int64_t now);
+
+/* ---- text.c: subjects and headers ---- */
+#define REPLY_MAX 800 /* an ack subject: names of 255 bytes, a domain, numbers */
+slice ack_subject(const struct consumer *, const struct candidate *, uint64_t pending,
+                  uint8_t out[REPLY_MAX]);
+slice flow_subject(const struct consumer *, uint8_t out[REPLY_MAX]);
+/* Fills `out` with unpredictable letters and digits. */
+void random_text(const struct consumer *, uint8_t *out, size_t len);
+/* Memory for add_header. The caller sets `large` to NULL first and frees it afterwards. */
+struct header_room {
+    uint8_t small[512];
+    uint8_t *large;
+};
+/* Points *hdr to a copy with one more field. Returns false on allocation failure. */
+bool add_header(struct header_room *, slice *hdr, slice name, slice value);
+/* Sends the formatted header block as a status message. */
+void answer(const struct consumer *, slice to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+
+/* ---- advisory.c: advisories and metrics, each built only if its subject has a subscriber ---- */
+void advise_nak(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, int64_t now);
+void advise_terminated(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, slice reason,
+                       int64_t now);
+void advise_exhausted(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
+void advise_dead_letter_failed(struct consumer *, uint64_t seq, slice error, uint64_t pending, int64_t now);
+void advise_acked(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count, int64_t took, int64_t now);
+void advise_pause(struct consumer *, int64_t now);
+/* Publishes UNPINNED with the reason, or PINNED if `reason` is NULL. */
+void advise_pin(struct consumer *, slice group, const char *reason, int64_t now);
+
+#endif

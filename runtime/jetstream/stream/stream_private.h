@@ -1,0 +1,445 @@
+/* stream_private.h: the state of a stream and the functions that its source files share. Private to this
+ * directory. Everything runs on the stream's thread, and stream.h defines the terms.
+ *
+ * The sections below name the file that implements them. docs/internals/jetstream.md lists where each rule
+ * lives. */
+#ifndef JETSTREAM_STREAM_PRIVATE_H
+#define JETSTREAM_STREAM_PRIVATE_H
+
+#include "jetstream/config/document.h"
+#include "jetstream/config/stream_store.h"
+#include "jetstream/stream/headers.h"
+#include "jetstream/stream/inflight.h"
+#include "jetstream/stream/consumer_registry.h"
+#include "jetstream/stream/msg_ids.h"
+#include "jetstream/stream/policy.h"
+#include "base/hash.h"
+#include "base/long_work.h"
+#include "interest/transform.h"
+#include "store/schedule_table.h"
+#include "store/source_table.h"
+#include "jetstream/stream/reply_queue.h"
+
+/* The stream's subject transforms. Each is NULL if it is not configured. */
+struct mappings {
+    struct transform *input;
+    struct transform *republish;
+};
+
+/* A callback of stream_when_ready. */
+struct fetcher {
+    stream_done_fn fn;
+    void *ctx;
+};
+
+/* An update of a stream without replicas whose new limits are still being enforced. */
+struct limit_change {
+    bool running;
+    int64_t began;
+    struct store_cursor cursor;
+    stream_done_fn done; /* the update's; may be NULL */
+    void *ctx;
+};
+
+struct policy_state {
+    struct limit_change change;
+    struct stream_policy current;
+    struct store_limits in_store; /* differs from the current limits while the policy is suspended */
+    bool ordered;
+    bool suspended;
+    bool uninformed;
+    bool expiry_due;
+    bool sweep_owed; /* policy_may_release has refused a removal */
+};
+
+/* A kind of long work of which a stream has one instance. Its cursor is part of the stream. */
+struct chore {
+    struct long_task task;
+    struct stream *stream;
+    bool (*step)(struct stream *, size_t budget, int64_t now); /* returns true if more is to do at once */
+};
+enum { CHORES = 4 };
+
+struct stream {
+    struct stream_config config;
+    struct stream_options options; /* its `config` and slices are stale, except `sources` */
+    struct codec_out domain;
+    struct codec_out account;
+    struct codec_out account_hash;
+    struct consumer_stream view;
+    struct codec_out ack_head; /* {"stream":"S","seq": */
+    struct codec_out ack;
+    struct store *store;
+    struct policy_state policy;
+    bool leads;
+    bool ended; /* stream_end was called: the store's hooks are ignored */
+    bool ready;
+    bool log_may_end; /* see stream_log_may_end */
+
+    /* State derived from the messages. It is rolled back with them. */
+    struct msg_ids ids;
+    uint64_t ids_through;             /* during recovery: ids.db covered the messages up to here */
+    struct codec_out last_id;         /* of the last message that was accepted */
+    bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
+    struct codec_out proposed_id;     /* of the last message in `inflight` */
+    uint64_t losses;                  /* see stream_losses */
+    bool rewound;                     /* a write has failed, and stream_roll_back has yet to succeed */
+    struct schedule_table *schedules; /* NULL: the stream has none */
+    bool schedules_stale;             /* a bulk removal may have removed schedules */
+    bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
+    bool schedules_scan;              /* the table is being rebuilt */
+    int64_t schedule_at;
+    struct source_table *sources;
+    struct byte_buf source_names; /* a u32 length before each */
+
+    struct consumer_registry consumer_registry;
+    struct reply_queue waiting;
+    struct inflight inflight;    /* proposed and not yet applied */
+    struct atomic_batch *atomic; /* the open atomic batches */
+    size_t atomic_open;
+    size_t staged_bytes;
+    struct fast_batch *fast;
+    size_t fast_open;
+    int64_t fast_at;
+    int64_t atomic_at;      /* the earliest timeout of an atomic batch */
+    struct byte_buf hidden; /* first and last sequence of each batch that is not durable yet */
+    struct byte_buf after;  /* removals deferred until the current batch is stored */
+    struct long_work work;  /* the chores, direct gets and listings that are under way */
+    struct chore chores[CHORES];
+    struct purge *purges; /* running and queued purges, oldest first */
+    bool purging;         /* a purge step is running: its removals are reported together */
+    struct fetcher *fetchers;
+    size_t fetcher_count;
+    bool fetched;
+    bool in_turn;
+    bool work_remains; /* the last turn left long work that is ready to continue */
+    int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
+    int64_t expire_at;
+    struct byte_buf expired; /* expired messages that may need delete markers */
+    int64_t forget_at;       /* when message ids expire next */
+    int64_t maintain_at;
+    int64_t maintain_every;
+    uint64_t maintained; /* the store's write position at the last check */
+    int64_t wake_requested;
+    bool tail_checked;     /* recovery has cut off any partial batch */
+    uint64_t recover_from; /* during recovery: the next message to read */
+
+    struct mappings mappings;
+    uint64_t mapped;    /* subjects transformed so far */
+    int64_t warn_again; /* no warning about republishing or schedules before this time */
+
+    /* Scratch buffers for rewritten and republished messages. */
+    struct codec_out copy_subject;
+    struct codec_out copy_hdr;
+    struct codec_out firing; /* the schedule that is firing; `fired` holds its message's data */
+    struct codec_out fired;
+    /* The schedule that was last found unreadable. The sequence is 0 if there is none. */
+    struct byte_buf unreadable_subject;
+    uint64_t unreadable_seq;
+    struct codec_out subject;
+    struct codec_out hdr[2];
+    struct codec_out data;
+};
+
+/* ---- reply.c: replies, which wait in a reply_queue for durability ---- */
+
+/* Returns the mark that covers all changes so far, or 0 if they are durable already. */
+uint64_t reply_mark(const struct stream *);
+/* Sends a reply to a publisher once `mark` is durable and all earlier replies are sent. Does nothing on a
+ * follower, with no_ack, or for an empty subject. Like the functions below, it copies what has to wait. */
+void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t mark);
+/* Sends a republished message once `mark` is durable. */
+void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
+/* Sends a PubAck with an error, like reply_to_publisher. */
+void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
+/* Sends a control message of a fast batch, like reply_to_publisher but even with no_ack. */
+void reply_fast_batch(struct stream *, slice reply, slice payload, uint64_t mark);
+/* Sends the reply to a direct get once all changes so far are durable. */
+void reply_to_get(struct stream *, const struct stream_message *);
+/* Sends the queued replies whose mark is durable, and errors for those that were rolled back. */
+void reply_send_due(struct stream *);
+
+/* ---- incoming.c: an incoming message while it is validated and rewritten ---- */
+
+enum rollup { ROLLUP_NONE, ROLLUP_SUBJECT, ROLLUP_ALL };
+
+/* An incoming message. Its slices point into the entry or into the stream's scratch buffers, so only one
+ * message can be rewritten at a time. */
+struct incoming {
+    struct stream *s;
+    const struct stream_entry *entry;
+    int64_t now;
+    slice subject; /* after the stream's transform */
+    slice hdr;     /* as it will be stored */
+    slice data;
+    struct headers headers;       /* of hdr */
+    bool admitted;                /* a leader or a batch commit has validated it: RULE_ONCE is skipped */
+    const struct inflight *batch; /* during admission: the earlier messages of its batch */
+    enum rollup rollup;
+    int64_t ttl;           /* seconds, as the store takes it */
+    slice total;           /* a counter's new value */
+    uint64_t duplicate_of; /* with VERDICT_DUPLICATE: the sequence of the original */
+    struct js_failure *why;
+    bool checked; /* validation has passed */
+    bool no_interest;
+    enum header unmet;  /* with error 10071: the header whose expectation failed */
+    bool reveals_state; /* the error reveals the stream's state, so it waits for durability */
+};
+
+enum verdict {
+    VERDICT_PASS,
+    VERDICT_REFUSED,
+    VERDICT_DUPLICATE,
+    VERDICT_LATER, /* the store must read from disk first; nothing has changed */
+};
+
+/* Fills in the subject, headers and data from the entry. Applies the subject transform, and drops a status
+ * line and the header that an import adds. Returns false on allocation failure. */
+bool incoming_begin(struct incoming *);
+/* Set or remove a header. Both return false on allocation failure, and the caller then refuses the
+ * message. */
+bool incoming_set_header(struct incoming *, enum header, slice value);
+bool incoming_remove_header(struct incoming *, enum header);
+
+/* ---- rules.c ---- */
+
+enum {
+    RULE_ONCE = 1,    /* skipped for an admitted message */
+    RULE_HEADERS = 2, /* skipped for a message without headers */
+    RULE_CLIENTS = 4, /* skipped for a message from a source, a schedule or the stream itself */
+};
+struct rule {
+    enum verdict (*check)(struct incoming *);
+    int when;
+};
+/* Runs the rules that apply, in order. Returns the first verdict other than VERDICT_PASS, if there is one. */
+enum verdict rules_check(struct incoming *, const struct rule *, size_t count);
+
+/* These record the error in the message's `why` and return VERDICT_REFUSED. */
+enum verdict refuse(struct incoming *, enum js_error);
+enum verdict refuse_text(struct incoming *, enum js_error, const char *text);
+enum verdict refuse_sequence(struct incoming *, enum header said, uint64_t actual); /* 10071 */
+enum verdict refuse_no_memory(struct incoming *);
+
+/* Each rule checks one condition of semantics 1.4. Some also fill in or rewrite the message. */
+enum verdict rule_record_size(struct incoming *);
+enum verdict rule_sealed(struct incoming *);
+enum verdict rule_size(struct incoming *);
+enum verdict rule_header_size(struct incoming *);
+enum verdict rule_expected_stream(struct incoming *);
+enum verdict rule_ttl_allowed(struct incoming *);
+enum verdict rule_expected_subject_seq(struct incoming *);
+enum verdict rule_expected_last_seq(struct incoming *);
+enum verdict rule_no_source(struct incoming *);
+enum verdict rule_duplicate(struct incoming *);
+enum verdict rule_expected_last_id(struct incoming *);
+enum verdict rule_rollup(struct incoming *);
+enum verdict rule_server_room(struct incoming *);
+enum verdict rule_ttl(struct incoming *);
+enum verdict rule_increment(struct incoming *); /* counter.c */
+enum verdict rule_counter(struct incoming *);
+/* Returns the value in a counter message that was already summed, or an empty slice. */
+slice counter_total(const struct incoming *);
+enum verdict rule_schedule(struct incoming *); /* scheduler.c */
+enum verdict rule_scheduler(struct incoming *);
+
+/* ---- admit.c ---- */
+
+/* Validates a message against the stream and the entries in flight, before the leader proposes it. */
+enum verdict stream_admit(struct incoming *);
+/* Validates a message like stream_admit, also against the earlier messages of its batch. Adds it to
+ * `batch` if it passes. */
+enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
+/* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
+ * applied. Reserves nothing. */
+enum verdict admit_quota(struct incoming *, uint64_t bytes);
+/* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
+enum verdict batch_check_first(struct incoming *);
+
+/* ---- atomic_batch.c ---- */
+
+/* Adds a message to its atomic batch, and stores or proposes the batch at its commit. Returns false if the
+ * message must be offered again (VERDICT_LATER). */
+bool atomic_publish(struct incoming *);
+/* Abandons the batches that have timed out, each with an advisory. */
+void atomic_batches_expire(struct stream *, int64_t now);
+/* Discards all open batches without a reply or an advisory. */
+void atomic_batches_drop(struct stream *);
+void atomic_batches_clock_stepped(struct stream *, int64_t step);
+/* Returns the inactivity timeout of both kinds of batch, in nanoseconds. */
+int64_t batch_timeout(const struct stream *);
+
+/* ---- fast_position.c ---- */
+
+enum fast_operation { FAST_START, FAST_APPEND, FAST_COMMIT, FAST_END, FAST_PING };
+/* The position of a message in its fast batch, as its reply subject encodes it. */
+struct fast_position {
+    bool good; /* false: the reply subject is malformed, and the other fields are invalid */
+    bool gap_ok;
+    enum fast_operation op;
+    uint16_t flow; /* the publisher's maximum number of messages between two acks */
+    uint64_t seq;
+    slice id;
+};
+#define FAST_REPLY_MAX 4096
+/* Returns true and fills in the position if the reply subject makes the message part of a fast batch. If
+ * an import has moved that subject into a header, it is decoded into `text`. */
+bool fast_position_read(const struct stream_message *, char text[FAST_REPLY_MAX], struct fast_position *);
+
+/* ---- fast_batch.c ---- */
+
+/* Handles a message of a fast batch. Returns false if it must be offered again (VERDICT_LATER). */
+bool fast_publish(struct incoming *, const struct fast_position *);
+/* Updates the fast batch of a committed message that was stored as `seq`, or refused if that is 0. Returns
+ * true if the batch has dealt with the reply, so that the caller sends no PubAck. */
+bool fast_applied(const struct incoming *, uint64_t seq);
+/* Abandons the batch of a proposal that will never be committed. Its publisher gets an error for its next
+ * message. */
+void fast_lost(const struct incoming *);
+/* Resets the open batches after a change of leader. A new leader sends each publisher its position. */
+void fast_batches_lead(struct stream *, int64_t now);
+void fast_batches_expire(struct stream *, int64_t now);
+void fast_batches_drop(struct stream *);
+void fast_batches_clock_stepped(struct stream *, int64_t step);
+
+/* ---- publish.c ---- */
+
+/* Proposes a message and counts it as in flight. Returns false if it cannot be proposed now. */
+bool propose_message(const struct incoming *, const struct stream_entry *);
+/* Stops counting a message as in flight, because it was committed or dropped. */
+void inflight_resolved(struct incoming *);
+
+/* ---- apply.c ---- */
+
+/* Returns true if the stream has interest retention and no consumer on this server wants the message. */
+bool incoming_is_unwanted(const struct incoming *);
+
+/* Sends the PubAck once the message is durable. */
+void reply_puback(const struct incoming *, uint64_t seq, bool duplicate);
+/* Reports the outcome to sink.trace if the message is traced. */
+void trace_outcome(const struct incoming *);
+
+/* Returns true if the stream has a Raft log. */
+static inline bool is_replicated(const struct stream *s)
+{
+    return s->options.log.propose != NULL;
+}
+
+/* Keeps the messages of an atomic batch invisible until the last of them is durable. */
+void hide_until_durable(struct stream *, uint64_t first, uint64_t last);
+
+/* The bytes that a message takes in a store (semantics 3.1). */
+uint64_t message_size(enum store_kind, slice subject, slice hdr, slice data);
+/* Sets *last to the last sequence that matches a subject or wildcard pattern, or to 0. */
+enum store_rc stream_last_of(struct stream *, slice subject, uint64_t *last);
+
+/* ---- stream.c ---- */
+
+void stream_log(struct stream *, int level, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Rolls back the derived state after a failed write, and does nothing otherwise. Call it before any
+ * change. Returns false if the rollback is incomplete; nothing may be stored then. */
+bool stream_roll_back(struct stream *, int64_t now);
+/* Returns the earlier of two times, ignoring STORE_TIME_NONE. */
+static inline int64_t sooner(int64_t a, int64_t b)
+{
+    return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
+}
+
+/* ---- expiry.c ---- */
+
+/* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
+void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
+/* Takes one step of expiry. Returns true if more messages are due. */
+bool expire(struct stream *, size_t budget, int64_t now);
+/* Advances `expire_at` for a message that was just stored. */
+void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
+
+/* ---- policy.c ---- */
+
+void policy_start(struct stream *);
+/* Gives the store the document of a new configuration and, in local mode, its limits. */
+enum store_rc policy_configure(struct stream *, const struct stream_config *, slice meta, int64_t now);
+/* Calls `done` when the limits of the last policy_configure are enforced and that is durable. */
+void policy_after_change(struct stream *, stream_done_fn done, void *ctx);
+/* Enforces new limits for a turn. Returns true if more remains. */
+bool policy_change_step(struct stream *, size_t budget, int64_t now);
+/* Call when `expire_at` has come. Returns false, and clears `expire_at`, if expiry is left to the log. */
+bool policy_expires_by_clock(struct stream *);
+/* In local mode, removes what had expired when the leader took a message at `ts`. */
+void policy_expire_before(struct stream *, int64_t ts);
+/* Returns true if the leader may skip the message: no consumer wants it, and this server knows them all. */
+bool policy_skips(const struct incoming *);
+/* Returns true if this replica may remove, or propose to remove, a message that no consumer needs. */
+bool policy_may_release(struct stream *);
+
+/* ---- republish.c ---- */
+
+/* Compiles the transforms. Returns false on allocation failure or if the configuration is invalid. */
+bool mappings_make(struct mappings *, const struct stream_config *);
+void mappings_free(struct mappings *);
+/* Applies the input transform. The result is valid until the next call. */
+slice map_input(struct stream *, slice subject);
+/* Returns true and sets *to if this replica republishes messages on the subject. */
+bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
+/* Sends the copy to `to` once it is durable. `last` is the previous sequence on the subject, or 0. */
+void republish(struct stream *, slice to, const struct store_msg *, uint64_t last);
+/* Appends the message's headers and those that every copy gets (Nats-Stream, Nats-Subject, Nats-Sequence,
+ * Nats-Time-Stamp), without the final empty line. */
+void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
+void header_put_number(struct codec_out *, const char *name, uint64_t value);
+
+/* ---- stream.c: timers and helpers ---- */
+
+/* Requests a turn through sink.wake_at, unless that time is already requested. */
+void stream_wake(struct stream *, int64_t at);
+/* Takes the task's first step, and the others in the next turns. The stream's end cancels it. */
+void stream_start_task(struct stream *, struct long_task *, int64_t now);
+/* Translates the result of a store call that takes a cursor. */
+static inline enum long_step step_result(enum store_rc rc)
+{
+    return rc == STORE_MORE ? LONG_MORE : rc == STORE_AGAIN ? LONG_WAIT : LONG_DONE;
+}
+/* Replaces the buffer's content. On allocation failure it empties the buffer and returns false. */
+bool out_set(struct codec_out *, slice bytes);
+
+/* ---- requests.c ---- */
+
+/* Removes a message and sets *removed. If nothing was removed, `why` receives the client's error. `why`
+ * may be NULL. */
+enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_failure *why, bool *removed);
+/* Takes one step of the oldest purge. Returns true if more work is ready. */
+bool purge_step(struct stream *, size_t budget, int64_t now);
+void purges_free(struct stream *);
+
+/* ---- scheduler.c ---- */
+
+/* Returns true if these headers make a message a schedule, which retention must keep for the stream. */
+bool schedule_is_needed(const struct stream *, slice hdr);
+/* Returns true if the message is a schedule, or if the schedule table is not complete yet. */
+bool schedule_may_be_needed(const struct stream *, slice subject, uint64_t seq);
+/* Updates the schedule table for a message that was just stored. */
+void schedules_stored(struct stream *, const struct store_msg *, int64_t now);
+/* Takes one step of rebuilding the table from the messages. Returns STORE_MORE or STORE_AGAIN until it is
+ * complete. */
+enum store_rc schedules_recover(struct stream *, int64_t now);
+/* Fires due schedules within the budget. Returns true if more work is ready. */
+bool schedules_fire(struct stream *, size_t budget, int64_t now);
+/* Sets `schedule_at` from the table. */
+void schedules_plan(struct stream *, int64_t now);
+
+/* ---- positions.c ---- */
+
+/* Discards the source positions and starts finding them in the messages again. */
+enum store_rc positions_begin(struct stream *);
+
+/* ---- recover.c ---- */
+
+/* Takes one step of recovery after stream_open, and sets `ready` after the last. */
+void recover_step(struct stream *, int64_t now);
+/* Truncates an atomic batch that lacks its commit at the end of the store. Does nothing on a replicated
+ * stream. */
+enum store_rc recover_tail(struct stream *, int64_t now);
+/* Reads the last message id from the store, whose last sequence is `last`. */
+void recover_last_id(struct stream *, uint64_t last);
+
+#endif

@@ -1,0 +1,466 @@
+/* mqtt_private.h: the connections, accounts and JetStream requests of the MQTT server. Private to this
+ * directory. session_private.h declares the sessions.
+ *
+ * The server stores all MQTT state through the JetStream API, as a client would, so the streams may be on
+ * other servers. A "node" is the hash of a server's name. A QoS 2 message is "staged" in $MQTT_qos2in between
+ * its PUBLISH and its PUBREL.
+ *
+ * Threads: a connection belongs to its loop, and so do its session and their requests. A function that takes
+ * a client runs on that loop unless it is marked otherwise, and "[loop]" means the loop `l` that is passed.
+ * The state of an account is shared by all loops, under short locks that are never held together.
+ *
+ * Errors: a function that handles a packet closes the connection on a protocol error or allocation
+ * failure. */
+#ifndef MQTT_MQTT_PRIVATE_H
+#define MQTT_MQTT_PRIVATE_H
+
+#include "client/client_principal.h"
+#include "mqtt/alias.h"
+#include "mqtt/fault.h"
+#include "mqtt/mqtt.h"
+#include "mqtt/properties.h"
+#include "base/table.h"
+#include "mqtt/topic.h"
+#include <midge/mqtt.h>
+
+enum {
+    MQTT_HASH = 8,             /* characters of a hash */
+    MQTT_TOKEN = 22,           /* characters of a unique token */
+    MQTT_NAME = 64,            /* bytes of a buffer for a name that is made of those */
+    MQTT_ACK_WINDOW = 1024,    /* pending acknowledgements beyond which the server stops reading */
+    MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
+};
+
+#define MQTT_SECOND INT64_C(1000000000)
+
+/* Error codes of the JetStream API. */
+enum {
+    MQTT_JS_NO_CONSUMER = 10014,
+    MQTT_JS_NO_MESSAGE = 10037,
+    MQTT_JS_NO_SEQUENCE = 10043,
+    MQTT_JS_NO_STREAM = 10059,
+    MQTT_JS_WRONG_SEQUENCE = 10071,
+    MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject in flight */
+};
+
+/* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_CHECK_DENY. */
+#define MQTT_SUB_STORED   0x20 /* stored messages arrive through a consumer, not through this sub */
+#define MQTT_SUB_RESERVED 0x40 /* it does not match topics that begin with "$" */
+
+/* The MQTT 5 options of a subscription, packed into sub.max: its identifier (0: none) and two flags. */
+#define MQTT_OPTIONS_ID   0x0fffffffu
+#define MQTT_NO_LOCAL     0x10000000u /* skip what the same session has published */
+#define MQTT_AS_PUBLISHED 0x20000000u /* keep the publisher's retain flag */
+#define MQTT_OPTIONS_ALL  0x3fffffffu
+
+/* The header line of a message that was published with the retain flag. */
+#define MQTT_RETAIN_LINE "Nmqtt-Retain:1\r\n"
+
+/* The header block that counts towards a publisher's limits and statistics, whatever MQTT 5 properties
+ * add. */
+#define MQTT_COUNTED_HDR SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n")
+
+/* ---- requests to JetStream: calls.c ---- */
+
+struct mqtt_account;
+struct mqtt_session;
+
+/* A request. Its slices need to be valid only during the call that sends it. */
+struct mqtt_question {
+    const char *kind; /* two letters for the reply subject: docs/spec/mqtt.md, 6.1 */
+    slice hash;       /* the hash of the client id if `kind` is "SP"; otherwise empty */
+    slice subject, hdr, body;
+    /* The timeout in ns; the request then also fails at once without responders. 0 selects js_api_timeout. */
+    int64_t timeout;
+};
+
+/* The outcome of a request, valid during the callback. */
+struct mqtt_reply {
+    const char *failed; /* why no reply came; NULL: `data` is the reply */
+    slice data;
+};
+typedef void mqtt_answer(void *ctx, const struct mqtt_reply *r);
+
+/* [loop] Sends a request. The callback runs exactly once on this loop, never before this function returns,
+ * and `ctx` must live until then. Returns false, without sending or calling back, on allocation failure or
+ * after the loop has stopped. */
+bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_question *q, mqtt_answer *answer,
+              void *ctx);
+/* [loop] Publishes a message in the account and expects no reply. Failures are not reported. */
+void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
+/* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`. */
+void mqtt_tell_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
+/* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL on
+ * allocation failure. */
+struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
+                           struct delivery_service *service);
+/* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
+slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
+/* [loop] Fails the loop's pending requests, and refuses further ones. */
+void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l);
+/* [loop of `r`] Subscribes to the account's replies. Returns false on allocation failure. */
+bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r);
+
+/* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */
+struct mqtt_js_message {
+    slice subject, hdrs, data;
+    uint64_t seq;
+};
+struct mqtt_js_error {
+    int64_t code, err_code;
+    slice description;
+};
+struct mqtt_js_answer {
+    struct mqtt_js_error error;
+    bool has_error;
+    struct mqtt_js_message message;
+    bool has_message;
+    uint64_t seq;
+    uint64_t num_pending, num_ack_pending; /* of a consumer */
+    struct mqtt_js_position {
+        uint64_t consumer_seq, stream_seq;
+    } delivered;
+    struct mqtt_js_state {
+        uint64_t messages, last_seq;
+    } state; /* of a stream */
+    bool has_delivered, has_state;
+    bool did_create, success;
+    slice domain;
+    struct mqtt_js_config {
+        int64_t replicas;
+    } config; /* of a stream */
+    bool has_config;
+    struct codec_json_strings streams; /* names */
+    void *memory;                      /* holds the strings; the caller frees it */
+};
+/* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
+ * `out`. */
+slice mqtt_last_on(slice subject, struct codec_out *out);
+/* Parses a reply into `a`. Returns false, with a->error set, if the request failed, the reply is malformed or
+ * JetStream reports an error. The caller frees a->memory in either case. */
+bool mqtt_read_answer(const struct mqtt_reply *r, struct mqtt_js_answer *a);
+/* Call this after mqtt_read_answer. Returns true if the response has no error and `there` is true. If only
+ * `there` is false, it sets an "incomplete response" error. */
+bool mqtt_has_part(struct mqtt_js_answer *a, bool there);
+/* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
+ * started gives the same error for streams that it has not recovered yet. */
+bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_answer *answer);
+/* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
+enum { MQTT_ERROR_MAX = 512 };
+const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
+
+/* ---- accounts: account.c ---- */
+
+/* A callback that waits for an account's streams or for the end of a session. It must live until it has
+ * run. */
+struct mqtt_waiter {
+    struct mqtt_waiter *next;
+    struct net_task task;
+    struct net_loop *loop;
+    void (*fn)(void *ctx);
+    void *ctx;
+};
+
+enum mqtt_account_state { MQTT_ACCOUNT_NEW, MQTT_ACCOUNT_BUILDING, MQTT_ACCOUNT_READY };
+
+/* [any] Runs w->fn on w->loop. */
+void mqtt_wake(struct mqtt_waiter *w);
+
+/* The MQTT state of one account. It is created on first use and lives as long as the host. */
+struct mqtt_account {
+    struct delivery_service answers;  /* first; receives replies and the requests of other servers */
+    struct delivery_service rivals;   /* receives the acks of session records that other servers store */
+    struct sub *heard;                /* the subscription of the first member */
+    struct mqtt_migration *migration; /* the migration of old sessions in progress, or NULL */
+    struct origin_client who;         /* the client that JetStream sees as the requestor */
+    int64_t since;                    /* that client's start time, in ns of Unix time */
+    struct mqtt_account *next;
+    struct mqtt_host *host;
+    struct account *account; /* a reference */
+    pthread_mutex_t lock;
+    enum mqtt_account_state state;
+    struct mqtt_building {
+        struct net_loop *loop;
+        size_t at;
+        bool creating;
+    } building;                 /* the progress of the loop that creates the streams */
+    char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
+    struct mqtt_waiter *waiters;
+    struct table sessions;          /* the sessions that are open here, by hash; under the lock */
+    struct mqtt_retained *retained; /* retained.h */
+    struct mqtt_reaper *reaper;     /* reaper.h */
+    atomic_uint subscribing;        /* connections whose `subscribing` is set */
+    atomic_uint reaping;            /* sessions that the reaper has open */
+    bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
+    char domain[MQTT_NAME];       /* the JetStream domain of requests; "": the local one */
+    bool has_domain;              /* a domain is configured, perhaps as "" */
+    char token[MQTT_NAME];        /* in the subjects of sessions: "" or "<domain>." */
+};
+
+/* [loop of `r`] Returns the account's MQTT state, which the first call creates. Returns NULL on allocation
+ * failure. */
+struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *a, struct epoch_reader *r);
+/* Frees the state after the loops have ended. */
+void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r);
+/* [loop] Returns true if the account's streams are ready; `w` is then unused. Otherwise starts to look them
+ * up or create them, and returns false. w->fn runs later on `l` and must check a->state; a->error says why
+ * the attempt failed. */
+bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w);
+/* [any] Returns the first account of the host's list. The list grows only at its front, so it can be walked
+ * without a lock. */
+struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
+
+/* ---- session takeover between servers: takeover.c ---- */
+
+/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false on
+ * allocation failure. */
+bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r);
+/* [loop] Serves a handover request or liveness probe of another server. Returns false if `m` is neither. */
+bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);
+
+/* ---- data of old Go servers: migrate.c, migrate_retained.c ---- */
+
+/* [loop] Moves the records of per-session streams into $MQTT_sess. Calls `done` after one pass, perhaps
+ * before it returns. Records that failed are retried every five seconds. */
+void mqtt_migrate_sessions(struct mqtt_account *a, struct net_loop *l, void (*done)(struct mqtt_account *));
+/* Frees a->migration, if there is one. None of its requests or timers may be pending. */
+void mqtt_migration_free(struct mqtt_account *a);
+/* [loop] Moves retained messages in the old layout to one subject each. `info` is the STREAM.INFO response of
+ * $MQTT_rmsgs. Calls `done`, perhaps before it returns, with NULL or the reason why the stream is
+ * unusable. */
+void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice info,
+                           void (*done)(struct mqtt_account *, const char *error));
+
+/* ---- the host: host.c ---- */
+
+/* The pending requests of one loop. */
+struct mqtt_call_list {
+    struct table open; /* by id */
+    uint64_t last_id;
+    bool stopped;
+};
+
+struct mqtt_host {
+    struct client_host *clients;
+    char *server_reference; /* a copy of the setting; empty: none */
+    char *domain;           /* the configured JetStream domain; "": the local one */
+    char node[MQTT_HASH + 1];
+    pthread_mutex_t lock;
+    struct mqtt_settings settings; /* under the lock */
+    atomic_uint max_ack_pending;   /* a copy of the setting that is read without the lock */
+    struct mqtt_account *accounts;
+    struct mqtt_call_list calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
+    int64_t start;                              /* the server's start time, in ns of Unix time */
+    uint64_t seed;                              /* of hash tables */
+    bool alone;                                 /* no other server can have sessions in the same streams */
+    atomic_bool ending; /* the server is shutting down: no session is opened for a client */
+    atomic_uint open_sessions;
+    struct mqtt_waiter prepare; /* of mqtt_host_prepare */
+    struct mqtt_ending {
+        struct net_timer timer;
+        struct net_loop *loop;
+        int64_t deadline;
+        void (*done)(void *ctx);
+        void *ctx;
+    } end; /* of mqtt_host_end */
+};
+/* [any] Returns a copy of the current settings. Takes the host's lock. */
+struct mqtt_settings mqtt_settings_now(struct mqtt_host *h);
+/* [any] Writes the NUL-terminated hash by which subjects name a client id or a server. */
+void mqtt_hash(slice name, char out[MQTT_HASH + 1]);
+/* [any] Writes MQTT_TOKEN random base-62 characters and a NUL. */
+void mqtt_token(struct mqtt_host *h, char out[MQTT_TOKEN + 1]);
+
+/* ---- connections: conn.c ---- */
+
+/* A will message, in one allocation. */
+struct mqtt_will {
+    uint8_t qos;
+    bool retain;
+    bool lost;      /* a subject mapping dropped it */
+    uint32_t delay; /* the will delay in seconds */
+    slice subject, payload, properties;
+    uint8_t bytes[];
+};
+
+/* An acknowledgement to the client that waits for JetStream. Acknowledgements are sent in the order of their
+ * packets. */
+struct mqtt_ack {
+    struct mqtt_ack *next;
+    struct client *client;        /* held while `waits` > 0 */
+    struct mqtt_session *session; /* for QoS 2, held likewise; otherwise NULL */
+    uint64_t staged;              /* for PUBCOMP: the staged message to delete last; 0: none */
+    uint8_t type;                 /* enum codec_mqtt_type */
+    uint16_t id;
+    uint8_t reason; /* for MQTT 5 */
+    uint8_t waits;  /* the number of outstanding replies */
+    bool dropped;   /* the connection has closed, so the last reply frees it */
+};
+
+/* The MQTT state of one connection; the client owns it. */
+struct mqtt {
+    struct codec_mqtt parser;
+    struct mqtt_host *host;
+    struct mqtt_account *account;
+    struct mqtt_session *session; /* NULL before authentication and after the close */
+    struct mqtt_will *will;
+    int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
+    struct mqtt_ack *acks, **acks_end;
+    uint32_t ack_count;
+    bool greeted;                     /* CONNACK has been sent */
+    bool clean;                       /* Clean Start: an existing session is discarded */
+    bool ends;                        /* the session ends with the connection */
+    int64_t expiry;                   /* otherwise its expiry interval in ns; 0: never */
+    uint32_t receive_max, max_packet; /* the client's limits; 0: none */
+    uint32_t alias_max;               /* the highest alias that the client accepts */
+    struct mqtt_aliases *aliases;     /* inbound; NULL: none yet */
+    struct mqtt_aliases *own_aliases; /* outbound; under the outbox lock */
+    struct mqtt_proof *proof;         /* the enhanced authentication in progress, or NULL */
+    bool proved;                      /* the client used enhanced authentication */
+    bool named;                       /* the server assigned the client id */
+    atomic_bool subscribing;          /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
+    /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
+     * again. */
+    int64_t waits_since, may_wait_at;
+    uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
+    bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool held_back;  /* parked because MQTT_ACK_WINDOW is exceeded */
+    uint8_t reason;  /* the MQTT 5 reason of the close; 0: derived from the close reason */
+};
+
+static inline struct mqtt *mqtt_of(const struct client *c)
+{
+    return c->own;
+}
+
+/* Queues a copy of an encoded packet. */
+void mqtt_send(struct client *c, const void *bytes, size_t len);
+/* Converts an MQTT 5 session expiry interval to ns. The value for "never" becomes 0. */
+static inline int64_t mqtt_expiry(uint32_t seconds)
+{
+    return seconds == UINT32_MAX ? 0 : seconds * INT64_C(1000000000);
+}
+static inline bool mqtt_is_v5(const struct client *c)
+{
+    return mqtt_of(c)->parser.version == 5;
+}
+/* Sends CONNACK with an enum mqtt_reason. An MQTT 3.1.1 client gets the matching return code, or no packet if
+ * there is none. */
+void mqtt_send_connack(struct client *c, bool present, uint8_t reason);
+/* Sends an acknowledgement of `type` for a packet id. Only MQTT 5 carries the reason. */
+void mqtt_send_id(struct client *c, enum codec_mqtt_type type, uint16_t id, uint8_t reason);
+/* Logs the formatted error and closes the connection. Does nothing if it is already closing. */
+__attribute__((format(printf, 2, 3))) void mqtt_fail(struct client *c, const char *fmt, ...);
+/* Like mqtt_fail, and sets the reason code of the DISCONNECT that an MQTT 5 client gets. */
+#define mqtt_fail_for(c, why, ...)   \
+    do {                             \
+        mqtt_of(c)->reason = (why);  \
+        mqtt_fail((c), __VA_ARGS__); \
+    } while (0)
+
+/* trace.c: these log a received packet, a parser error and a sent packet. Call them only if client_tracing is
+ * true. */
+void mqtt_trace_in(struct client *c, const struct codec_mqtt_event *ev);
+void mqtt_trace_fault(struct client *c, enum codec_mqtt_type type, const char *text);
+void mqtt_trace_out(struct client *c, const struct codec_mqtt_event *ev);
+
+/* deliver.c: the contents of an outbound PUBLISH. */
+struct mqtt_out {
+    slice subject; /* is converted to the topic */
+    slice payload;
+    slice hdr, reply; /* for MQTT 5 */
+    bool stored;      /* it comes from one of MQTT's streams */
+    uint32_t options; /* of the subscription */
+    uint8_t flags;    /* of the first byte */
+    uint16_t id;      /* 0: QoS 0 */
+};
+/* [any loop, holding the outbox lock] Appends a PUBLISH to the outbox of `to`. `shared` is a body that holds
+ * the payload, or NULL. Returns false if the packet is longer than the client accepts or the subject is no
+ * valid topic. On allocation failure the outbox closes itself. */
+bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
+
+/* Returns the retain bit of a live message for a subscription with these options. */
+uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
+
+/* spread.c: a message that a client or a will publishes. */
+
+struct mqtt_publication {
+    slice subject, payload; /* subject: after the account's mappings */
+    uint8_t qos;
+    bool retain;
+    bool tells_retain;  /* add MQTT_RETAIN_LINE; set by mqtt_spread */
+    const char *msg_id; /* the Nats-Msg-Id of the stored copy; "": none */
+    slice lines, reply; /* the MQTT 5 properties as header lines; the reply subject */
+};
+/* The publisher of a message. For a delayed will, its connection has already closed. */
+struct mqtt_speaker {
+    struct mqtt_account *account;
+    struct net_loop *loop;
+    struct origin *from;
+    slice user;            /* empty: not known */
+    const char *session;   /* the session's hash, for No Local; "" for plain MQTT 3.1.1 */
+    struct client *client; /* NULL: the connection has closed */
+};
+/* [the publisher's loop] Delivers an authorized message to live subscribers, stores it if its QoS is above 0,
+ * and updates the retained message if it has the retain flag. `a` may be NULL; otherwise it waits for those
+ * writes. */
+void mqtt_spread(const struct mqtt_speaker *s, const struct mqtt_publication *p, struct mqtt_ack *a);
+
+/* publish.c: handles a complete PUBLISH packet. */
+void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
+/* Counts a message and returns whether the client may publish it. Logs a refusal. */
+bool mqtt_admit(struct client *c, struct message *m);
+/* Handles PUBREL: publishes the staged message, deletes it and sends PUBCOMP. */
+void mqtt_on_pubrel(struct client *c, uint16_t id);
+/* Discards the pending acknowledgements of a connection that is closing. */
+void mqtt_drop_acks(struct client *c);
+/* Returns the client as a publisher. The result borrows from the client. */
+struct mqtt_speaker mqtt_speaker_of(struct client *c);
+/* Sends a request that stores a message, and delays the acknowledgement until its PubAck. An error closes the
+ * connection. */
+void mqtt_ack_ask(struct mqtt_ack *a, const struct mqtt_question *q);
+/* Delays the acknowledgement until a matching call of mqtt_ack_settle. */
+void mqtt_ack_wait(struct mqtt_ack *a);
+/* Ends one wait, and sends the acknowledgements that are due. This may free `a`. */
+void mqtt_ack_settle(struct mqtt_ack *a);
+
+/* will.c */
+/* Copies the will of a CONNECT; the caller frees it. The subject is mapped in the global account, since the
+ * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
+struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
+/* Discards the client's will, if it has one. */
+void mqtt_free_will(struct client *c);
+/* Publishes the will of a closing connection if its user may do so, or hands a delayed one to the reaper. The
+ * client must still be bound to its account. */
+void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why);
+/* [the publisher's loop] Publishes a will whose permissions have been checked. The caller keeps `w`. */
+void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w);
+
+/* login.c: handles CONNECT, and starts the authentication. */
+void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
+/* Opens the session of an authenticated client. The connection is parked until CONNACK has been sent. */
+void mqtt_begin_session(struct client *c);
+
+/* prove.c: enhanced authentication */
+#define MQTT_AUTH_METHOD "nkey"
+
+/* Returns false if the CONNECT names no authentication method. Otherwise sends a nonce to sign, or refuses
+ * the client, and returns true. `said` is the CONNECT as NATS options. */
+bool mqtt_ask_proof(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said);
+/* Handles AUTH, which carries the signature or starts a reauthentication. */
+void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p);
+/* Sends the AUTH packet that confirms a reauthentication. */
+void mqtt_proved_again(struct client *c);
+/* Frees the exchange in progress, if there is one. */
+void mqtt_proof_free(struct client *c);
+/* subscribe.c: handles SUBSCRIBE. The connection is parked until SUBACK has been sent. */
+void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
+/* wait.c: sets or clears `subscribing`, and keeps the account's count. */
+void mqtt_set_subscribing(struct client *c, bool subscribing);
+/* Returns true, with the connection parked briefly, if the PUBLISH must be read again later because a
+ * matching SUBSCRIBE on this server is still creating its consumers. */
+bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p);
+/* Handles UNSUBSCRIBE. The connection is parked until UNSUBACK has been sent. */
+void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
+
+#endif

@@ -1,0 +1,33 @@
+/* queue_private.h: what queue.c, which keeps the entries of a session's delivery queue, shares with send.c,
+ * which sends them. Owner thread: the session's loop.
+ *
+ *     retained (in order) --+
+ *                           +--> publishes --PUBREC--> releases
+ *     heap (by sequence) ---+        |PUBACK              |PUBCOMP
+ *
+ * An entry gets its packet id when it enters `publishes`, which it does as soon as the window has room. */
+#ifndef MQTT_QUEUE_PRIVATE_H
+#define MQTT_QUEUE_PRIVATE_H
+
+#include "mqtt/session_private.h"
+
+/* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. */
+void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id);
+/* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of
+ * its list or of the heap. */
+void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
+/* Ends an entry whose message cannot be sent. If the client may have seen its QoS 2 packet id, the entry
+ * moves on to PUBREL; otherwise it is freed. */
+void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
+/* Notes that the first unsent entry of the list is sent. */
+void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
+/* Sends an unacknowledged PUBLISH again, unless the outbox is full. */
+void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m);
+
+/* Returns whether the entry comes from a shared subscription. */
+static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
+{
+    return e->source.feed != NULL && e->source.feed->shared;
+}
+
+#endif

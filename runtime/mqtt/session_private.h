@@ -1,0 +1,386 @@
+/* session_private.h: an open MQTT session with its filters, feeds and delivery queue. Private to this
+ * directory.
+ *
+ * A filter is one topic filter that the client has subscribed to. A feed is the session's end of a JetStream
+ * consumer, which delivers a filter's messages of QoS 1 and 2. An entry is one message in the delivery queue.
+ * The window is the number of messages that may be unacknowledged.
+ *
+ * The record in $MQTT_sess is the authority for a session. A server opens the session when its client
+ * connects, by claiming the client id and loading the record, and keeps nothing in memory after the
+ * connection has closed and the record is saved. A reconnect, a restart and a move to another server
+ * therefore take the same path.
+ *
+ * Owner thread: the connection's loop, unless a function is marked "[any]". Other loops only post tasks:
+ * deliveries (feed.c) and signals.
+ *
+ * Invariants:
+ *
+ *   1. At most one session per client id is open on a server. Between servers, a save succeeds only if the
+ *      record is the one that was loaded, so a server that lost the session cannot record or send more QoS 2
+ *      messages.
+ *   2. A consumer is in the record before it is created, and is deleted before it leaves the record.
+ *   3. A feed accepts messages in stream order without gaps. Its cursor is the last one that got a packet id,
+ *      so a message up to the cursor that has no entry in the queue is complete.
+ *   4. In a persistent session, the packet id of a QoS 2 message is saved before its PUBLISH is sent, and its
+ *      PUBREC before the PUBREL.
+ *
+ * Work that needs replies from JetStream is a chain of steps. A step sends requests and names the next step,
+ * which runs after all their replies. Closing the connection replaces the next step by the close. */
+#ifndef MQTT_SESSION_PRIVATE_H
+#define MQTT_SESSION_PRIVATE_H
+
+#include "base/heap.h"
+#include "mqtt/message.h"
+#include "mqtt/mqtt_private.h"
+
+/* ---- feeds: feed.c ---- */
+
+enum mqtt_feed_kind {
+    MQTT_FEED_FILTER,
+    MQTT_FEED_PARENT, /* of a filter that ends in "#" */
+    MQTT_FEED_PUBREL,
+    MQTT_FEED_STRAY, /* a consumer in the record that no filter uses */
+};
+
+/* What a feed's consumer needs next. */
+enum mqtt_feed_state {
+    MQTT_FEED_CREATE, /* or update; a shared one joins its group first */
+    MQTT_FEED_CHECK,  /* it comes from the record, and may be gone or have unacknowledged messages */
+    MQTT_FEED_REWIND, /* to its first unacknowledged message */
+    MQTT_FEED_READY,
+    MQTT_FEED_FAILED, /* a SUBSCRIBE could not create it */
+    MQTT_FEED_DELETE, /* a shared one leaves its group */
+    MQTT_FEED_DELETED,
+};
+
+/* The session's end of one JetStream consumer. */
+struct mqtt_feed {
+    atomic_uint refs;
+    struct mqtt_session *session;   /* a reference */
+    struct mqtt_filter *filter;     /* NULL for PUBRELs, and once the feed is deleted */
+    struct mqtt_listener *listener; /* NULL: it does not subscribe to its deliveries */
+    struct mqtt_feed *next_request; /* in the session's list, while `requested` */
+    struct mqtt_feed *next;         /* among the session's shared or stray feeds */
+    struct net_timer timer;
+    enum mqtt_feed_state state;
+    enum mqtt_feed_kind kind;
+    bool shared;
+    bool was_lost;    /* its consumer is created again, so the cursor may be of another stream */
+    bool requested;   /* a request for it is queued or under way */
+    bool fresh;       /* a SUBSCRIBE waits for its creation */
+    bool suspended;   /* the present user may not subscribe to it; its messages stay in the stream */
+    bool gap;         /* a delivery is missing */
+    bool backlog;     /* the consumer has more messages than it has delivered */
+    bool behind;      /* `backlog`, and none of its messages is waiting: counted in the queue's `behind` */
+    uint32_t waiting; /* its entries in the queue that have no packet id yet */
+    uint32_t credit;  /* shared: messages that the open pull request may still bring */
+    uint64_t next_delivery; /* the consumer sequence that is expected */
+    uint64_t accepted;      /* the last stream sequence that entered the queue */
+    uint64_t cursor;        /* the last one that left the waiting part of the queue */
+    uint64_t maybe_sent;    /* messages up to here may have been sent by a server that could not record it */
+    char *config;           /* the consumer's JSON as the record had it; NULL: write it from `consumer` */
+    struct mqtt_consumer {
+        int64_t ack_wait, inactive, max_pending;
+        bool in_memory;
+        char durable[MQTT_NAME], deliver[MQTT_NAME];
+    } consumer;
+};
+
+/* Adds a feed to the session, with a new consumer name or with `existing`. Returns NULL on allocation
+ * failure. */
+struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind, struct mqtt_filter *filter,
+                                const struct mqtt_consumer *existing);
+/* Returns what the feed of a filter subscribes to, without the prefix of the stream. */
+slice mqtt_feed_subject(const struct mqtt_feed *f);
+/* Starts the requests that the feed's state needs. The session's next step waits for them. */
+void mqtt_feed_sync(struct mqtt_feed *f);
+/* Subscribes to the feed's deliveries if it is ready and not suspended. */
+void mqtt_feed_listen(struct mqtt_feed *f);
+/* Unsubscribes from the feed's deliveries and stops its timer. */
+void mqtt_feed_mute(struct mqtt_feed *f);
+/* Both remove the feed from the session and drop its reference; the second also deletes its consumer. */
+void mqtt_feed_close(struct mqtt_feed *f);
+void mqtt_feed_delete(struct mqtt_feed *f);
+/* Sends pull requests for the session's shared subscriptions, each for at most `room` messages. */
+void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room);
+/* Writes the consumer's configuration as a JSON object. `brief` leaves out the policies, limits and
+ * filter. */
+void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w);
+/* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_requested with its
+ * outcome. */
+void mqtt_consumer_request(struct mqtt_feed *f);
+/* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
+void mqtt_feed_requested(struct mqtt_feed *f, bool ok);
+
+/* ---- filters: filter.c ---- */
+
+struct mqtt_filter {
+    struct table_item link;     /* first; its key is the subject, with "$share.GROUP." if it is shared */
+    slice subject, group;       /* the two parts of the key */
+    struct mqtt_feed *feeds[2]; /* its own and its parent's; NULL: none */
+    uint8_t qos;
+    uint32_t options;          /* MQTT_OPTIONS_ALL */
+    uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
+    uint32_t index;            /* while the record is written */
+    uint64_t retained_seq;     /* of the retained stream at the last SUBSCRIBE */
+    char *retained_from; /* from the record: the first retained subject that was not sent; NULL: all were */
+    uint8_t bytes[];
+};
+
+/* Adds a filter without feeds. Returns NULL on allocation failure. */
+struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
+/* Unsubscribes, deletes the consumers and frees the filter. */
+void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f);
+/* Adds the feeds that the filter's QoS needs and deletes the others. Returns false on allocation failure. */
+bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
+/* Subscribes the connection to a filter for messages of QoS 0. Returns false, and logs why, when it is
+ * refused. */
+bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options);
+/* Removes the subscriptions that mqtt_listen made for the filter, if there are any. */
+void mqtt_unlisten(struct client *c, slice key);
+/* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. Empty on
+ * allocation failure. */
+slice mqtt_parent_id(slice key, struct codec_out *out);
+/* Suspends or resumes the filter's feeds, as the connection's permissions say. */
+void mqtt_filter_authorize(struct mqtt_filter *f);
+/* Suspends the feeds that new permissions forbid. */
+void mqtt_filters_authorize(struct mqtt_session *s);
+/* Calls `fn` for each feed of the session. */
+void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f));
+/* Frees all filters and feeds; `delete_consumers` says whether their consumers go too. The queue is empty. */
+void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers);
+
+/* ---- the delivery queue: queue.c ---- */
+
+enum mqtt_entry_state {
+    MQTT_ENTRY_WAITING,  /* for room in the window */
+    MQTT_ENTRY_PUBLISH,  /* has its packet id; waits for PUBACK or PUBREC */
+    MQTT_ENTRY_RELEASED, /* waits for PUBCOMP */
+    MQTT_ENTRY_PARKED,   /* like PUBLISH, but its feed is suspended */
+};
+
+struct mqtt_entry {
+    struct table_item by_id, by_source;
+    struct mqtt_entry *prev, *next;
+    struct mqtt_source {
+        struct mqtt_feed *feed; /* NULL: retained, or the filter is gone */
+        uint64_t seq;           /* in its stream; retained: retained_seq of the filter */
+    } source;
+    struct mqtt_filter *filter;   /* NULL: it is gone */
+    struct mqtt_message *message; /* a reference; NULL: load it. Only a retained one stays after it is sent */
+    char *ack;                    /* JetStream's reply subject; NULL: not known yet */
+    uint64_t change;              /* of the session, that gave the entry its present state */
+    int64_t sent_at;              /* 0: not sent on this connection */
+    uint32_t options;
+    uint16_t id;
+    uint8_t qos;
+    uint8_t state; /* enum mqtt_entry_state */
+    bool retained, dup;
+    bool restored; /* the client may have got it over an earlier connection */
+    bool is_gone;  /* the stream does not have its message any more */
+};
+
+struct mqtt_entries {
+    struct mqtt_entry *first, *last;
+    struct mqtt_entry *unsent; /* this one and those after it are not sent yet; NULL: all are */
+    uint32_t count, unsent_count;
+};
+
+HEAP_STRUCT(mqtt_heap, struct mqtt_entry *);
+
+struct mqtt_queue {
+    struct mqtt_entries retained; /* waiting; they go before the others */
+    struct mqtt_heap heap;        /* the other waiting ones, by stream sequence */
+    struct mqtt_entries publishes, releases, parked;
+    struct table by_id, by_source;
+    atomic_size_t bytes; /* of the stored messages that entries hold; deliveries on other loops add to it */
+    uint32_t behind;     /* feeds whose next message may be older than all that are waiting */
+    uint16_t last_id;
+    struct mqtt_entry *loading; /* whose message is being loaded by its sequence; NULL: it has left */
+    bool load_is_open;
+    uint64_t must_save;  /* the last change that QoS 2 waits for */
+    int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
+    uint64_t outdated;   /* the change at which an entry last left that the record still lists */
+    struct net_timer wake_timer, save_timer, hold_timer;
+};
+
+/* Takes ownership of an entry that a consumer has delivered in order. `delivered` is the message's delivery
+ * count. */
+void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered);
+/* Queues the retained messages of a filter, starting with the subject `from` if that is not NULL. */
+void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
+/* Queues one retained message, and takes a reference of its own. Returns false on allocation failure. */
+bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
+/* Drops the filter's retained messages that are still waiting. */
+void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
+/* Adds a copy of an entry from the record; `subject` is that of a retained one. Returns false if its packet
+ * id is 0, if it is a duplicate, or on allocation failure. */
+bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *e, slice subject);
+/* Sends what the window, the record and the outbox allow. */
+void mqtt_queue_pump(struct mqtt_session *s);
+/* These handle the client's PUBACK, PUBREC and PUBCOMP. An unknown packet id is ignored, except that PUBREC
+ * gets a PUBREL. */
+void mqtt_queue_puback(struct mqtt_session *s, uint16_t id);
+void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason);
+void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
+/* Sets whether the feed's consumer has more messages to deliver. */
+void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog);
+/* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
+void mqtt_queue_suspend(struct mqtt_feed *f);
+/* Detaches the entries of a feed that is deleted, and the retained ones of a filter that is removed. */
+void mqtt_queue_forget_feed(struct mqtt_feed *f);
+void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f);
+/* The connection has closed: gives messages of shared subscriptions back to their groups. */
+void mqtt_queue_close(struct mqtt_session *s);
+/* Frees all entries without acknowledging them, and stops the queue's timers. */
+void mqtt_queue_clear(struct mqtt_session *s);
+/* Replaces the entry's message, and takes over the reference to `m`, which may be NULL. Any loop may call it
+ * for an entry that is not queued yet. */
+void mqtt_entry_set_message(struct mqtt_queue *q, struct mqtt_entry *e, struct mqtt_message *m);
+/* Frees an entry that is not in the queue. */
+void mqtt_entry_free(struct mqtt_session *s, struct mqtt_entry *e);
+/* Returns the next packet id that is not in use; 0: there is none. */
+uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
+
+/* ---- sessions: session.c ---- */
+
+/* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
+struct mqtt_life {
+    char origin[MQTT_HASH + 1]; /* the server that wrote the record */
+    bool clean;                 /* it ends with its connection */
+    int64_t expiry;             /* how long it lasts without a connection, in ns; 0: for ever */
+    int64_t created;            /* 0: the record has no lifecycle, like those of the Go server */
+    int64_t connected;          /* when a client last connected */
+    int64_t left;               /* when that client disconnected; 0: it has not, or its server crashed */
+};
+
+typedef void mqtt_step(struct mqtt_session *s);
+
+struct mqtt_session {
+    struct table_item link; /* first; in the account's table while it is claimed */
+    atomic_uint refs;
+    struct mqtt_account *account;
+    struct net_loop *loop;
+    struct mqtt_waiter *waiters; /* for the end of the claim; under the account's lock */
+    char hash[MQTT_HASH + 1];
+    /* The rest belongs to the loop. */
+    struct client *client; /* held until the session is finished; NULL: the reaper has opened it */
+    struct mqtt_waiter waiter;
+    struct net_task task;
+    struct net_timer timer;
+    mqtt_step *next;
+    uint32_t awaited; /* requests that the next step waits for */
+    unsigned save_retries;
+    unsigned tries; /* that the login has left */
+    bool scheduled, claimed, finished, asked_handover, starting_requests;
+    bool present;    /* there was a record */
+    bool bound;      /* this server has saved the record, and owns the session */
+    bool active;     /* CONNACK is sent */
+    bool closed;     /* the connection has closed */
+    bool abandoned;  /* a save or a deletion failed: write nothing more, and leave the rest to the reaper */
+    bool adopted;    /* the record had no delivery state */
+    bool uncertain;  /* the last connection ended without a save */
+    bool has_staged; /* $MQTT_qos2in may have messages of it */
+    bool saving, save_again, save_required;
+    struct mqtt_life life;
+    uint64_t seq;       /* of the record; 0: there is none */
+    uint64_t rival_seq; /* of the newest record that another server is known to have written */
+    uint64_t changes, saving_changes,
+        saved; /* counts changes; the count that is being saved, and that is saved */
+    struct table filters;
+    size_t filter_bytes; /* an estimate of their size in the record */
+    size_t feed_count;
+    struct mqtt_feed *pubrel, *shared, *strays;
+    struct mqtt_feed *requests, **requests_end; /* feeds that wait to send a request */
+    uint32_t open_requests;
+    struct mqtt_queue queue;
+    struct mqtt_batch *batch; /* the SUBSCRIBE or UNSUBSCRIBE in progress; one block of memory */
+    char id[];                /* the client id */
+};
+
+/* Returns a session that is neither claimed nor loaded, or NULL on allocation failure. Its reference is
+ * dropped by mqtt_session_finish. `c` may be NULL. */
+struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id);
+/* [any] Adds a reference and returns `s`. */
+struct mqtt_session *mqtt_session_ref(struct mqtt_session *s);
+/* [any] Drops a reference; the last one frees the session. */
+void mqtt_session_drop(struct mqtt_session *s);
+
+enum mqtt_claim { MQTT_CLAIMED, MQTT_CLAIM_BUSY, MQTT_CLAIM_OTHER_ID };
+/* Tries to make this the open session of its client id. Returns MQTT_CLAIM_OTHER_ID if an open session has
+ * the same hash and another id, and MQTT_CLAIM_BUSY if one has the same id. With `evict`, that one is then
+ * closed, and the next step waits for its end and must claim again. */
+enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict);
+/* Releases the claim, frees the session's contents and drops its first reference. Nothing may be awaited. */
+void mqtt_session_finish(struct mqtt_session *s);
+/* Call this when the connection has closed. It saves the record, or deletes a clean session, and then
+ * finishes the session. */
+void mqtt_session_close(struct mqtt_session *s);
+/* Deletes the session's consumers and staged messages. The next step waits for that, and must check
+ * `abandoned`. */
+void mqtt_session_empty(struct mqtt_session *s);
+/* Forgets what was loaded from the record. */
+void mqtt_session_unload(struct mqtt_session *s);
+
+/* Runs `step` once nothing is awaited, never before this returns. Does nothing after the connection has
+ * closed. */
+void mqtt_session_then(struct mqtt_session *s, mqtt_step *step);
+/* Like mqtt_session_then, after a delay in ns. */
+void mqtt_session_after(struct mqtt_session *s, int64_t delay, mqtt_step *step);
+/* Makes the next step wait until a matching call of mqtt_session_settle. */
+void mqtt_session_hold(struct mqtt_session *s);
+void mqtt_session_settle(struct mqtt_session *s);
+/* Runs the queue, and the next step if it is due, at the end of this turn. */
+void mqtt_session_wake(struct mqtt_session *s);
+
+/* mqtt_session_ask sends a request that the next step waits for. `fn` is called once, with a response that is
+ * valid during the call; at once with an error if the request cannot be sent. */
+typedef void mqtt_session_answer(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer);
+void mqtt_session_ask(struct mqtt_session *s, const struct mqtt_question *q, mqtt_session_answer *fn,
+                      void *ctx);
+/* Requests the session's record as mqtt_session_ask does. */
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_answer *fn);
+/* Saves the record, after the save that is under way. If that fails and it is `required`, or if another
+ * server has the session, the connection is closed; during a login the step that follows decides. */
+void mqtt_session_save(struct mqtt_session *s, bool required);
+/* Writes "$MQTT.sess.", the domain and `last` into `out`, and returns that subject. */
+slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME]);
+/* Appends the subject of the session's staged QoS 2 messages, up to the packet id: publish.c. */
+void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
+
+enum mqtt_signal {
+    MQTT_SIGNAL_TAKEOVER,        /* a new connection on this server wants the session */
+    MQTT_SIGNAL_REMOTE_TAKEOVER, /* one on another server does */
+    MQTT_SIGNAL_RIVAL,           /* another server has written the record with this sequence */
+    MQTT_SIGNAL_VERIFY, /* another server took this one for dead: check that the record is still there */
+    MQTT_SIGNAL_SHUTDOWN,
+};
+/* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
+ * session has ended. Returns false if there is no such session, or on allocation failure. */
+bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
+                 struct mqtt_waiter *w);
+/* [any] Posts a signal to every open session of the account. */
+void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal);
+/* Closes the session if another server has written a newer record. */
+void mqtt_session_check_rival(struct mqtt_session *s);
+/* Asks the server that wrote the record to close and save the session. The next step waits for that. */
+void mqtt_session_request_handover(struct mqtt_session *s);
+/* Writes the subject on which the server `node` replies to liveness probes, and returns it. With `verify`,
+ * the probe also sends MQTT_SIGNAL_VERIFY to its sessions. */
+slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME]);
+
+/* ---- the record: record.c ---- */
+
+/* Appends the session's record as JSON. Returns false on allocation failure. */
+bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out);
+#define MQTT_OTHER_ID "stored session does not match client ID"
+/* Reads a record into an empty session. Returns NULL, or what is wrong: MQTT_OTHER_ID or another text. */
+const char *mqtt_record_read(struct mqtt_session *s, slice json);
+/* Reads only the lifecycle. Returns the client id for the caller to free, or NULL if the record is
+ * malformed. */
+char *mqtt_record_life(slice json, struct mqtt_life *life);
+/* Returns the best estimate of when a session lost its connection, given that its server no longer has it
+ * open. */
+int64_t mqtt_life_left(const struct mqtt_life *life, const struct mqtt_host *h, int64_t now);
+
+#endif

@@ -1,0 +1,76 @@
+/* tls_private.h: what the files of TLS share; nobody else includes it. */
+#ifndef NET_TLS_PRIVATE_H
+#define NET_TLS_PRIVATE_H
+
+#include "net/tls.h"
+#include <openssl/ssl.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+/* OpenSSL's type of what judges algorithms and keys. */
+typedef int net_tls_security(const SSL *, const SSL_CTX *, int op, int bits, int nid, void *other, void *ex);
+
+struct net_tls_context {
+    atomic_uint refs;
+    SSL_CTX *ssl;
+    BIO_METHOD *bio;
+    SSL_CTX **pairs; /* when there are several: each holds one with its chain, and `ssl` itself has none */
+    size_t pair_count;
+    bool insecure;  /* any server will do */
+    bool of_system; /* trusts whom the system trusts */
+    bool has_roots; /* ... and has read the file of them; under `roots` */
+    pthread_mutex_t roots;
+    net_tls_security *security; /* OpenSSL's own */
+    pthread_mutex_t renewing;
+    struct net_tls_context *newer; /* under the lock; NULL: it is the newest */
+    struct net_staple *staple;
+    struct net_tls_judge judge; /* .judge NULL: none */
+};
+
+struct tls_aside;
+
+struct net_tls {
+    SSL *ssl;
+    struct net_tls_context *ctx;
+    struct net_conn *conn;              /* NULL: the session runs on `transport` */
+    struct net_tls_transport transport; /* with a connection, only `env` is set */
+    struct net_tls *outer; /* inside which this one runs, through a proxy; NULL: on the pipe itself */
+    uint8_t *first;        /* bytes read before TLS began, served first */
+    size_t first_at, first_len;
+    bool ready;
+    struct net_timer again;
+    char *server;            /* whom we have called; NULL: we are the server */
+    char *refusal;           /* why the peer's certificate was refused, or NULL */
+    struct tls_aside *aside; /* its handshake is made beside the loop; NULL: on it, or it is done */
+};
+
+/* A reference to the newest that takes its place. */
+struct net_tls_context *net_tls_newest(struct net_tls_context *ctx);
+
+/* The first that a context shows, or NULL. */
+X509 *net_tls_first_certificate(const struct net_tls_context *ctx);
+
+/* One step of OpenSSL's handshake. */
+enum net_tls_step net_tls_shake(struct net_tls *t, char *err, size_t err_size);
+
+/* tls_aside.c: the handshake of who is judged slowly. OpenSSL runs in jobs then and sees copies of
+ * what has come; the loop alone reads and writes the pipe. */
+bool tls_aside_begin(struct net_tls *t); /* false: out of memory */
+enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_size);
+bool tls_aside_write(struct tls_aside *a, slice bytes);
+/* The connection closes. true: the thread is still at it, and frees the session. */
+bool tls_aside_leave(struct net_tls *t);
+
+/* tls_staple.c */
+void tls_staple_use(struct net_tls_context *ctx);
+/* Asks the context's judge; a refusal is kept. */
+bool tls_judge_ask(struct net_tls *t, const STACK_OF(X509) * chain, slice staple);
+
+BIO_METHOD *net_tls_bio_method(void);
+/* What it runs on: the connection's pipe, or the TLS around it. */
+ssize_t tls_below_read(struct net_tls *t, void *buf, size_t len);
+ssize_t tls_below_write(struct net_tls *t, const void *buf, size_t len);
+/* The reason of the last OpenSSL error, as a sentence; the queue is emptied. */
+void net_tls_last_error(char *err, size_t size, const char *fallback);
+
+#endif

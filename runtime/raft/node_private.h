@@ -1,0 +1,102 @@
+/* node_private.h: the inside of a node, shared by node.c (effects, events, opening), node_sync.c (what it
+ * does for the disk to be ahead of what it says) and node_snapshot.c (its own snapshots). */
+#ifndef RAFT_NODE_PRIVATE_H
+#define RAFT_NODE_PRIVATE_H
+
+#include "raft/files.h"
+#include "raft/log.h"
+#include "raft/node.h"
+#include "raft/recent.h"
+#include "raft/wire.h"
+#include "store/storage_job.h"
+
+/* Events that come up while effects are carried out, and are stepped afterwards. */
+struct later {
+    bool failed, unreadable, applied;
+    uint64_t missing; /* a committed entry that could not be read: none behind it is handed up. 0: none */
+    uint64_t damaged; /* one that a peer was to get; 0: none */
+    uint64_t processed_index, applied_index;
+};
+
+struct sync {
+    struct storage_job job; /* first; with a port */
+    bool out, log, vote;    /* out: between begin and end; the node must stay */
+    uint64_t op;
+    struct raft_promise promise;
+    int rc;
+    struct raft_files *files;
+    uint8_t bytes[RAFT_PROMISE_SIZE];   /* of promise.idx */
+    struct storage_write promise_write; /* when the log has no writes to add it to */
+    void (*done)(void *ctx);
+    void *ctx;
+};
+
+struct draft {
+    struct raft_snapshot_draft file; /* without bytes: there is none */
+    size_t state_len;
+    bool wanted; /* to be saved as soon as the one before is */
+};
+
+struct saving {
+    struct storage_job job; /* first */
+    struct raft_node *node;
+    struct draft draft;
+    bool out;
+    bool is_void; /* another snapshot has come meanwhile, and may have removed this one's file */
+};
+
+/* How far the upper layer is. It outlives a reopening, after which the engine starts from its snapshot. */
+struct upper_progress {
+    uint64_t handed;             /* the last index that it was given */
+    uint64_t processed, applied; /* what it has reported */
+    uint64_t skip_through;       /* an earlier node has handed these up; 0: the engine is past them */
+};
+
+struct raft_node {
+    struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
+    struct upper_progress upper;
+    bool online; /* RAFT_EV_NETWORK */
+    struct raft *raft;
+    struct raft_log *log;
+    struct raft_recent recent;
+    struct raft_files files;
+    struct raft_host host;
+    void *ctx;
+    char group[RAFT_GROUP_MAX];
+    size_t group_len;
+    bool volatile_log, keep_commit;
+    int64_t now, wall;
+    int error;
+    bool busy; /* inside run() */
+    struct later later;
+
+    struct raft_promise asked; /* what promise.idx will say after the next sync */
+    uint64_t op;               /* the highest that waits for a sync; 0: none */
+    bool sync_log, sync_vote;
+    bool told_sync;
+    int64_t armed;
+    struct sync sync; /* the one in work; while it is out that alone touches promise.idx and tav.idx */
+    struct storage_port *port;
+    struct storage_file *promise; /* promise.idx as the storage knows it */
+
+    struct draft draft;
+    struct saving saving;
+
+    uint64_t stored_commit; /* what a restart would find */
+
+    struct raft_wire_entries entries; /* of a message */
+    struct raft_wire_entries applied; /* of an entry handed up */
+    uint8_t *body;
+    size_t body_cap;
+};
+
+/* node.c: raft_node_open. `closed` is NULL, or the node that this one replaces: a log in memory is shared
+ * with it, and the caller must detach it from one of the two. */
+int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
+                   int64_t wall, struct raft_node **out);
+
+/* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
+void raft_node_void_drafts(struct raft_node *n);
+void raft_node_end_drafts(struct raft_node *n);
+
+#endif

@@ -1,0 +1,146 @@
+/* options_read_private.h: how the setters of options_*.c read a configuration tree. Private to them.
+ *
+ * A table of rows (options_key_private.h) describes each block of the file.
+ *
+ * Go converts types by assertions that panic; a recovered panic ends the block at work. So readers return
+ * false after such an error and the block stops, while all other errors are collected and the block goes on.
+ */
+#ifndef SERVER_OPTIONS_READ_PRIVATE_H
+#define SERVER_OPTIONS_READ_PRIVATE_H
+
+#include "base/arena.h"
+#include "base/config_tree.h"
+#include "server/config/options_key_private.h"
+#include "server/config/options_report.h"
+
+enum opt_name_kind { OPT_NAME_USER, OPT_NAME_NKEY, OPT_NAME_ACCOUNT, OPT_NAME_KINDS };
+
+struct opt_reader {
+    struct options *o;
+    struct arena *arena; /* of the options */
+    const struct cfg_source *src;
+    struct options_report *report;
+    struct cfg_map names[OPT_NAME_KINDS]; /* the keys are the names seen so far */
+    size_t user_room, account_room;
+};
+
+/* For "%.*s". */
+#define OPT_S(s) (int)(s).len, (const char *)(s).ptr
+
+/* ---- messages: `at` is the value that they are about, NULL for none ---- */
+
+__attribute__((format(printf, 3, 4))) void opt_error(struct opt_reader *r, const struct cfg_value *at,
+                                                     const char *fmt, ...);
+__attribute__((format(printf, 3, 4))) void opt_warning(struct opt_reader *r, const struct cfg_value *at,
+                                                       const char *fmt, ...);
+/* "FILE:LINE:COL: ", for an error inside another one. */
+const char *opt_place(struct opt_reader *r, const struct cfg_value *at);
+/* `invalid use of field "FIELD": TEXT` */
+__attribute__((format(printf, 4, 5))) void opt_misuse(struct opt_reader *r, const struct cfg_value *at,
+                                                      const char *field, const char *fmt, ...);
+/* Go's %q and %v of a value, in the arena. Maps and lists show as "map[...]" and "[...]", for Go prints the
+ * addresses of their elements. */
+const char *opt_quote(struct opt_reader *r, slice s);
+const char *opt_show(struct opt_reader *r, const struct cfg_value *v);
+
+/* ---- typed values: false after the conversion error was reported ---- */
+
+bool opt_string(struct opt_reader *r, const struct cfg_value *v, slice *out);
+/* A file's name: $NAME, ${NAME} and a leading ~ are replaced. */
+bool opt_path(struct opt_reader *r, const struct cfg_value *v, slice *out);
+bool opt_bool(struct opt_reader *r, const struct cfg_value *v, bool *out);
+bool opt_integer(struct opt_reader *r, const struct cfg_value *v, int64_t *out);
+bool opt_map(struct opt_reader *r, const struct cfg_value *v, const struct cfg_map **out);
+bool opt_list(struct opt_reader *r, const struct cfg_value *v, const struct cfg_list **out);
+
+/* A duration string, or seconds as an integer (with a warning that names `field`). */
+bool opt_duration(struct opt_reader *r, const struct cfg_value *v, const char *field, int64_t *ns);
+/* Go's text for a bad duration, after "BEFORE": NULL when `text` is one. */
+const char *opt_duration_error(struct opt_reader *r, slice text, int64_t *ns);
+/* Seconds as a number or as a duration string. What is wrong: NULL (fine), or a text that follows "'timeout'
+ * ". */
+const char *opt_seconds(struct opt_reader *r, const struct cfg_value *v, double *out);
+
+/* "host:port", ":port" or a port alone; what is wrong is reported. */
+void opt_read_listen(struct opt_reader *r, const struct cfg_value *v, slice *to_host, int *to_port);
+/* The address of another server; `port` when it names none. false: it is no address. */
+bool opt_read_url(struct opt_reader *r, slice text, uint16_t port, struct fabric_url *out);
+/* Of a list of such texts: does that one stand before, too? Then the warning about a `what` is given. */
+bool opt_is_repeated(struct opt_reader *r, const struct cfg_list *list, size_t at, const char *what);
+/* Reads the name of the "cluster" or "gateway" block. Reports an illegal name and leaves *out as it was.
+ * Returns false if the value is no string. */
+bool opt_read_cluster_name(struct opt_reader *r, const struct cfg_value *v, const char *block, slice *out);
+
+/* A port number as options keep it: what no int holds becomes the nearest one. */
+int opt_port(int64_t n);
+
+/* ---- blocks ---- */
+
+/* Reads all entries of a map. *last (may be NULL) gets the value read last. false: a conversion ended it. */
+bool opt_read_block(struct opt_reader *r, const struct opt_block *block, void *into,
+                    const struct cfg_map *map, const struct cfg_value **last);
+
+/* The lower-case form of a key (ASCII), in the arena. */
+slice opt_lower(struct opt_reader *r, slice s);
+
+/* "sha256:" and the hex of SHA-256 over the tree as JSON with a line end; empty when out of memory. */
+slice opt_digest(const struct cfg_value *root, struct arena *arena);
+
+/* ---- the blocks ---- */
+
+/* The whole file. */
+void opt_read_server(struct opt_reader *r, const struct cfg_map *root);
+/* tls: NULL after an error. */
+const struct opt_tls *opt_read_tls(struct opt_reader *r, const struct cfg_value *v);
+/* Of a cluster or gateway: both ends must always show a certificate. */
+const struct opt_tls *opt_read_peer_tls(struct opt_reader *r, const struct cfg_value *v);
+/* Certificates and keys load and match, the CA file has certificates: NULL, or Go's text. Sets tls->content.
+ */
+const char *opt_check_tls_files(struct opt_reader *r, struct opt_tls *tls, bool from_list);
+/* ocsp_peer of a tls block, and what the server says of OCSP as a whole. */
+bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct opt_ocsp_peer *out);
+bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_ocsp_cache(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_authorization(struct opt_reader *r, void *into, const struct cfg_entry *e);
+/* auth_callout: NULL after an error; and what it says of accounts, when all of them are known. */
+const struct callout_config *opt_read_callout(struct opt_reader *r, const struct cfg_value *v);
+void opt_check_callout(struct opt_reader *r);
+/* What an authorization block says to a peer of this server. */
+struct opt_login {
+    slice user, password;
+    double timeout_s;
+    bool users, token, callout; /* it has these, too */
+};
+/* false: the block was wrong, and it has been told why. */
+bool opt_read_login(struct opt_reader *r, const struct cfg_value *v, struct opt_login *out);
+/* Returns whether a "Cluster" or "Gateway" block may have this login, and reports an error at `v` if not. */
+bool opt_check_peer_login(struct opt_reader *r, const struct cfg_value *v, const char *block,
+                          const struct opt_login *login);
+bool opt_read_accounts(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_proxies(struct opt_reader *r, void *into, const struct cfg_entry *e);
+
+/* server_tags, server_metadata and feature_flags */
+bool opt_read_tags(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_metadata(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_default_domains(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_features(struct opt_reader *r, void *into, const struct cfg_entry *e);
+
+/* Names seen in the whole file, by kind. false: it was there before (or there is no memory, which the arena
+ * remembers). The text must live as long as the options. */
+bool opt_name_add(struct opt_reader *r, enum opt_name_kind kind, slice text);
+
+/* users lists (options_users.c) and permissions (options_permissions.c) */
+struct opt_users {
+    struct user_config *items;
+    size_t count;
+    bool present; /* the list stands in the file, even when it is empty */
+};
+/* What is wrong with the list itself is reported without a place when !position, as Go does in accounts. */
+void opt_read_users(struct opt_reader *r, const struct cfg_value *v, struct opt_users *out, bool position);
+struct permissions_config *opt_read_permissions(struct opt_reader *r, const struct cfg_value *v);
+/* Adds users to the options with the account's name and default permissions; duplicates are errors at `at`.
+ */
+void opt_add_users(struct opt_reader *r, const struct opt_users *users, slice account,
+                   const struct permissions_config *defaults, const struct cfg_value *at);
+
+#endif

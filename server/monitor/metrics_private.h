@@ -1,0 +1,57 @@
+/* metrics_private.h: /metrics in the Prometheus text format; shared by the metrics*.c files only.
+ *
+ * metrics.c runs a scrape: it requests the JSON views one after another, and a job converts them to series.
+ * A `struct metrics` belongs to the thread that holds the request. Write errors stay in the text, and the
+ * request then ends with status 500. */
+#ifndef SERVER_MONITOR_METRICS_PRIVATE_H
+#define SERVER_MONITOR_METRICS_PRIVATE_H
+
+#include "server/monitor/ask.h"
+
+#define METRICS_NAME_MAX 128 /* bytes of a name without its prefix, with the NUL */
+
+struct metrics {
+    struct text *text;
+    const char *prefix; /* of every name, without the underscore */
+    slice server_id;
+};
+
+/* ---- metrics_text.c ---- */
+
+/* Writes the HELP and TYPE lines. All samples of the metric must follow before the next one is declared. */
+void metrics_declare(const struct metrics *m, const char *name, const char *help);
+/* Writes the name and the label server_id. Further labels and metrics_end_sample follow. */
+void metrics_begin_sample(const struct metrics *m, const char *name);
+/* Escapes the value, which a client may have chosen. */
+void metrics_put_label(const struct metrics *m, const char *name, slice value);
+void metrics_end_sample(const struct metrics *m, double value);
+/* Writes a whole metric with one sample. */
+void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value);
+/* The same, with `word` as the label "value". */
+void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value);
+
+/* ---- metrics_views.c [job]: each converts the JSON of one view ---- */
+
+void metrics_put_varz(const struct metrics *m, slice json);
+void metrics_put_healthz(const struct metrics *m, slice json);
+void metrics_put_connz(const struct metrics *m, slice json);
+void metrics_put_routez(const struct metrics *m, slice json);
+void metrics_put_leafz(const struct metrics *m, slice json);
+void metrics_put_gatewayz(const struct metrics *m, slice json);
+/* /healthz?js-server-only=true, which equals /healthz?js-enabled-only=true */
+void metrics_put_probe(const struct metrics *m, slice json);
+
+/* ---- metrics_links.c [job]: a set of series for each leaf node and gateway connection ---- */
+
+void metrics_put_leafs(const struct metrics *m, slice leafz);
+void metrics_put_gateways(const struct metrics *m, slice gatewayz);
+
+/* ---- metrics_jetstream.c [job] ---- */
+
+struct jsz;
+/* `z` has all accounts, streams and consumers with their configuration and Raft groups. It is NULL for a
+ * server without JetStream (not `enabled`), and while JetStream's threads are stalled. */
+void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
+                           const struct jsz *z);
+
+#endif

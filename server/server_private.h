@@ -1,0 +1,112 @@
+/* server_private.h: the state of a server (server.h), shared by the server*.c files and private to them.
+ *
+ *    server.c         creation, lame duck mode and shutdown
+ *    server_start.c   opens the listeners
+ *    server_reload.c  applies new options
+ *
+ * The control thread is the one that creates, reloads and frees the server. */
+#ifndef SERVER_SERVER_PRIVATE_H
+#define SERVER_SERVER_PRIVATE_H
+
+#include "base/epoch.h"
+#include "client/closed.h"
+#include "client/host.h"
+#include "delivery/delivery.h"
+#include "delivery/import.h"
+#include "net/listener.h"
+#include "server/operator/claims.h"
+#include "server/wiring/cluster.h"
+#include "server/wiring/gateways.h"
+#include "server/wiring/jetstream.h"
+#include "server/lame_duck.h"
+#include "server/wiring/leafnodes.h"
+#include "server/monitor/monitor.h"
+#include "server/wiring/mqtt.h"
+#include "server/server.h"
+#include "server/wiring/settings.h"
+#include "server/system/system.h"
+#include "server/operator/tenants.h"
+#include "server/system/user_info.h"
+#include "server/wiring/websocket.h"
+
+/* A task by which another thread has the first loop do something. */
+struct control_task {
+    struct net_task task;
+    struct server *server;
+};
+
+struct server {
+    struct server_config config;
+    const struct options *options; /* owned by `settings` */
+    struct server_identity identity;
+    struct epoch_domain epochs;
+    struct epoch_reader control; /* the epoch reader of the control thread */
+    uint64_t last_account_id;
+    struct delivery_host delivery;
+    struct imports imports;
+    struct server_info info;
+    struct user_info user_info;
+    struct client_host host;
+    struct client_settings *settings;
+    /* The first settings, kept because JetStream and the routes borrow their strings. */
+    struct client_settings *born_with;
+    /* Likewise, the settings of the reload that added the first leaf nodes; or NULL. */
+    struct client_settings *leafs_with;
+    struct net_listener *listener;
+    struct tenants *tenants;
+    struct websocket_server *websocket;
+    struct mqtt_server *mqtt; /* NULL: no mqtt block */
+    atomic_int websocket_port, mqtt_port;
+    struct claims *claims;
+    struct js_node *_Atomic jetstream; /* NULL: no JetStream */
+    struct monitor *monitor;
+    struct system *system;
+    struct fabric *_Atomic fabric;    /* NULL: no routes, gateways or leaf nodes */
+    struct leaf_nodes *_Atomic leafs; /* NULL: no leaf node listener or remotes */
+    struct gateways *gateways;        /* NULL: no gateways */
+    struct lame_duck duck;
+    struct control_task monitor_task, start_task, duck_task, end_task;
+    atomic_bool ready, ending;
+    atomic_int port;
+    atomic_bool failed; /* the start failed and logged why, so the shutdown is not logged */
+    char *ports_file;   /* its path, or NULL; the first loop owns it until `ready` */
+};
+
+static inline struct log *server_log(const struct server *s)
+{
+    return s->config.log;
+}
+
+/* ---- server.c ---- */
+
+/* [control thread] Starts the worker loops if they do not run yet, and opens JetStream on them. Returns false
+ * with a message in `err` (JETSTREAM_ERROR_MAX bytes). */
+bool server_open_jetstream(struct server *s, char *err);
+/* [any] Makes every loop apply the current settings and accounts. `done`, which may be NULL, is called with
+ * `s` after the connection loops have done so. Returns false on allocation failure. */
+bool server_spread_settings(struct server *s, void (*done)(void *ctx));
+
+/* Copies `what` into `err` (SETTINGS_ERROR_MAX bytes), and returns false. */
+bool server_fail(char *err, const char *what);
+/* [control thread] Logs the warnings of options_advice. */
+void server_log_advice(struct server *s);
+/* [control thread, holding tenants_lock once the loops run] Builds the accounts table of `o` and its imports,
+ * for imports_publish. `old` is the current table, or NULL. The fourth argument gets the JWTs for
+ * tenants_commit. Returns NULL with a message in `err` on failure. */
+struct import_set *server_make_accounts(struct server *s, const struct options *o, struct accounts *old,
+                                        struct tenant_set **tenants, char *err);
+/* Applies the options that say how often failed connection attempts are logged. */
+void server_take_dial_reports(struct client_host *h, const struct options *o);
+/* [any loop] Returns whether a route or gateway is connected. `ctx` is the server. */
+bool server_has_others(void *ctx);
+
+/* ---- server_start.c ---- */
+
+/* The callbacks of the client listener. Their context is the server. */
+extern const struct net_listener_handler server_door;
+/* [first loop until `ready`, then the control thread] Write and remove the ports file, if one is configured.
+ * Failures are logged. */
+void server_write_ports_file(struct server *s);
+void server_remove_ports_file(struct server *s);
+
+#endif
