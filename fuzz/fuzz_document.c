@@ -8,7 +8,7 @@
 #include "base/zone_rule.h"
 #include "delivery/delivery.h"
 #include "fabric/link/dial.h"
-#include "identity/place.h"
+#include "identity/restrictions.h"
 #include "interest/transform.h"
 #include "jetstream/cluster/metagroup/assignment.h"
 #include "jetstream/cluster/replication/consumer_state_json.h"
@@ -338,14 +338,14 @@ static void schedules_and_counters(slice text)
 
 static void addresses_and_queries(slice text)
 {
-    struct place_net net;
+    struct cidr_block net;
     struct websocket_origin origin;
     slice host;
     uint16_t port;
     int seconds;
     bool detail;
-    fuzz_check(!place_net_read(text, &net) || net.bits <= 128);
-    fuzz_check(!place_clock(text, &seconds) || (seconds >= 0 && seconds < 24 * 3600));
+    fuzz_check(!cidr_block_parse(text, &net) || net.bits <= 128);
+    fuzz_check(!restriction_parse_time(text, &seconds) || (seconds >= 0 && seconds < 24 * 3600));
     fuzz_check(!dial_read_address(text, &host, &port) || host.len < text.len);
     websocket_origin_read(text, &origin);
     struct codec_arena arena = {.ptr = malloc(4 * text.len + 1), .cap = 4 * text.len};

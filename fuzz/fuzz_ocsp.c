@@ -35,7 +35,7 @@ static X509 *read(const char *text, size_t chars)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char err[OCSP_ERROR_MAX] = "";
-    struct ocsp_answer a = {.status = OCSP_UNKNOWN};
+    struct ocsp_response a = {.status = OCSP_UNKNOWN};
     X509 *by = read(issuer, sizeof issuer - 1), *about = read(peer, sizeof peer - 1);
     enum ocsp_rc rc = ocsp_read(slice_make(data, size), about, by, &a, err);
     fuzz_check(rc == OCSP_OK || err[0] != '\0');

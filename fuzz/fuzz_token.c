@@ -6,13 +6,13 @@
 
 static const enum codec_nkey_kind kinds[] = {CODEC_NKEY_ACCOUNT, CODEC_NKEY_OPERATOR};
 
-static void judge(const struct token *t)
+static void judge(const struct jwt *t)
 {
     struct check c = {0};
-    check_token(&c, t);
+    check_jwt(&c, t);
     check_time(&c, t, 1000);
     fuzz_check(c.len == strlen(c.text));
-    if (t->kind != TOKEN_ACCOUNT)
+    if (t->kind != JWT_ACCOUNT)
         return;
     for (size_t i = 0; i < t->account.signer_count; i++) {
         char err[SCOPE_ERROR_MAX];
@@ -28,19 +28,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint8_t seed[CODEC_NKEY_KEY] = {1};
     static uint8_t room[1 << 20];
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     slice second, in = slice_make(data, size);
-    token_unref(token_read(token_in_file(in, &second), err));
-    token_unref(token_read_generic(in, err));
+    jwt_unref(jwt_read(jwt_in_file(in, &second), err));
+    jwt_unref(jwt_read_generic(in, err));
     if (size < 2 || size > sizeof room / 4)
         return 0;
     struct codec_out out = codec_out_on(room, sizeof room);
-    struct token_head head = {.subject =
-                                  SLICE_LIT("UAB2CB576PHBBPQ5ODORRZ2LYCMWPZGWGCN2KDK7DXOIMZASKUY3RLKK")};
-    fuzz_check(token_write(&out, &head, slice_from(in, 1), kinds[data[0] & 1], seed));
-    struct token *t = token_read(codec_out_slice(&out), err);
+    struct jwt_head head = {.subject = SLICE_LIT("UAB2CB576PHBBPQ5ODORRZ2LYCMWPZGWGCN2KDK7DXOIMZASKUY3RLKK")};
+    fuzz_check(jwt_write(&out, &head, slice_from(in, 1), kinds[data[0] & 1], seed));
+    struct jwt *t = jwt_read(codec_out_slice(&out), err);
     if (t != NULL)
         judge(t);
-    token_unref(t);
+    jwt_unref(t);
     return 0;
 }

@@ -4,13 +4,13 @@
 #include "base/container_of.h"
 #include "client/urls.h"
 #include "delivery/import_stream.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "fabric/view.h"
 #include "jetstream/api/screen.h"
 #include "server/system/advisories.h"
-#include "server/cull.h"
+#include "server/evict.h"
 #include "server/process/files.h"
-#include "server/wiring/peer_watch.h"
+#include "server/wiring/link_settings.h"
 #include "server/version.h"
 #include "store/format/hash.h"
 #include "base/size.h"
@@ -83,7 +83,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
     if (s->gateways != NULL)
         gateways_stop(s->gateways);
     claims_stop(s->claims);
-    tenants_stop(s->tenants);
+    jwt_accounts_stop(s->jwt_accounts);
     if (s->leafs != NULL)
         leaf_nodes_stop(s->leafs);
     lame_duck_stop(&s->duck);
@@ -94,7 +94,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
 static void finish(void *ctx)
 {
     struct server *s = ctx;
-    system_tell_shutdown(s->system);
+    system_publish_shutdown(s->system);
     s->config.done(s->config.ctx, 0);
 }
 
@@ -102,14 +102,14 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     (void)l;
-    system_tell_lame_duck(s->system);
+    system_publish_lame_duck(s->system);
     if (s->fabric != NULL)
         fabric_lame_duck(s->fabric);
     if (s->jetstream != NULL)
         js_node_transfer_leadership(s->jetstream);
     net_listener_close(s->listener);
     websocket_server_close(s->websocket);
-    mqtt_server_rest(s->mqtt);
+    mqtt_server_pause(s->mqtt);
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
@@ -198,7 +198,7 @@ static void log_banner(struct server *s)
     if (o->config_file.len > 0)
         log_inf(log, "Using configuration file: %.*s (%.*s)", LOG_SLICE(o->config_file),
                 LOG_SLICE(o->digest));
-    tenants_log_operators(o, log, env_wall_ns(s->config.env) / INT64_C(1000000000));
+    jwt_accounts_log_operators(o, log, env_wall_ns(s->config.env) / INT64_C(1000000000));
     if (o->max_payload > 8 * 1024 * 1024)
         log_wrn(log,
                 "Maximum payloads over 8.00 MB are generally discouraged and could lead to poor performance");
@@ -235,7 +235,7 @@ static void worker_take_settings(struct net_loop *l, void *ctx)
     js_node_loop_reloaded(ctx, l);
 }
 
-bool server_spread_settings(struct server *s, void (*done)(void *ctx))
+bool server_apply_settings(struct server *s, void (*done)(void *ctx))
 {
     struct js_node *js = s->jetstream;
     bool ok = js == NULL || net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js) == 0;
@@ -245,33 +245,33 @@ bool server_spread_settings(struct server *s, void (*done)(void *ctx))
 /* [a loop] */
 static void all_have_settings(void *ctx)
 {
-    cull_accounts(&((struct server *)ctx)->host);
+    evict_accounts(&((struct server *)ctx)->host);
 }
 
 /* [any thread, online] The accounts of operators are others now. */
-static void tenants_changed(void *ctx)
+static void jwt_accounts_changed(void *ctx)
 {
     struct server *s = ctx;
-    if (!server_spread_settings(s, all_have_settings))
+    if (!server_apply_settings(s, all_have_settings))
         log_err(server_log(s), "out of memory: open connections keep their old permissions");
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);
 }
 
 struct import_set *server_make_accounts(struct server *s, const struct options *o, struct accounts *old,
-                                        struct tenant_set **tenants, char *err)
+                                        struct jwt_account_set **jwt_accounts, char *err)
 {
-    if (!tenants_prepare(s->tenants, o, tenants, err))
+    if (!jwt_accounts_prepare(s->jwt_accounts, o, jwt_accounts, err))
         return NULL;
-    struct accounts *table =
-        settings_accounts(o, &s->host, slot_count(s), &s->last_account_id, old, &s->control, *tenants, err);
+    struct accounts *table = settings_accounts(o, &s->host, slot_count(s), &s->last_account_id, old,
+                                               &s->control, *jwt_accounts, err);
     struct import_set *set = table == NULL ? NULL : imports_prepare(&s->imports, table, &s->control);
     if (table != NULL && set == NULL) {
         accounts_free(table, &s->control);
         server_fail(err, "out of memory");
     }
     if (set == NULL)
-        tenant_set_free(*tenants);
+        jwt_account_set_free(*jwt_accounts);
     return set;
 }
 
@@ -313,7 +313,7 @@ static bool make_host(struct server *s, char *err)
         options_free(s->config.options);
         return server_fail(err, "out of memory");
     }
-    ocsp_take(h->ocsp, s->config.options);
+    ocsp_configure(h->ocsp, s->config.options);
     struct settings_context ctx = {
         .identity = &s->identity, .port = s->config.options->port, .ocsp = h->ocsp};
     s->settings = settings_new(s->config.options, &ctx, err);
@@ -321,7 +321,7 @@ static bool make_host(struct server *s, char *err)
         return false;
     s->options = settings_options(s->settings);
     server_take_dial_reports(h, s->options);
-    if (!peer_watch_take(h, s->options, &s->control))
+    if (!link_settings_apply(h, s->options, &s->control))
         return server_fail(err, "out of memory");
     ledger_init(&h->connections, s->options->max_connections);
     atomic_init(&h->settings, s->settings);
@@ -333,7 +333,7 @@ static bool make_host(struct server *s, char *err)
     h->delivery = &s->delivery;
     s->delivery.ops[DELIVERY_CLIENT] = &client_delivery_ops;
     s->delivery.traced_clients = &client_traced_ops;
-    s->delivery.ops[DELIVERY_MAILBOX] = &letterbox_ops;
+    s->delivery.ops[DELIVERY_MAILBOX] = &internal_sub_ops;
     s->delivery.ops[DELIVERY_MQTT] = &mqtt_delivery_ops;
     s->delivery.ops[DELIVERY_ROUTE] = &route_delivery_ops;
     s->delivery.ops[DELIVERY_LEAF] = &leaf_delivery_ops;
@@ -346,27 +346,27 @@ static bool make_host(struct server *s, char *err)
     s->delivery.screen = js_screen;
     if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))
         return server_fail(err, "out of memory");
-    const struct tenants_config config = {.host = h,
-                                          .imports = &s->imports,
-                                          .epochs = &s->epochs,
-                                          .slots = loops,
-                                          .last_account_id = &s->last_account_id,
-                                          .changed = tenants_changed,
-                                          .ctx = s};
-    struct tenant_set *tenants;
-    s->tenants = tenants_new(&config);
+    const struct jwt_accounts_config config = {.host = h,
+                                               .imports = &s->imports,
+                                               .epochs = &s->epochs,
+                                               .slots = loops,
+                                               .last_account_id = &s->last_account_id,
+                                               .changed = jwt_accounts_changed,
+                                               .ctx = s};
+    struct jwt_account_set *jwt_accounts;
+    s->jwt_accounts = jwt_accounts_new(&config);
     struct import_set *accounts =
-        s->tenants == NULL ? NULL : server_make_accounts(s, s->options, NULL, &tenants, err);
+        s->jwt_accounts == NULL ? NULL : server_make_accounts(s, s->options, NULL, &jwt_accounts, err);
     if (accounts == NULL)
-        return s->tenants == NULL ? server_fail(err, "out of memory") : false;
+        return s->jwt_accounts == NULL ? server_fail(err, "out of memory") : false;
     imports_publish(&s->imports, accounts, NULL);
-    tenants_commit(s->tenants, tenants);
+    jwt_accounts_commit(s->jwt_accounts, jwt_accounts);
     h->seed = s->identity.seed;
     h->xseed = s->identity.xseed;
     s->delivery.put_server = put_server;
     s->delivery.put_server_ctx = &s->info;
     advisories_open(&s->info);
-    s->claims = claims_new(h, &s->info, s->tenants);
+    s->claims = claims_new(h, &s->info, s->jwt_accounts);
     if (s->claims == NULL)
         return server_fail(err, "out of memory");
     return user_info_open(&s->user_info, &s->info, &s->control) || server_fail(err, "out of memory");
@@ -406,7 +406,7 @@ static bool make_loops(struct server *s, char *err)
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, strerror(-rc));
-    s->listener = net_listener_new(s->host.loops, &server_door, s);
+    s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
     if (s->options->mqtt.l.port != 0 && (s->mqtt = mqtt_server_new(&s->host, s->options)) == NULL)
         return server_fail(err, "out of memory");
     s->websocket = websocket_server_new(&s->host, s->mqtt == NULL ? NULL : mqtt_server_host(s->mqtt));
@@ -448,7 +448,7 @@ static bool open_fabric(struct server *s, char *err)
     return s->fabric != NULL && (s->leafs != NULL || !leafs) && (s->gateways != NULL || !gateways);
 }
 
-bool server_has_others(void *ctx)
+bool server_has_peers(void *ctx)
 {
     const struct server *s = ctx;
     return fabric_remotes(s->fabric) > 0 || gateways_connected(s->gateways);
@@ -467,7 +467,7 @@ bool server_open_jetstream(struct server *s, char *err)
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", strerror(-rc));
         return false;
     }
-    s->jetstream = jetstream_open(s->options, &s->host, server_has_others, s, err);
+    s->jetstream = jetstream_open(s->options, &s->host, server_has_peers, s, err);
     return s->jetstream != NULL;
 }
 
@@ -507,13 +507,13 @@ struct server *server_new(const struct server_config *config, char *err)
         return NULL;
     }
     monitor_jetstream(s->monitor, s->jetstream);
-    s->born_with = s->settings;
+    s->first_settings = s->settings;
     if (!open_fabric(s, err)) {
         server_free(s);
         return NULL;
     }
     monitor_fabric(s->monitor, s->fabric);
-    ocsp_settle(s->host.ocsp, s->options);
+    ocsp_commit(s->host.ocsp, s->options);
     if (s->options->pid_file.len > 0 && !write_pid_file(s, err)) {
         server_free(s);
         return NULL;
@@ -547,18 +547,18 @@ void server_free(struct server *s)
     for (unsigned i = 0; s->host.per_loop != NULL && i < slot_count(s); i++)
         client_loop_free(&s->host.per_loop[i]);
     free(s->host.per_loop);
-    peer_watch_free(&s->host);
+    link_settings_free(&s->host);
     system_free(s->system);
     monitor_free(s->monitor);
     closed_ring_free(s->host.closed);
     delivery_host_free(&s->delivery);
     imports_end(&s->imports, &s->control);
-    if (s->born_with != s->settings)
-        settings_free(s->born_with);
-    if (s->leafs_with != s->settings)
-        settings_free(s->leafs_with);
+    if (s->first_settings != s->settings)
+        settings_free(s->first_settings);
+    if (s->first_leaf_settings != s->settings)
+        settings_free(s->first_leaf_settings);
     claims_free(s->claims);
-    tenants_free(s->tenants);
+    jwt_accounts_free(s->jwt_accounts);
     settings_free(s->settings);
     epoch_reader_leave(&s->control);
     epoch_domain_close(&s->epochs);

@@ -25,7 +25,7 @@
 #include "server/server.h"
 #include "server/wiring/settings.h"
 #include "server/system/system.h"
-#include "server/operator/tenants.h"
+#include "server/operator/jwt_accounts.h"
 #include "server/system/user_info.h"
 #include "server/wiring/websocket.h"
 
@@ -49,11 +49,11 @@ struct server {
     struct client_host host;
     struct client_settings *settings;
     /* The first settings, kept because JetStream and the routes borrow their strings. */
-    struct client_settings *born_with;
+    struct client_settings *first_settings;
     /* Likewise, the settings of the reload that added the first leaf nodes; or NULL. */
-    struct client_settings *leafs_with;
+    struct client_settings *first_leaf_settings;
     struct net_listener *listener;
-    struct tenants *tenants;
+    struct jwt_accounts *jwt_accounts;
     struct websocket_server *websocket;
     struct mqtt_server *mqtt; /* NULL: no mqtt block */
     atomic_int websocket_port, mqtt_port;
@@ -84,26 +84,26 @@ static inline struct log *server_log(const struct server *s)
 bool server_open_jetstream(struct server *s, char *err);
 /* [any] Makes every loop apply the current settings and accounts. `done`, which may be NULL, is called with
  * `s` after the connection loops have done so. Returns false on allocation failure. */
-bool server_spread_settings(struct server *s, void (*done)(void *ctx));
+bool server_apply_settings(struct server *s, void (*done)(void *ctx));
 
 /* Copies `what` into `err` (SETTINGS_ERROR_MAX bytes), and returns false. */
 bool server_fail(char *err, const char *what);
 /* [control thread] Logs the warnings of options_advice. */
 void server_log_advice(struct server *s);
-/* [control thread, holding tenants_lock once the loops run] Builds the accounts table of `o` and its imports,
- * for imports_publish. `old` is the current table, or NULL. The fourth argument gets the JWTs for
- * tenants_commit. Returns NULL with a message in `err` on failure. */
+/* [control thread, holding jwt_accounts_lock once the loops run] Builds the accounts table of `o` and its
+ * imports, for imports_publish. `old` is the current table, or NULL. The fourth argument gets the JWTs for
+ * jwt_accounts_commit. Returns NULL with a message in `err` on failure. */
 struct import_set *server_make_accounts(struct server *s, const struct options *o, struct accounts *old,
-                                        struct tenant_set **tenants, char *err);
+                                        struct jwt_account_set **jwt_accounts, char *err);
 /* Applies the options that say how often failed connection attempts are logged. */
 void server_take_dial_reports(struct client_host *h, const struct options *o);
 /* [any loop] Returns whether a route or gateway is connected. `ctx` is the server. */
-bool server_has_others(void *ctx);
+bool server_has_peers(void *ctx);
 
 /* ---- server_start.c ---- */
 
 /* The callbacks of the client listener. Their context is the server. */
-extern const struct net_listener_handler server_door;
+extern const struct net_listener_handler server_client_listener;
 /* [first loop until `ready`, then the control thread] Write and remove the ports file, if one is configured.
  * Failures are logged. */
 void server_write_ports_file(struct server *s);

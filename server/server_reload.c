@@ -4,12 +4,12 @@
 #include "base/arena.h"
 #include "base/errtext.h"
 #include "net/await.h"
-#include "server/cull.h"
+#include "server/evict.h"
 #include "server/process/files.h"
 #include "server/process/log_open.h"
 #include "server/config/options_diff.h"
 #include "server/wiring/peer_tls.h"
-#include "server/wiring/peer_watch.h"
+#include "server/wiring/link_settings.h"
 
 #include <errno.h>
 #include <semaphore.h>
@@ -83,7 +83,7 @@ static void renew_routes(struct server *s)
 
 struct leafs_task {
     struct control_task control; /* first */
-    struct leaf_door door;
+    struct leaf_inbound inbound;
 };
 
 static void run_leafs(struct net_task *task, struct net_loop *l)
@@ -91,7 +91,7 @@ static void run_leafs(struct net_task *task, struct net_loop *l)
     struct server *s = ((struct control_task *)task)->server;
     const struct opt_leafnodes *b = &settings_options(client_settings(&s->host))->leafnodes;
     (void)l;
-    if (!leaf_nodes_set_door(s->leafs, &((struct leafs_task *)task)->door))
+    if (!leaf_nodes_set_inbound(s->leafs, &((struct leafs_task *)task)->inbound))
         log_err(server_log(s), "out of memory: the leaf node listener keeps its old settings");
     leaf_nodes_set(s->leafs, b->remotes, b->remote_count);
     free(task);
@@ -138,7 +138,7 @@ static void begin_leafs(struct server *s)
         free(task);
         return;
     }
-    s->leafs_with = s->settings;
+    s->first_leaf_settings = s->settings;
     s->fabric = f;
     s->leafs = leafs;
     monitor_fabric(s->monitor, f);
@@ -161,7 +161,7 @@ static void renew_leafs(struct server *s)
     struct leafs_task *task = malloc(sizeof *task);
     if (task == NULL)
         return;
-    if (!server_leafnodes_ready(s->options, s->host.ocsp, &task->door, err)) {
+    if (!server_leafnodes_prepare(s->options, s->host.ocsp, &task->inbound, err)) {
         log_err(server_log(s), "%s", err);
         free(task);
         return;
@@ -192,34 +192,34 @@ static void apply_areas(struct server *s, unsigned areas)
         renew_leafs(s);
     if (areas & OPTIONS_AREA_PORTS_FILE)
         renew_ports_file(s);
-    if (!server_spread_settings(s, NULL))
+    if (!server_apply_settings(s, NULL))
         log_err(server_log(s), "out of memory: live connections keep their old settings");
-    cull_excess(&s->host);
+    evict_excess(&s->host);
     if (areas & OPTIONS_AREA_PINS)
-        cull_unpinned(&s->host);
+        evict_unpinned(&s->host);
 }
 
 /* The new snapshots, complete, and the tenants locked; or nothing and a sentence in err. An authority that is
  * asked for a staple may take its time: meanwhile accounts are still loaded. */
 static bool make_snapshots(struct server *s, struct options *options, struct client_settings **settings,
-                           struct import_set **accounts, struct tenant_set **tenants, char *err)
+                           struct import_set **accounts, struct jwt_account_set **jwt_accounts, char *err)
 {
     struct settings_context ctx = {.identity = &s->identity,
                                    .port = server_port(s),
                                    .websocket_port = atomic_load(&s->websocket_port),
                                    .mqtt_port = atomic_load(&s->mqtt_port),
                                    .ocsp = s->host.ocsp};
-    ocsp_take(s->host.ocsp, options);
+    ocsp_configure(s->host.ocsp, options);
     *settings = settings_new(options, &ctx, err);
     if (*settings == NULL)
         return false;
-    tenants_lock(s->tenants);
+    jwt_accounts_lock(s->jwt_accounts);
     epoch_enter(&s->control);
-    *accounts = server_make_accounts(s, options, accounts_now(&s->host.accounts), tenants, err);
+    *accounts = server_make_accounts(s, options, accounts_now(&s->host.accounts), jwt_accounts, err);
     epoch_leave(&s->control);
     if (*accounts != NULL)
         return true;
-    tenants_unlock(s->tenants);
+    jwt_accounts_unlock(s->jwt_accounts);
     settings_free(*settings);
     return false;
 }
@@ -246,10 +246,10 @@ bool server_reload(struct server *s, struct options *options, char *err)
         options_free(options);
         return false;
     }
-    struct tenant_set *tenants;
-    if (!make_snapshots(s, options, &settings, &accounts, &tenants, err)) {
-        ocsp_settle(s->host.ocsp, NULL);
-        ocsp_take(s->host.ocsp, s->options);
+    struct jwt_account_set *jwt_accounts;
+    if (!make_snapshots(s, options, &settings, &accounts, &jwt_accounts, err)) {
+        ocsp_commit(s->host.ocsp, NULL);
+        ocsp_configure(s->host.ocsp, s->options);
         arena_free(arena);
         return false;
     }
@@ -260,18 +260,18 @@ bool server_reload(struct server *s, struct options *options, char *err)
     atomic_store(&s->host.settings, settings);
     ledger_set_limit(&s->host.connections, options->max_connections);
     server_take_dial_reports(&s->host, options);
-    if (!peer_watch_take(&s->host, options, &s->control))
+    if (!link_settings_apply(&s->host, options, &s->control))
         log_err(server_log(s),
                 "out of memory: connections to other servers keep their old ping and write settings");
     imports_publish(&s->imports, accounts, s->host.loops);
-    tenants_commit(s->tenants, tenants);
+    jwt_accounts_commit(s->jwt_accounts, jwt_accounts);
     claims_reloaded(s->claims);
-    tenants_unlock(s->tenants);
+    jwt_accounts_unlock(s->jwt_accounts);
     for (size_t i = 0; i < diff->count; i++) {
         if (diff->changes[i].line.len > 0)
             log_inf(server_log(s), "%.*s", LOG_SLICE(diff->changes[i].line));
     }
-    ocsp_settle(s->host.ocsp, options);
+    ocsp_commit(s->host.ocsp, options);
     monitor_reloaded(s->monitor, s->options);
     mqtt_server_reloaded(s->mqtt, s->options);
     const struct peer_tls peers = {
@@ -282,7 +282,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
         log_wrn(server_log(s), "The new configuration has no users: any client may connect now");
     follow_jetstream(s);
     apply_areas(s, diff->areas);
-    if (old != s->born_with && old != s->leafs_with)
+    if (old != s->first_settings && old != s->first_leaf_settings)
         settings_retire(old, &s->control);
     if (s->fabric != NULL) {
         epoch_enter(&s->control);

@@ -42,7 +42,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
         log_limited_key(server_log(s), LOG_ERR, SLICE_LIT("accept"), "Client Accept error: %s", reason);
 }
 
-const struct net_listener_handler server_door = {.accepted = on_accepted, .trouble = on_trouble};
+const struct net_listener_handler server_client_listener = {.accepted = on_accepted, .trouble = on_trouble};
 
 /* The bound port is known now: INFO says it. What is wrong with client_advertise, or NULL. */
 static const char *publish_port(struct server *s, int port)
@@ -229,7 +229,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
         return;
     system_start(s->system);
     ocsp_start(s->host.ocsp, l);
-    tenants_start(s->tenants, l);
+    jwt_accounts_start(s->jwt_accounts, l);
     claims_start(s->claims);
     preloads_begin(&s->host, s->options);
     uint16_t port = 0;

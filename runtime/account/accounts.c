@@ -22,7 +22,7 @@ struct accounts {
     struct account **accounts; /* $G, the configured ones, $SYS when it was made */
     struct account_limits *limits;
     struct account_jetstream *jetstream;
-    struct token **claims; /* or NULL each */
+    struct jwt **claims; /* or NULL each */
     struct trust *trust;
     struct callout_config *callout;
     size_t account_count;
@@ -136,7 +136,7 @@ static bool add_accounts(struct builder *b)
     t->accounts = calloc(max, sizeof(struct account *));
     t->limits = calloc(max, sizeof(*t->limits));
     t->jetstream = calloc(max, sizeof(*t->jetstream));
-    t->claims = calloc(max, sizeof(struct token *));
+    t->claims = calloc(max, sizeof(struct jwt *));
     if (t->accounts == NULL || t->limits == NULL || t->jetstream == NULL || t->claims == NULL ||
         !name_index_init(&t->account_index, max, random64(b)))
         return no_memory(b);
@@ -147,9 +147,9 @@ static bool add_accounts(struct builder *b)
     bool had = b->old != NULL && b->old->jetstream[0].enabled;
     t->jetstream[0].enabled = cfg->trust == NULL && (is_alone(cfg, system) || had);
     for (size_t i = 0; i < cfg->account_count; i++) {
-        struct token *claims = cfg->accounts[i].claims;
+        struct jwt *claims = cfg->accounts[i].claims;
         t->jetstream[t->account_count] = cfg->accounts[i].jetstream;
-        t->claims[t->account_count] = claims == NULL ? NULL : token_ref(claims);
+        t->claims[t->account_count] = claims == NULL ? NULL : jwt_ref(claims);
         if (!add_account(b, cfg->accounts[i].name, cfg->accounts[i].nkey, &cfg->accounts[i].limits))
             return false;
     }
@@ -438,7 +438,7 @@ static void table_dead(struct epoch_node *node)
     for (size_t i = 0; t->users != NULL && i < t->user_count; i++)
         permissions_unref(t->users[i].permissions);
     for (size_t i = 0; t->claims != NULL && i <= t->account_count; i++)
-        token_unref(t->claims[i]); /* one more: of an account that could not be added */
+        jwt_unref(t->claims[i]); /* one more: of an account that could not be added */
     trust_unref(t->trust);
     sharing_free(t->sharing);
     free(t->claims);
@@ -555,7 +555,7 @@ struct trust *accounts_trust(const struct accounts *t)
     return t->trust;
 }
 
-struct token *accounts_claims(const struct accounts *t, slice account)
+struct jwt *accounts_claims(const struct accounts *t, slice account)
 {
     const struct name_entry *e = name_index_at(&t->account_index, account);
     return e != NULL ? t->claims[e->at] : NULL;
@@ -568,7 +568,7 @@ const struct callout_config *accounts_callout(const struct accounts *t)
 
 slice accounts_tag(const struct accounts *t, const struct account *a)
 {
-    const struct token *claims = t->trust == NULL ? NULL : accounts_claims(t, a->name);
+    const struct jwt *claims = t->trust == NULL ? NULL : accounts_claims(t, a->name);
     return claims == NULL || claims->name.len == 0 ? a->name : claims->name;
 }
 

@@ -51,9 +51,9 @@ struct account_config {
     size_t import_count;
     const struct mapping_config *mappings;
     size_t mapping_count;
-    slice trace_dest;     /* for messages with W3C trace headers; may be empty */
-    int trace_sampling;   /* percent of them */
-    struct token *claims; /* operator mode: that describe it; the table takes a reference */
+    slice trace_dest;   /* for messages with W3C trace headers; may be empty */
+    int trace_sampling; /* percent of them */
+    struct jwt *claims; /* operator mode: that describe it; the table takes a reference */
 };
 
 struct user_config {
@@ -171,7 +171,7 @@ const struct account_jetstream *accounts_jetstream_of(const struct accounts *t, 
 
 /* Operator mode, or NULL: whom the table trusts, and the claims of an account. */
 struct trust *accounts_trust(const struct accounts *t);
-struct token *accounts_claims(const struct accounts *t, slice account);
+struct jwt *accounts_claims(const struct accounts *t, slice account);
 
 /* The configured one, or NULL. */
 const struct callout_config *accounts_callout(const struct accounts *t);

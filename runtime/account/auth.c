@@ -305,7 +305,7 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
         a->verdict = AUTH_FETCH;
         return a->verdict;
     }
-    token_unref(a->token);
+    jwt_unref(a->token);
     a->token = NULL;
     if (v == LOGIN_NO_PROXY)
         return refuse_proxy(a, AUTH_PROXY_REQUIRED);
@@ -326,22 +326,22 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
 /* The token and what it has signed are checked by a job; who is in already has shown both. */
 static enum auth_verdict by_token(struct auth *a, const struct accounts *t, const struct auth_request *req)
 {
-    struct token *sentinel = trust_sentinel(accounts_trust(t));
+    struct jwt *sentinel = trust_sentinel(accounts_trust(t));
     a->request = req;
     if (req->login != NULL) {
-        a->token = token_ref(req->login->user);
+        a->token = jwt_ref(req->login->user);
         return judge_token(a, t);
     }
     if (req->no_connect || (req->jwt.len == 0 && sentinel == NULL)) {
         snprintf(a->debug, sizeof a->debug, "Authentication requires a user JWT");
         return refuse(a);
     }
-    a->token_text = malloc(req->jwt.len + 1);
-    if (a->token_text == NULL)
+    a->jwt_text = malloc(req->jwt.len + 1);
+    if (a->jwt_text == NULL)
         return refuse(a);
-    memcpy(a->token_text, slice_ptr(req->jwt), req->jwt.len);
+    memcpy(a->jwt_text, slice_ptr(req->jwt), req->jwt.len);
     a->token_text_len = req->jwt.len;
-    a->token = sentinel == NULL ? NULL : token_ref(sentinel); /* unless it brings a better one */
+    a->token = sentinel == NULL ? NULL : jwt_ref(sentinel); /* unless it brings a better one */
     a->unproven = read_signature(req->sig, false, a->sig);
     if (a->unproven == NULL && (req->nonce.len == 0 || req->nonce.len > AUTH_NONCE_MAX))
         a->unproven = "Signature not verified";
@@ -355,14 +355,14 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
 /* [job] */
 static void read_user_token(struct auth *a)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     enum codec_nkey_kind kind;
     uint8_t key[CODEC_NKEY_KEY];
-    struct token *t = token_read_kind(slice_make(a->token_text, a->token_text_len), TOKEN_USER, err);
+    struct jwt *t = jwt_read_kind(slice_make(a->jwt_text, a->token_text_len), JWT_USER, err);
     if (t == NULL) {
         snprintf(a->debug, sizeof a->debug, "User JWT not valid: %.400s", err);
     } else {
-        token_unref(a->token);
+        jwt_unref(a->token);
         a->token = t;
     }
     a->sentinel = t == NULL && a->token != NULL;
@@ -377,10 +377,10 @@ static void read_user_token(struct auth *a)
 /* After the job, or when the account has been fetched. */
 static enum auth_verdict finish_token(struct auth *a, const struct accounts *t)
 {
-    free(a->token_text);
-    a->token_text = NULL;
+    free(a->jwt_text);
+    a->jwt_text = NULL;
     if (accounts_trust(t) == NULL) { /* a reload has ended operator mode */
-        token_unref(a->token);
+        jwt_unref(a->token);
         a->token = NULL;
         a->verdict = AUTH_AGAIN;
         return a->verdict;
@@ -589,10 +589,10 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
     if (a->verdict == AUTH_OK || a->verdict == AUTH_WORK)
         drop(a, r);
     login_drop(&a->login);
-    token_unref(a->token);
-    free(a->token_text);
+    jwt_unref(a->token);
+    free(a->jwt_text);
     a->token = NULL;
-    a->token_text = NULL;
+    a->jwt_text = NULL;
     proxies_unref(a->proxies);
     a->proxies = NULL;
     a->verdict = AUTH_REFUSED;

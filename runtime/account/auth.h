@@ -91,8 +91,8 @@ struct auth {
     struct proxies *proxies;
     uint64_t generation;
     const struct auth_request *request; /* of a token: must stay until the end */
-    struct token *token;
-    char *token_text;
+    struct jwt *token;
+    char *jwt_text;
     size_t token_text_len;
     const char *unproven;
     bool work_ok;

@@ -2,7 +2,7 @@
 
 #include "account/claimed.h"
 #include "identity/check.h"
-#include "identity/place.h"
+#include "identity/restrictions.h"
 #include "identity/xkey.h"
 #include "codec/bytes.h"
 #include <midge/quote.h>
@@ -47,7 +47,7 @@ static bool has(const slice *list, size_t count, slice one)
 /* Operator mode: the account that somebody belongs to may have a service of its own. */
 static bool of_account(const struct accounts *t, const struct account *bound, struct callout_config *out)
 {
-    const struct token *claims = bound == NULL ? NULL : accounts_claims(t, bound->name);
+    const struct jwt *claims = bound == NULL ? NULL : accounts_claims(t, bound->name);
     if (claims == NULL || claims->account.callout.users.count == 0)
         return false;
     const struct claim_callout *c = &claims->account.callout;
@@ -100,14 +100,14 @@ __attribute__((format(printf, 2, 3))) static void fail(struct callout_answer *a,
 
 static void read_response(struct callout_answer *a, const struct callout_asked *asked, slice text)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     struct check c = {0};
-    a->response = token_read_kind(text, TOKEN_RESPONSE, err);
+    a->response = jwt_read_kind(text, JWT_RESPONSE, err);
     if (a->response == NULL) {
         fail(a, "%s", err);
         return;
     }
-    check_token(&c, a->response);
+    check_jwt(&c, a->response);
     check_time(&c, a->response, asked->now);
     if (c.len > 0)
         fail(a, "authorization response had validation errors: %.900s", c.text);
@@ -116,7 +116,7 @@ static void read_response(struct callout_answer *a, const struct callout_asked *
     else if (!slice_eq(a->response->audience, asked->server))
         fail(a, "auth callout violation: auth callout response is not for server");
     else if (a->response->response.error.len == 0)
-        a->user = token_read_kind(a->response->response.jwt, TOKEN_USER, a->user_fault);
+        a->user = jwt_read_kind(a->response->response.jwt, JWT_USER, a->user_fault);
 }
 
 void callout_read(struct callout_answer *a, const struct callout_asked *asked,
@@ -145,14 +145,14 @@ void callout_read(struct callout_answer *a, const struct callout_asked *asked,
 
 void callout_answer_free(struct callout_answer *a)
 {
-    token_unref(a->response);
-    token_unref(a->user);
+    jwt_unref(a->response);
+    jwt_unref(a->user);
     a->response = a->user = NULL;
 }
 
 /* ---- judging it ---- */
 
-static bool is_signer(const struct token *account, slice key)
+static bool is_signer(const struct jwt *account, slice key)
 {
     for (size_t i = 0; account != NULL && i < account->account.signer_count; i++) {
         if (slice_eq(account->account.signers[i].key, key))
@@ -196,20 +196,20 @@ static bool check_user(struct callout_answer *a, const struct callout_asked *ask
         return false;
     }
     const struct claim_user_limits *l = &a->user->user.limits;
-    check_token(&c, a->user);
+    check_jwt(&c, a->user);
     check_time(&c, a->user, asked->now);
     if (c.len > 0)
         fail(a, "Error validating user JWT: %.900s", c.text);
     else if (!slice_eq(a->user->subject, asked->user))
         fail(a, "Expected authorized user of \"%.*s\" but got \"%.*s\" on account \"%.*s\"",
              SHOWN(asked->user), SHOWN(a->user->subject), SHOWN(account));
-    else if (!place_is_hour(l, asked->now, left))
+    else if (!restriction_allows_time(l, asked->now, left))
         fail(a, "authorized user on account \"%.*s\" outside of valid connect times", SHOWN(account));
     else if (login_connection_types(&l->connection_types) == 0)
         fail(a, "authorized user on account \"%.*s\" using invalid connection type", SHOWN(account));
     else if ((login_connection_types(&l->connection_types) & asked->connection_type) == 0)
         fail(a, "authorized user on account \"%.*s\" may not use this connection type", SHOWN(account));
-    else if (!place_is_source(&l->sources, asked->address))
+    else if (!restriction_allows_address(&l->sources, asked->address))
         fail(a, "authorized user on account \"%.*s\" may not connect from %s", SHOWN(account),
              asked->address);
     return a->reason[0] == '\0';
@@ -221,7 +221,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
                                            struct account **account, struct permissions **perms)
 {
     const struct callout_config *c = asked->config;
-    const struct token *u = a->user;
+    const struct jwt *u = a->user;
     bool none;
     if (u->user.issuer_account.len > 0) {
         fail(a, "error non operator mode account \"%.*s\": attempted to use issuer_account",
@@ -249,7 +249,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
     out->expires = u->expires;
     if (left > 0 && (out->expires == 0 || asked->now + left < out->expires))
         out->expires = asked->now + left;
-    out->user = token_ref(a->user);
+    out->user = jwt_ref(a->user);
     return LOGIN_OK;
 }
 

@@ -30,10 +30,10 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
 /* ---- the answer ---- */
 
 struct callout_answer {
-    struct token *response, *user; /* the second may be NULL */
-    bool sealed;                   /* it came from who has the service's curve key */
-    char reason[TOKEN_ERROR_MAX];  /* why it is none; empty: it is one */
-    char user_fault[TOKEN_ERROR_MAX];
+    struct jwt *response, *user; /* the second may be NULL */
+    bool sealed;                 /* it came from who has the service's curve key */
+    char reason[JWT_ERROR_MAX];  /* why it is none; empty: it is one */
+    char user_fault[JWT_ERROR_MAX];
 };
 
 struct callout_asked {

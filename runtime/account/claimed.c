@@ -112,7 +112,7 @@ static const struct claim_export *export_of(const struct account_claims *a, enum
     return wider;
 }
 
-static bool is_signer(const struct token *account, slice key)
+static bool is_signer(const struct jwt *account, slice key)
 {
     for (size_t i = 0; i < account->account.signer_count; i++) {
         if (slice_eq(account->account.signers[i].key, key))
@@ -121,27 +121,27 @@ static bool is_signer(const struct token *account, slice key)
     return slice_eq(account->subject, key);
 }
 
-static bool activates(const struct token *t, const struct token *exporter, const struct claim_import *im,
+static bool activates(const struct jwt *t, const struct jwt *exporter, const struct claim_import *im,
                       slice subject, slice importer, int64_t now)
 {
     slice owner = t->activation.issuer_account.len > 0 ? t->activation.issuer_account : t->issuer;
     const struct claim_export *e = export_of(&exporter->account, im->type, subject);
     return e != NULL && slice_eq(owner, exporter->subject) && is_signer(exporter, t->issuer) &&
            slice_eq(t->subject, importer) && t->activation.kind == im->type &&
-           codec_subject_subset(subject, t->activation.subject) && token_time_fault(t, now) == NULL &&
+           codec_subject_subset(subject, t->activation.subject) && jwt_time_fault(t, now) == NULL &&
            (t->expires == 0 || t->expires > now) && !login_is_revoked(&e->revocations, importer, t->issued);
 }
 
 static bool is_activated(struct claimed_world *w, const struct claim_import *im, slice subject,
                          slice importer)
 {
-    char err[TOKEN_ERROR_MAX];
-    const struct token *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
-    struct token *t = exporter == NULL ? NULL : token_read_kind(im->token, TOKEN_ACTIVATION, err);
+    char err[JWT_ERROR_MAX];
+    const struct jwt *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
+    struct jwt *t = exporter == NULL ? NULL : jwt_read_kind(im->token, JWT_ACTIVATION, err);
     bool ok = t != NULL && activates(t, exporter, im, subject, importer, w->now);
     if (ok && t->expires > 0 && (w->next == 0 || t->expires < w->next))
         w->next = t->expires;
-    token_unref(t);
+    jwt_unref(t);
     return ok;
 }
 
@@ -167,7 +167,7 @@ static void take_import(struct claimed_world *w, const struct claim_import *im, 
     to->activated = is_activated(w, im, to->subject, importer);
 }
 
-static bool take_imports(struct claimed_world *w, const struct token *t, struct account_config *out)
+static bool take_imports(struct claimed_world *w, const struct jwt *t, struct account_config *out)
 {
     const struct claim_import *im = t->account.imports.items;
     size_t count = t->account.imports.count;
@@ -211,7 +211,7 @@ static bool take_mappings(struct claimed_world *w, const struct account_claims *
     return true;
 }
 
-bool claimed_mappings_check(const struct token *t, char err[MAPPING_ERROR_MAX])
+bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
 {
     struct claimed_world w = {.arena = arena_new(0)};
     struct mapping_config m;
@@ -223,7 +223,7 @@ bool claimed_mappings_check(const struct token *t, char err[MAPPING_ERROR_MAX])
     return ok;
 }
 
-bool claimed_account(struct claimed_world *w, struct token *t, struct account_config *out)
+bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_config *out)
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
     take_limits(&t->account, out);

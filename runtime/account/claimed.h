@@ -8,11 +8,11 @@
 
 #include "account/accounts.h"
 #include "base/arena.h"
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 struct claimed_world {
     /* The token of an account, or NULL; good as long as the arena. */
-    const struct token *(*find)(void *ctx, slice account);
+    const struct jwt *(*find)(void *ctx, slice account);
     void *ctx;
     int64_t now;  /* Unix seconds */
     int64_t next; /* out: the second after which an activation has run out; 0: none will */
@@ -20,10 +20,10 @@ struct claimed_world {
 };
 
 /* false when out of memory. What an import lacks to be permitted is left to the table: it has no effect. */
-bool claimed_account(struct claimed_world *w, struct token *t, struct account_config *out);
+bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_config *out);
 
 /* Do its mappings make sense? Else the reason, in err. */
-bool claimed_mappings_check(const struct token *t, char err[MAPPING_ERROR_MAX]);
+bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
 
 /* The rules of a token or template, compiled; *none: there are none, everything is allowed. NULL and !*none:
  * one of them makes no sense, or there is no memory. `seed` is random. With the auth callout service in the

@@ -6,8 +6,8 @@
  *     accounts_fetch    when it waits for the outcome (a login, an API request);
  *     accounts_lookup   when it keeps what it was told and looks again after the table has changed.
  *
- * Without an operator there is nothing to load, and both only consult the table. server/operator/tenants.c
- * implements the loader. Threads: any loop, online. */
+ * Without an operator there is nothing to load, and both only consult the table.
+ * server/operator/jwt_accounts.c implements the loader. Threads: any loop, online. */
 #ifndef ACCOUNT_LOADER_H
 #define ACCOUNT_LOADER_H
 
@@ -16,12 +16,12 @@
 #include <midge/nkeys.h>
 
 /* A request to load one account. The caller owns the memory and keeps it until the task has run. */
-struct account_wish {
+struct account_load_request {
     struct net_task task; /* first */
     struct net_loop *loop;
-    bool background;           /* nobody waits for it: logins go first */
-    bool found;                /* the outcome */
-    struct account_wish *next; /* private, as what follows */
+    bool background;                   /* nobody waits for it: logins go first */
+    bool found;                        /* the outcome */
+    struct account_load_request *next; /* private, as what follows */
     void *owner;
     bool remote; /* it counts as a background request to a remote resolver */
     void (*done)(struct net_task *task, struct net_loop *loop);
@@ -29,7 +29,7 @@ struct account_wish {
 };
 
 struct account_loader {
-    bool (*fetch)(struct account_loader *l, struct account_wish *w);
+    bool (*fetch)(struct account_loader *l, struct account_load_request *w);
     void (*demand)(struct account_loader *l, slice account);
 };
 
@@ -43,12 +43,12 @@ static inline bool accounts_can_load(const struct accounts_ref *ref, slice name)
 /* Loads the account, then runs `done` on `loop`. By then every loop has seen the table that holds the
  * account, or the account could not be had. Returns false, and never runs `done`, when nothing can load the
  * account or too many requests are waiting. */
-static inline bool accounts_fetch(const struct accounts_ref *ref, slice name, struct account_wish *w,
+static inline bool accounts_fetch(const struct accounts_ref *ref, slice name, struct account_load_request *w,
                                   struct net_loop *loop, void (*done)(struct net_task *, struct net_loop *))
 {
     if (!accounts_can_load(ref, name))
         return false;
-    *w = (struct account_wish){.task = {.fn = done}, .loop = loop};
+    *w = (struct account_load_request){.task = {.fn = done}, .loop = loop};
     memcpy(w->account, name.ptr, name.len);
     return ref->loader->fetch(ref->loader, w);
 }

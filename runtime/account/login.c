@@ -2,7 +2,7 @@
 
 #include "account/claimed.h"
 #include "identity/check.h"
-#include "identity/place.h"
+#include "identity/restrictions.h"
 #include "identity/scope.h"
 #include "identity/trust_count.h"
 #include <stdio.h>
@@ -12,7 +12,7 @@ enum { ALL_CONN_TYPES = 0x7f, EXPANSION_MAX = 8 << 20 /* bytes of a scope's rule
 struct judge {
     const struct login_ask *ask;
     const struct accounts *table;
-    const struct token *user, *account;
+    const struct jwt *user, *account;
     const struct claim_signer *signer;      /* NULL: the account itself */
     const struct claim_user_limits *limits; /* the user's, or those of its scope */
     char *note;
@@ -25,7 +25,7 @@ static enum login_verdict refuse(const struct judge *j, const char *why)
     return LOGIN_REFUSED;
 }
 
-slice login_account(const struct token *user)
+slice login_account(const struct jwt *user)
 {
     return user->user.issuer_account.len > 0 ? user->user.issuer_account : user->issuer;
 }
@@ -37,7 +37,7 @@ static enum login_verdict check_user_token(const struct judge *j)
     struct check c = {0};
     if (j->user->user.limits.proxy_required && !j->ask->proxied)
         return LOGIN_NO_PROXY;
-    check_token(&c, j->user);
+    check_jwt(&c, j->user);
     check_time(&c, j->user, j->ask->now);
     if (c.blocking + c.time == 0)
         return LOGIN_OK;
@@ -103,11 +103,11 @@ static enum login_verdict check_against_account(const struct judge *j)
 static enum login_verdict check_place(const struct judge *j, struct login *out)
 {
     int64_t left;
-    if (!place_is_source(&j->limits->sources, j->ask->address)) {
+    if (!restriction_allows_address(&j->limits->sources, j->ask->address)) {
         snprintf(j->note, LOGIN_NOTE_MAX, "Bad src Ip %s", j->ask->address);
         return LOGIN_REFUSED;
     }
-    if (!place_is_hour(j->limits, j->ask->now, &left))
+    if (!restriction_allows_time(j->limits, j->ask->now, &left))
         return refuse(j, "Outside connect times");
     out->expires = j->user->expires;
     if (left > 0 && (out->expires == 0 || j->ask->now + left < out->expires))
@@ -139,7 +139,7 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
 
 /* ---- who is in already ---- */
 
-static const struct claim_signer *signer_of(const struct token *account, slice key)
+static const struct claim_signer *signer_of(const struct jwt *account, slice key)
 {
     for (size_t i = 0; i < account->account.signer_count; i++) {
         if (slice_eq(account->account.signers[i].key, key))
@@ -192,8 +192,8 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
         *account = accounts_find(t, login_account(ask->user));
     if (v != LOGIN_OK)
         return v;
-    out->user = token_ref(ask->user);
-    out->account = token_ref((struct token *)(uintptr_t)j.account);
+    out->user = jwt_ref(ask->user);
+    out->account = jwt_ref((struct jwt *)(uintptr_t)j.account);
     out->subscriptions = j.limits->subscriptions;
     out->payload = j.limits->payload;
     out->called_out = j.called_out;
@@ -210,8 +210,8 @@ void login_take_callout_limits(struct login *l, const struct claim_user_limits *
 
 void login_drop(struct login *l)
 {
-    token_unref(l->user);
-    token_unref(l->account);
+    jwt_unref(l->user);
+    jwt_unref(l->account);
     *l = (struct login){.user = NULL};
 }
 

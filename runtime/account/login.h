@@ -12,7 +12,7 @@ enum { LOGIN_NOTE_MAX = 512 };
 
 /* Who was let in by a token. Holds references; start with {0}. */
 struct login {
-    struct token *user, *account;   /* the claims by which it was judged */
+    struct jwt *user, *account;     /* the claims by which it was judged */
     int64_t subscriptions, payload; /* of the connection; -1: no limit */
     int64_t expires;                /* Unix seconds; 0: never */
     bool account_expires;           /* it is the account's time that ends first */
@@ -20,7 +20,7 @@ struct login {
 };
 
 struct login_ask {
-    struct token *user;
+    struct jwt *user;
     const char *unproven;       /* NULL: it has signed the nonce; else why that does not count */
     unsigned connection_type;   /* one of ACCOUNT_CONN_* */
     const char *address;        /* that it comes from */
@@ -41,7 +41,7 @@ enum login_verdict {
 };
 
 /* The account that the token belongs to. */
-slice login_account(const struct token *user);
+slice login_account(const struct jwt *user);
 
 /* [online] `note` says which check refused; never a secret. LOGIN_OK: *account is from the table, *perms
  * (NULL: everything allowed) and *out are the caller's. */

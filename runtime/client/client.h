@@ -63,10 +63,10 @@ void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *p
  */
 void client_accept_in_process(struct client_host *h, struct net_loop *l, struct env_pipe *pipe);
 
-struct websocket_door;
+struct websocket_upgrade;
 struct websocket_request;
-/* [from websocket_door_host.open] A client of the NATS protocol over WebSocket. */
-void client_accept_websocket(struct client_host *h, struct websocket_door *d,
+/* [from websocket_upgrade_host.open] A client of the NATS protocol over WebSocket. */
+void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,
                              const struct websocket_request *r);
 
 /* Close it: -ERR texts that lie in the outbox are still written where the reason allows. Idempotent. */

@@ -21,7 +21,7 @@ struct auth_attempt {
     bool parked;         /* the connection is */
     bool asked;          /* the auth callout service has decided */
     const char *refusal; /* what it said; NULL: it was not asked */
-    struct account_wish wish;
+    struct account_load_request wish;
 };
 
 /* What the client has said of itself until now, for a check. Its texts live until it says more. */

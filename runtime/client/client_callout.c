@@ -1,14 +1,14 @@
 /* Asking the auth callout service about a client: a signed request in the service's account, and its answer.
  *
  * Signing, sealing and reading are jobs; the connection is parked meanwhile. Whatever goes wrong on the way,
- * the client is refused. Each loop has one letterbox for answers; each question has a reply subject of its
- * own, which nobody can guess. */
+ * the client is refused. Each loop has one internal subscription for answers; each question has a reply
+ * subject of its own, which nobody can guess. */
 #include "account/callout.h"
 #include "base/container_of.h"
 #include "client/client_private.h"
 #include "client/client_view.h"
 #include "client/urls.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "identity/nkey.h"
 #include "identity/xkey.h"
 
@@ -23,7 +23,7 @@ enum stage { MAKING, WAITING, READING, FETCHING };
 
 /* Of one loop. */
 struct client_callouts {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct callout *list;
     uint32_t next_id;
     bool closed; /* the loop ends */
@@ -42,9 +42,9 @@ struct callout {
     struct account *account; /* of the service, a reference */
     struct sub *sub;
     struct net_timer timer;
-    struct account_wish wish;
+    struct account_load_request wish;
     struct codec_out text; /* the claims, then the request, then the answer */
-    struct token_head head;
+    struct jwt_head head;
     uint32_t id;
     enum stage stage;
     bool late; /* the time is over while something is under way */
@@ -69,7 +69,7 @@ static void end(struct callout *q, struct client_callout_result *r)
     net_disarm(q->loop, &q->timer);
     unlink_callout(q);
     if (q->sub != NULL)
-        letterbox_unsubscribe(&q->of->box, q->account, q->sub);
+        internal_sub_unsubscribe(&q->of->box, q->account, q->sub);
     atomic_fetch_sub(&q->host->callouts, 1);
     q->done(q->ctx, r);
     account_unref(q->account, &q->loop->reader);
@@ -165,7 +165,7 @@ static void answer_read(void *ctx)
         judge(q);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct client_callouts *all = CONTAINER_OF(box, struct client_callouts, box);
     struct callout *q = all->list;
@@ -324,7 +324,7 @@ static void make_request(void *ctx)
     struct callout *q = ctx;
     struct codec_out token = {.grow = delivery_text_grow};
     q->ok = codec_out_ok(&q->text) &&
-            token_write(&token, &q->head, codec_out_slice(&q->text), CODEC_NKEY_SERVER, q->host->seed);
+            jwt_write(&token, &q->head, codec_out_slice(&q->text), CODEC_NKEY_SERVER, q->host->seed);
     free(q->text.ptr);
     q->text = token;
     if (!q->ok || q->config->xkey.len == 0)
@@ -355,7 +355,7 @@ static void request_made(void *ctx)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Server-Xkey: %.*s\r\n\r\n",
                  LOG_SLICE(client_settings(q->host)->info.xkey));
     q->stage = WAITING;
-    q->sub = letterbox_subscribe(&q->of->box, q->account, slice_str(q->reply), SLICE_EMPTY, q->id);
+    q->sub = internal_sub_subscribe(&q->of->box, q->account, slice_str(q->reply), SLICE_EMPTY, q->id);
     if (q->sub == NULL) {
         refuse(q, "out of memory");
         return;
@@ -376,8 +376,8 @@ static struct client_callouts *callouts_on(struct client_host *h, struct net_loo
     if (cl->callouts == NULL &&
         (cl->callouts = aligned_alloc(alignof(struct client_callouts), sizeof *cl->callouts)) != NULL) {
         memset(cl->callouts, 0, sizeof *cl->callouts);
-        letterbox_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, ANSWERS_BYTES,
-                       read_letter);
+        internal_sub_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, ANSWERS_BYTES,
+                          on_internal_msg);
     }
     return cl->callouts;
 }
@@ -459,10 +459,10 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
     q->asked.server = slice_str(q->server);
     snprintf(q->address, sizeof q->address, "%.*s", LOG_SLICE(g->ip));
     env_random(h->env, &q->asked.seed, sizeof q->asked.seed);
-    q->head = (struct token_head){.audience = SLICE_LIT("nats-authorization-request"),
-                                  .subject = q->config->issuer,
-                                  .issued = now,
-                                  .expires = now + (timeout + INT64_C(999999999)) / INT64_C(1000000000)};
+    q->head = (struct jwt_head){.audience = SLICE_LIT("nats-authorization-request"),
+                                .subject = q->config->issuer,
+                                .issued = now,
+                                .expires = now + (timeout + INT64_C(999999999)) / INT64_C(1000000000)};
     put_claims(q, g);
     const struct env_job job = {.work = make_request, .done = request_made, .ctx = q};
     if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)
@@ -480,7 +480,7 @@ void client_callout_ignore(void *ctx, struct client_callout_result *r)
 
 /* ---- the loop ends ---- */
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the loop is gone */
 }
@@ -497,5 +497,5 @@ void client_callouts_stop(struct client_loop *cl)
         if (q->stage == WAITING)
             refuse(q, "");
     }
-    letterbox_close(&all->box, box_gone);
+    internal_sub_close(&all->box, box_gone);
 }

@@ -319,7 +319,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
             on_pub(c, &ev, &in);
         else
             on_event(c, &ev, &in);
-        if (c->origin.stall > ORIGIN_REST)
+        if (c->origin.stall > ORIGIN_PACING_NS)
             stall(c);
     }
     if (c->origin.stall > 0)

@@ -160,7 +160,7 @@ void client_drop_all_subs(struct client *c);
 /* client_tell.c */
 void client_begin_origin(struct client *c);
 /* Tell it on; `reason` may be NULL. */
-void client_report(struct client *c, enum client_news news, const char *reason, bool silent);
+void client_report(struct client *c, enum client_event_kind news, const char *reason, bool silent);
 
 /* client_pub.c */
 /* The checks that need only the line: false when the connection was closed. */

@@ -191,7 +191,7 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
                ? takers
-               : delivery_give(d, &c->origin, c->principal.account, m);
+               : delivery_publish_matched(d, &c->origin, c->principal.account, m);
 }
 
 /* (The message is made for who wants it: its frame is no burden for those that nobody does.) */
@@ -207,7 +207,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .body = body};
     if (delivery_screens(client_delivery(c), subject))
         return give_screened(c, &m);
-    return delivery_give(client_delivery(c), &c->origin, c->principal.account, &m);
+    return delivery_publish_matched(client_delivery(c), &c->origin, c->principal.account, &m);
 }
 
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
@@ -224,9 +224,10 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     }
     if (c->verbose)
         client_ok(c);
-    uint32_t copies = delivery_wanted(client_delivery(c), &c->origin, c->principal.account, share, subject)
-                          ? give(c, pub, subject, payload, body)
-                          : 0;
+    uint32_t copies =
+        delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
+            ? give(c, pub, subject, payload, body)
+            : 0;
     if (copies == 0 && pub->has_reply && c->no_responders)
         send_no_responders(c, subject, pub->reply);
 }

@@ -147,7 +147,7 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     outbox_lock(&to->conn.out); /* its name may change, too */
     const struct codec_connect *said = client_said(to);
     const char *why = obstacle(to, from, sub, m);
-    msg_trace_left(t, d, to->cid, said == NULL ? SLICE_EMPTY : said->name, sub, why);
+    msg_trace_egress(t, d, to->cid, said == NULL ? SLICE_EMPTY : said->name, sub, why);
     outbox_unlock(&to->conn.out);
     if (why != NULL)
         return DELIVERY_NO;

@@ -46,7 +46,7 @@ void client_begin_origin(struct client *c)
     c->origin = (struct origin){.from = FROM_CLIENT, .self = c, .client = &c->who};
 }
 
-void client_report(struct client *c, enum client_news news, const char *reason, bool silent)
+void client_report(struct client *c, enum client_event_kind news, const char *reason, bool silent)
 {
     struct client_info info;
     if (c->host->report == NULL || c->conn.loop->stopping)

@@ -28,7 +28,7 @@ static bool is_sampled(struct client *c, const struct share *share)
 }
 
 /* Sets ask->dest when the account says where traces go. */
-static enum plan make_plan(struct client *c, struct msg_trace_ask *ask)
+static enum plan make_plan(struct client *c, struct msg_trace_request *ask)
 {
     char q[CLIENT_QUOTE_MAX];
     const struct share *share = account_share(c->principal.account);
@@ -57,7 +57,7 @@ static enum plan make_plan(struct client *c, struct msg_trace_ask *ask)
 }
 
 static void begin(struct client *c, const struct codec_client_pub *pub, slice hdr,
-                  const struct msg_trace_ask *ask, struct msg_trace *t)
+                  const struct msg_trace_request *ask, struct msg_trace *t)
 {
     const struct codec_connect *said = client_said(c);
     const struct msg_trace_start start = {.account = c->principal.account,
@@ -97,14 +97,15 @@ static void publish_silenced(struct client *c, const struct codec_client_pub *pu
 }
 
 /* The quick look comes first. */
-static bool asks(const struct client *c, slice hdr, struct msg_trace_ask *ask)
+static bool asks(const struct client *c, slice hdr, struct msg_trace_request *ask)
 {
     const struct share *share = account_share(c->principal.account);
-    return msg_trace_may_ask(hdr, share != NULL && share->trace_dest.len > 0) && msg_trace_asks(hdr, ask);
+    return msg_trace_may_be_requested(hdr, share != NULL && share->trace_dest.len > 0) &&
+           msg_trace_parse_request(hdr, ask);
 }
 
 static void publish_asking(struct client *c, const struct codec_client_pub *pub, slice payload,
-                           struct body *body, struct msg_trace_ask *ask)
+                           struct body *body, struct msg_trace_request *ask)
 {
     struct msg_trace t;
     switch (make_plan(c, ask)) {
@@ -127,7 +128,7 @@ static void publish_asking(struct client *c, const struct codec_client_pub *pub,
 void client_publish_headers(struct client *c, const struct codec_client_pub *pub, slice payload,
                             struct body *body)
 {
-    struct msg_trace_ask ask;
+    struct msg_trace_request ask;
     if (asks(c, slice_first(payload, pub->hdr_size), &ask))
         publish_asking(c, pub, payload, body, &ask);
     else
@@ -137,7 +138,7 @@ void client_publish_headers(struct client *c, const struct codec_client_pub *pub
 void client_trace_oversized(struct client *c, const struct codec_client_pub *pub, slice hdr)
 {
     struct msg_trace t;
-    struct msg_trace_ask ask;
+    struct msg_trace_request ask;
     if (hdr.len == 0 || !asks(c, hdr, &ask) || make_plan(c, &ask) != TRACE)
         return;
     begin(c, pub, hdr, &ask, &t);

@@ -142,7 +142,7 @@ static bool is_with_service(const struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
     const struct callout_config *configured = accounts_callout(t);
-    const struct token *claims =
+    const struct jwt *claims =
         accounts_trust(t) == NULL ? NULL : accounts_claims(t, c->principal.account->name);
     if (claims != NULL)
         return claims->account.callout.users.count > 0;

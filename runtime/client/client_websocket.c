@@ -1,7 +1,7 @@
 /* Clients that come over WebSocket. */
 #include "client/client_private.h"
 
-#include "websocket/door.h"
+#include "websocket/upgrade.h"
 
 #include <stdlib.h>
 
@@ -79,17 +79,17 @@ static unsigned code_of(enum close_reason why)
 
 void client_say_close(struct client *c, enum close_reason why)
 {
-    websocket_say_close(c->conn.layer, code_of(why), slice_str(close_reason_text(why)));
+    websocket_queue_close(c->conn.layer, code_of(why), slice_str(close_reason_text(why)));
 }
 
-void client_accept_websocket(struct client_host *h, struct websocket_door *d,
+void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,
                              const struct websocket_request *r)
 {
     struct client *c = client_new(h);
     if (c == NULL)
         return;
     struct client_cookies *cookies = keep_cookies(r);
-    if (!websocket_enter(d, r, &c->conn, &client_handler, client_settings(h)->max_pending)) {
+    if (!websocket_upgrade_complete(d, r, &c->conn, &client_handler, client_settings(h)->max_pending)) {
         free(cookies);
         free(c);
         return;

@@ -42,7 +42,7 @@ struct client_listener {
     struct auth_own auth;
 };
 
-struct websocket_door_config;
+struct websocket_upgrade_config;
 
 struct client_settings {
     struct epoch_node dead; /* when they are replaced */
@@ -73,7 +73,7 @@ struct client_settings {
     const char **tls_pins;      /* lower-case hex, NULL-terminated; NULL: no pinning */
 
     struct client_listener websocket, mqtt;
-    struct websocket_door_config *door; /* of the WebSocket port; NULL: it has none */
+    struct websocket_upgrade_config *upgrade; /* of the WebSocket port; NULL: it has none */
 
     struct codec_info info;         /* what every INFO says; the rest is the connection's */
     struct codec_json_strings tags; /* of the server, for who is asked about its clients */
@@ -85,14 +85,14 @@ struct client_counters {
 };
 
 /* What happened to a client, for who tells it on. Everything lives during the call. */
-enum client_news {
+enum client_event_kind {
     CLIENT_CAME,    /* it was let in, or again after a reload */
     CLIENT_REFUSED, /* ... or not; CLIENT_LEFT follows */
     CLIENT_LEFT,
     CLIENT_LEAF, /* a leaf node has come to this hub */
 };
 struct client_report {
-    enum client_news news;
+    enum client_event_kind news;
     struct account *account;  /* where it is; $G before it is anywhere */
     struct client_info *info; /* of its own strings; may be changed */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
@@ -120,7 +120,7 @@ struct client_loop {
 
 /* Kinds of connections to other servers. */
 enum { PEER_ROUTES, PEER_GATEWAYS, PEER_LEAFS, PEER_KINDS };
-struct link_watch;
+struct link_settings;
 
 struct client_host {
     struct env *env;
@@ -140,8 +140,8 @@ struct client_host {
     /* Of the attempts in a row to connect to another server that fail, every how manieth is an error in the
      * log: before there ever was a connection, and after one ended. */
     _Atomic uint32_t dial_reports[2];
-    _Atomic(struct link_watch *) peer_watch[PEER_KINDS]; /* fabric/link/link.h */
-    const uint8_t *seed, *xseed;                         /* of the server's own keys: Ed25519 and X25519 */
+    _Atomic(struct link_settings *) link_settings[PEER_KINDS]; /* fabric/link/link.h */
+    const uint8_t *seed, *xseed;      /* of the server's own keys: Ed25519 and X25519 */
     _Atomic int callouts;             /* logins that the auth callout service is asked about */
     _Atomic int reload_checks;        /* password hashes under way because of a reload */
     _Atomic int64_t tls_window_start; /* the rate limit's fixed window */

@@ -3,7 +3,7 @@
 #include "delivery/latency_remote.h"
 #include "delivery/peers.h"
 #include "delivery/reply_notes.h"
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 
 #include <stdlib.h>
 
@@ -14,7 +14,7 @@ static bool init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
     *d = (struct delivery){.host = h, .slot = slot, .ops = h->ops};
     env_random(h->env, &d->rng, sizeof d->rng);
     d->rng |= 1;
-    d->local_subject.grow = d->way_back.grow = delivery_text_grow;
+    d->local_subject.grow = d->mapped_reply.grow = delivery_text_grow;
     for (unsigned i = 0; i < DELIVERY_DEPTH_MAX; i++)
         d->levels[i].subject.grow = d->levels[i].mapped.grow = d->levels[i].hdr.grow = delivery_text_grow;
     d->scratch = sublist_scratch_new(slot);
@@ -25,9 +25,9 @@ bool delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops
 {
     h->env = env;
     h->per_loop = calloc(loops, sizeof *h->per_loop);
-    h->ways_back = reply_notes_new(env, WAY_BACK_LIFE, WAY_BACK_ROOM, &h->ways_back_count);
-    h->measured = reply_notes_new(env, LATENCY_REMOTE_LIFE, LATENCY_REMOTE_ROOM, &h->measured_count);
-    if (h->per_loop == NULL || h->ways_back == NULL || h->measured == NULL)
+    h->reply_map = reply_notes_new(env, REPLY_MAP_TTL, REPLY_MAP_MAX_BYTES, &h->reply_map_count);
+    h->measured = reply_notes_new(env, LATENCY_REMOTE_TTL, LATENCY_REMOTE_MAX_BYTES, &h->measured_count);
+    if (h->per_loop == NULL || h->reply_map == NULL || h->measured == NULL)
         return false;
     for (; h->count < loops; h->count++) {
         if (!init_one(&h->per_loop[h->count], h, h->count))
@@ -48,13 +48,13 @@ void delivery_host_free(struct delivery_host *h)
             free(d->levels[depth].hdr.ptr);
         }
         free(d->local_subject.ptr);
-        free(d->way_back.ptr);
+        free(d->mapped_reply.ptr);
         sublist_scratch_free(d->scratch);
     }
     free(h->per_loop);
-    reply_notes_free(h->ways_back);
+    reply_notes_free(h->reply_map);
     reply_notes_free(h->measured);
-    h->ways_back = h->measured = NULL;
+    h->reply_map = h->measured = NULL;
     h->per_loop = NULL;
     h->count = 0;
 }
@@ -125,9 +125,9 @@ const struct delivery_ops delivery_service_ops = {.take = serve};
 static __attribute__((noinline)) void note_reply(struct delivery *d, const struct sub *sub,
                                                  const struct message *m)
 {
-    if (m->way_back.len > 0)
-        ways_back_note(d, sub, m);
-    latency_remote_asked(d, sub, m);
+    if (m->mapped_reply.len > 0)
+        reply_map_add(d, sub, m);
+    latency_remote_on_request(d, sub, m);
 }
 
 /* To a subscriber of this server. */
@@ -333,7 +333,7 @@ static inline void restore(struct message *m, const struct payload *before)
 /* Is it for gateways that have not asked for it? */
 static inline bool is_for_gateways(const struct delivery_host *h, const struct origin *from)
 {
-    return atomic_load_explicit(&h->gateways_guess, memory_order_relaxed) && from->from != FROM_ROUTE &&
+    return atomic_load_explicit(&h->gateways_optimistic, memory_order_relaxed) && from->from != FROM_ROUTE &&
            from->from != FROM_GATEWAY;
 }
 
@@ -368,8 +368,8 @@ bool delivery_send(struct delivery *d, struct origin *from, struct account *a, s
 static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct origin *from, struct account *a,
                                                  const struct message *m)
 {
-    latency_remote_answered(d, from, a, m->subject);
-    slice subject = ways_back_find(d, from, a, m->subject);
+    latency_remote_on_response(d, from, a, m->subject);
+    slice subject = reply_map_find(d, from, a, m->subject);
     if (subject.len == 0)
         return 0;
     struct message there = *m;
@@ -391,7 +391,7 @@ static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct orig
  * are not to pay for that. */
 static inline bool may_answer(const struct delivery *d, slice subject)
 {
-    return atomic_load_explicit(&d->host->ways_back_count, memory_order_relaxed) > 0 ||
+    return atomic_load_explicit(&d->host->reply_map_count, memory_order_relaxed) > 0 ||
            (atomic_load_explicit(&d->host->measured_count, memory_order_relaxed) > 0 &&
             slice_starts(subject, SLICE_LIT("_R_.")));
 }
@@ -402,15 +402,16 @@ static inline bool is_wanted(struct delivery *d, const struct origin *from, stru
     return r->plain_count + r->group_count > 0 || is_for_gateways(d->host, from) || may_answer(d, subject);
 }
 
-bool delivery_wanted(struct delivery *d, const struct origin *from, struct account *a,
-                     const struct share *share, slice subject)
+bool delivery_has_interest(struct delivery *d, const struct origin *from, struct account *a,
+                           const struct share *share, slice subject)
 {
     d->generation = share == NULL ? 0 : share->generation;
     return is_wanted(d, from, a, subject);
 }
 
 /* What is_wanted has found is in the level's result. */
-uint32_t delivery_give(struct delivery *d, struct origin *from, struct account *a, struct message *m)
+uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struct account *a,
+                                  struct message *m)
 {
     if (may_answer(d, m->subject)) {
         uint32_t n = answer(d, from, a, m);
@@ -428,7 +429,7 @@ uint32_t delivery_give(struct delivery *d, struct origin *from, struct account *
 uint32_t delivery_publish(struct delivery *d, struct origin *from, struct account *a, struct message *m)
 {
     const struct share *share = m->share != NULL ? m->share : account_share(a); /* before the match */
-    return delivery_wanted(d, from, a, share, m->subject) ? delivery_give(d, from, a, m) : 0;
+    return delivery_has_interest(d, from, a, share, m->subject) ? delivery_publish_matched(d, from, a, m) : 0;
 }
 
 uint32_t delivery_publish_inside(struct delivery *d, struct origin *from, struct account *a,
@@ -437,7 +438,7 @@ uint32_t delivery_publish_inside(struct delivery *d, struct origin *from, struct
     if (d->depth + 1 == DELIVERY_DEPTH_MAX)
         return 0;
     d->depth++;
-    uint32_t n = is_wanted(d, from, a, m->subject) ? delivery_give(d, from, a, m) : 0;
+    uint32_t n = is_wanted(d, from, a, m->subject) ? delivery_publish_matched(d, from, a, m) : 0;
     d->depth--;
     return n;
 }

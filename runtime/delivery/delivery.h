@@ -29,7 +29,7 @@ enum { DELIVERY_DEPTH_MAX = 16 };
 enum delivery_kind {
     DELIVERY_CLIENT,
     DELIVERY_MQTT,
-    DELIVERY_MAILBOX,        /* an internal subscription: letters.h */
+    DELIVERY_MAILBOX,        /* an internal subscription: internal_sub.h */
     DELIVERY_SERVICE_IMPORT, /* a service exported by another account */
     DELIVERY_STREAM_IMPORT,  /* a subscriber in another account */
     DELIVERY_SERVICE, /* a server function that is called at once; `target` is a struct delivery_service */
@@ -56,8 +56,8 @@ static inline enum delivery_kind delivery_kind(const struct sub *s)
 }
 
 /* Records the subscription's creation time. Until its interest has reached other clusters, replies to it
- * need gateway reply mapping (way_back.h). */
-static inline void delivery_set_born(struct sub *s, struct env *env)
+ * need gateway reply mapping (mapped_reply.h). */
+static inline void delivery_set_created(struct sub *s, struct env *env)
 {
     s->born = sub_time(env_mono_ns(env));
 }
@@ -109,7 +109,7 @@ struct origin {
 
 /* A stall up to this length only paces a client to another server: the client pauses after its input has
  * been read. */
-#define ORIGIN_REST 1000000 /* ns */
+#define ORIGIN_PACING_NS 1000000 /* ns */
 
 enum delivery_verdict {
     DELIVERY_NO,      /* closed, full or filtered; the next member of a queue group is tried */
@@ -131,7 +131,7 @@ struct delivery_peer {
      * (import_stream.h). */
     struct delivery_peer *behind;
     /* Gateways. */
-    bool answers; /* this peer takes only mapped replies (way_back.h) and finds their cluster itself */
+    bool answers; /* this peer takes only mapped replies (mapped_reply.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
 };
 
@@ -190,13 +190,13 @@ struct delivery_publisher {
 struct delivery_host {
     struct env *env;
     const struct delivery_ops *ops[DELIVERY_KINDS];
-    /* Called for each message while `gateways_guess` is set, because a gateway has not advertised all its
-     * interest. */
+    /* Called for each message while `gateways_optimistic` is set, because a gateway has not advertised all
+     * its interest. */
     delivery_gateways_fn gateways;
     void *gateways_ctx;
-    atomic_bool gateways_guess;
-    struct reply_notes *ways_back, *measured; /* way_back.h, latency_remote.h */
-    _Atomic uint64_t ways_back_count, measured_count;
+    atomic_bool gateways_optimistic;
+    struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
+    _Atomic uint64_t reply_map_count, measured_count;
     const struct delivery_ops
         *traced_clients;     /* of DELIVERY_CLIENT, for messages that are traced (msg_trace.h) */
     struct imports *imports; /* import.h */
@@ -231,7 +231,7 @@ struct delivery {
     uint64_t generation;
     const struct import_step *steps;       /* the imports that the message has passed */
     struct codec_out local_subject;        /* of a stream import */
-    struct codec_out way_back;             /* the mapped reply of a response to another cluster */
+    struct codec_out mapped_reply;         /* the mapped reply of a response to another cluster */
     const struct delivery_ops *const *ops; /* by kind: those of the host, or of `trace` */
     struct msg_trace *trace;               /* msg_trace.h; NULL: the current message is not traced */
     /* [read by any loop] This loop's traffic from and to routes, gateways and leaf nodes. */
@@ -266,11 +266,13 @@ uint32_t delivery_publish_inside(struct delivery *d, struct origin *from, struct
                                  struct message *m);
 
 /* [loop, online] delivery_publish in two steps, for a publisher whose messages may have no receiver.
- * delivery_wanted matches the subject and returns whether there may be one. If so, delivery_give must
- * follow at once, and returns their number. `share` is the account's, under which the subject was mapped. */
-bool delivery_wanted(struct delivery *d, const struct origin *from, struct account *a,
-                     const struct share *share, slice subject);
-uint32_t delivery_give(struct delivery *d, struct origin *from, struct account *a, struct message *m);
+ * delivery_has_interest matches the subject and returns whether there may be one. If so,
+ * delivery_publish_matched must follow at once, and returns their number. `share` is the account's, under
+ * which the subject was mapped. */
+bool delivery_has_interest(struct delivery *d, const struct origin *from, struct account *a,
+                           const struct share *share, slice subject);
+uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struct account *a,
+                                  struct message *m);
 
 /* [loop, online] Offers the message to one local subscription that was matched in this turn, such as that
  * of a push consumer's deliver subject. */

@@ -75,7 +75,7 @@ static bool pack(enum encoding encoding, struct codec_out *text)
     return true;
 }
 
-slice encoding_pack(enum encoding encoding, struct codec_out *text)
+slice encoding_compress(enum encoding encoding, struct codec_out *text)
 {
     if (encoding == ENCODING_SNAPPY && pack(encoding, text))
         return SLICE_LIT("NATS/1.0\r\nContent-Encoding: snappy\r\n\r\n");

@@ -17,6 +17,6 @@ enum encoding encoding_accepted(slice value);
 
 /* Compresses `text`, freeing and replacing its buffer, which must come from malloc. If compression fails,
  * the text stays as it is. Returns the static header block to send with it, empty for ENCODING_NONE. */
-slice encoding_pack(enum encoding encoding, struct codec_out *text);
+slice encoding_compress(enum encoding encoding, struct codec_out *text);
 
 #endif

@@ -105,7 +105,7 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
     uint32_t n = import_cross(d, from, &way, &there);
     d->steps = step.before;
     if (back != NULL)
-        import_asked(d, a->requestor, back, n > 0);
+        import_request_sent(d, a->requestor, back, n > 0);
     return n;
 }
 
@@ -118,7 +118,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     if (a == NULL) /* late, or the second one: nobody waits for it, and nobody is told */
         return DELIVERY_YES;
     if (a->latency != NULL) { /* then it wants one answer, and is ours alone */
-        latency_answered(d, a->latency, from, m->subject);
+        latency_on_response(d, a->latency, from, m->subject);
         a->latency = NULL;
     }
     bool last = message_size(m) == 0;
@@ -151,7 +151,7 @@ void import_withdraw(struct delivery *d, struct account *owner, struct answer *a
     answer_drop(a, &d->loop->reader);
 }
 
-void import_asked(struct delivery *d, struct account *owner, struct answer *a, bool taken)
+void import_request_sent(struct delivery *d, struct account *owner, struct answer *a, bool taken)
 {
     if (taken)
         answer_drop(a, &d->loop->reader);

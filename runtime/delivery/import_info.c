@@ -5,8 +5,8 @@
 #include <midge/headers.h>
 #include <string.h>
 
-void import_tell(const struct delivery *d, const struct origin_client *c, bool detailed,
-                 struct client_info *out)
+void import_describe_client(const struct delivery *d, const struct origin_client *c, bool detailed,
+                            struct client_info *out)
 {
     struct client_info all = {.rtt = 0};
     c->tell(c, &all);
@@ -38,7 +38,7 @@ static void describe(const struct delivery *d, const struct origin *from, const 
                      bool detailed, struct client_info *info)
 {
     if (from->client != NULL)
-        import_tell(d, from->client, detailed, info);
+        import_describe_client(d, from->client, detailed, info);
     else
         *info = (struct client_info){.account = im->importer->account->name,
                                      .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};

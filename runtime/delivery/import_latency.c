@@ -27,7 +27,7 @@ static slice describe(const struct delivery *d, const struct origin *from, bool 
     struct client_info info;
     if (from->client == NULL)
         return SLICE_EMPTY;
-    import_tell(d, from->client, detailed, &info);
+    import_describe_client(d, from->client, detailed, &info);
     *rtt = info.rtt;
     struct codec_json_writer w = codec_json_writer_on(json);
     codec_json_write(&w, &client_info_table, &info);
@@ -40,7 +40,7 @@ struct latency *latency_begin(struct delivery *d, const struct origin *from, con
     const struct share_export *e = im->export;
     struct codec_out header = {.grow = delivery_text_grow}, who = {.grow = delivery_text_grow};
     struct latency *l = NULL;
-    if (!e->latency || (!is_chosen(d, e->latency_sampling) && !trace_headers_ask(m->hdr, &header)))
+    if (!e->latency || (!is_chosen(d, e->latency_sampling) && !trace_headers_sampled(m->hdr, &header)))
         return NULL;
     int64_t rtt = 0;
     const struct service_import *before = import_before(d);
@@ -101,7 +101,7 @@ static void answered_here(struct delivery *d, const struct latency *l, const str
     struct codec_out who = {.grow = delivery_text_grow};
     if (responder->client != NULL) {
         struct codec_json_writer w = codec_json_writer_on(&who);
-        import_tell(d, responder->client, true, &info);
+        import_describe_client(d, responder->client, true, &info);
         codec_json_write(&w, &client_info_table, &info);
     }
     m->responder = codec_out_ok(&who) ? codec_out_slice(&who) : SLICE_EMPTY;
@@ -112,7 +112,7 @@ static void answered_here(struct delivery *d, const struct latency *l, const str
     free(who.ptr);
 }
 
-void latency_answered(struct delivery *d, struct latency *l, const struct origin *responder, slice reply)
+void latency_on_response(struct delivery *d, struct latency *l, const struct origin *responder, slice reply)
 {
     char start[TIME_TEXT_MAX];
     if (l == NULL)
@@ -123,7 +123,7 @@ void latency_answered(struct delivery *d, struct latency *l, const struct origin
     } else {
         m.service = env_mono_ns(d->host->env) - l->began;
         m.total = l->rtt + m.service;
-        latency_remote_came(d, l->exporter, reply, l->subject, &m);
+        latency_remote_add_local(d, l->exporter, reply, l->subject, &m);
     }
     free(l);
 }

@@ -21,6 +21,6 @@ void latency_end(struct delivery *d, struct latency *l, int status);
 
 /* [loop, online] Ends a measurement with the response that `responder` sent on `reply`, and frees `l`,
  * which may be NULL. For a responder on another server, latency_remote.h completes the metric. */
-void latency_answered(struct delivery *d, struct latency *l, const struct origin *responder, slice reply);
+void latency_on_response(struct delivery *d, struct latency *l, const struct origin *responder, slice reply);
 
 #endif

@@ -38,14 +38,14 @@ static inline const struct service_import *import_before(const struct delivery *
 slice import_info(struct delivery *d, const struct origin *from, const struct service_import *im,
                   const struct message *m, struct codec_out *out);
 /* Describes a client in `*out`: fully if `detailed`, otherwise only its account and round-trip time. */
-void import_tell(const struct delivery *d, const struct origin_client *c, bool detailed,
-                 struct client_info *out);
+void import_describe_client(const struct delivery *d, const struct origin_client *c, bool detailed,
+                            struct client_info *out);
 
 /* import_answers.c */
 /* import_expect adds a pending response to the table of `owner`, for a requestor that waits on `reply`. It
  * writes the new reply subject to `text` and points `*subject` at it. It always takes ownership of
- * `latency`. It returns NULL if no response can be routed; otherwise the caller must call import_asked or
- * import_withdraw. */
+ * `latency`. It returns NULL if no response can be routed; otherwise the caller must call import_request_sent
+ * or import_withdraw. */
 struct answer_request {
     struct account *owner, *requestor;
     slice reply;
@@ -59,7 +59,7 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
                              char text[REPLY_MEASURED_LEN], slice *subject);
 /* Releases the caller's reference after the request was published. If no receiver has `taken` it,
  * withdraws the entry with status 503. */
-void import_asked(struct delivery *d, struct account *owner, struct answer *a, bool taken);
+void import_request_sent(struct delivery *d, struct account *owner, struct answer *a, bool taken);
 /* Removes the entry and releases the caller's reference. `status` is as for import_settle. */
 void import_withdraw(struct delivery *d, struct account *owner, struct answer *a, int status);
 /* Passes a message on the account's response subscription to the requestor. A late or duplicate response

@@ -99,7 +99,7 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     if (answer != NULL && n > 0 && d->trace != NULL && d->trace->start.only)
         import_withdraw(d, im->exporter->account, answer, 0); /* nobody has the request */
     else if (answer != NULL)
-        import_asked(d, im->exporter->account, answer, n > 0);
+        import_request_sent(d, im->exporter->account, answer, n > 0);
     return n > 0 ? DELIVERY_YES : DELIVERY_NO;
 }
 

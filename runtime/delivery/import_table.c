@@ -53,7 +53,7 @@ static struct sub *add_sub(const struct imports *im, struct account *a, slice su
     s->flags = flags;
     s->link.at.uncounted = (flags & IMPORT_SUB_MAPPED) != 0;
     delivery_set_kind(s, DELIVERY_SERVICE_IMPORT);
-    delivery_set_born(s, im->host->env);
+    delivery_set_created(s, im->host->env);
     if (sublist_insert(a->sublist, r, s) == 0)
         return s;
     sub_free(s);

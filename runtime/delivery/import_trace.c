@@ -60,7 +60,7 @@ uint32_t import_enter_traced(struct delivery *d, struct origin *from, const stru
     t->dest = dest;
     msg_trace_resume(d, t);
     if (p.answer != NULL && t->hops > hops)
-        import_asked(d, way->to, p.answer, true); /* other servers tell what became of it there */
+        import_request_sent(d, way->to, p.answer, true); /* other servers tell what became of it there */
     else if (p.answer != NULL)
         import_withdraw(d, way->to, p.answer, 0);
     return n;

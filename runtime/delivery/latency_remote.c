@@ -3,7 +3,7 @@
 #include "delivery/event.h"
 #include "delivery/import_private.h"
 #include "delivery/reply_notes.h"
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 
 #include <stdlib.h>
 
@@ -53,7 +53,7 @@ static bool is_measured_elsewhere(const struct delivery *d, slice reply)
            memcmp(reply.ptr + REPLY_LEN + 1, d->host->imports->server_hash, IMPORT_HASH_CHARS) != 0;
 }
 
-void latency_remote_asked(struct delivery *d, const struct sub *taker, const struct message *m)
+void latency_remote_on_request(struct delivery *d, const struct sub *taker, const struct message *m)
 {
     if (!is_measured_elsewhere(d, m->reply) || delivery_kind(taker) != DELIVERY_CLIENT)
         return;
@@ -71,7 +71,7 @@ static void tell(struct delivery *d, const struct origin *from, const struct acc
     struct client_info info;
     char start[TIME_TEXT_MAX], subject[sizeof LATENCY_REMOTE_SUBJECT - 1 + IMPORT_HASH_CHARS];
     struct codec_out to = codec_out_on(subject, sizeof subject);
-    import_tell(d, from->client, true, &info);
+    import_describe_client(d, from->client, true, &info);
     codec_json_write(&w, &client_info_table, &info);
     int64_t service = elapsed > info.rtt ? elapsed - info.rtt : 0;
     struct half h = {.account = a->name,
@@ -91,8 +91,8 @@ static void tell(struct delivery *d, const struct origin *from, const struct acc
     free(json.ptr);
 }
 
-void latency_remote_answered(struct delivery *d, const struct origin *from, const struct account *a,
-                             slice subject)
+void latency_remote_on_response(struct delivery *d, const struct origin *from, const struct account *a,
+                                slice subject)
 {
     int64_t asked = 0;
     struct codec_out value = codec_out_on(&asked, sizeof asked);
@@ -143,21 +143,21 @@ static void meet(struct delivery *d, struct account *exporter, struct half *h)
     free(mine.ptr);
 }
 
-void latency_remote_came(struct delivery *d, struct account *exporter, slice reply, slice subject,
-                         const struct latency_metric *m)
+void latency_remote_add_local(struct delivery *d, struct account *exporter, slice reply, slice subject,
+                              const struct latency_metric *m)
 {
     struct half h = {
         .account = exporter->name, .reply = reply, .subject = subject, .has_metric = true, .metric = *m};
     meet(d, exporter, &h);
 }
 
-void latency_remote_told(struct delivery *d, slice json)
+void latency_remote_add_remote(struct delivery *d, slice json)
 {
     struct half h;
     void *room;
     if (read_half(json, &h, &room)) {
-        if (way_back_is(h.reply))
-            h.reply = slice_from(h.reply, WAY_BACK_LEN);
+        if (is_mapped_reply(h.reply))
+            h.reply = slice_from(h.reply, MAPPED_REPLY_LEN);
         struct account *exporter = accounts_find(accounts_now(d->host->imports->accounts), h.account);
         h.subject = SLICE_EMPTY; /* that is ours to say */
         if (exporter != NULL)

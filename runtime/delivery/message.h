@@ -16,17 +16,17 @@ struct msg_trace_part;
 
 struct message {
     slice subject;
-    slice shown;      /* empty: same as `subject` */
-    slice reply;      /* empty: none */
-    slice way_back;   /* the reply with its gateway prefix (way_back.h); empty: same as `reply` */
-    bool blank_reply; /* write an empty reply field in the MSG line, as Go does for events */
-    slice hdr;        /* the whole block with its empty line, or empty */
+    slice shown;        /* empty: same as `subject` */
+    slice reply;        /* empty: none */
+    slice mapped_reply; /* the reply with its gateway prefix (mapped_reply.h); empty: same as `reply` */
+    bool blank_reply;   /* write an empty reply field in the MSG line, as Go does for events */
+    slice hdr;          /* the whole block with its empty line, or empty */
     slice data;
     slice hdr_text, size_text; /* decimal header size and total size, set by message_sizes */
     /* The imports and exports under which the subject was mapped; NULL: the account's current ones. */
     const struct share *share;
     struct body *body; /* shared buffer of a large payload, created on demand */
-    /* For letters.h: the trace part that the reader of the queued message ends; NULL: none. */
+    /* For internal_sub.h: the trace part that the reader of the queued message ends; NULL: none. */
     struct msg_trace_part *traced;
 };
 

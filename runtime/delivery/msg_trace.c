@@ -69,8 +69,8 @@ void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, sl
     codec_json_object_end(&w);
 }
 
-void msg_trace_left(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name, const struct sub *sub,
-                    const char *error)
+void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name,
+                      const struct sub *sub, const char *error)
 {
     const struct account *in = t->subscriber != NULL ? t->subscriber : d->account;
     struct codec_json_writer w = add_event(t, d, "eg");
@@ -239,7 +239,8 @@ void msg_trace_end(struct msg_trace *t, struct delivery *d)
     if (t->rest != NULL)
         msg_trace_rest_end(t->rest, d, &text);
     else if (text.len > 0 && codec_out_ok(&text))
-        event_send_with(d, t->start.account, t->start.dest, encoding_pack(t->start.encoding, &text), &text);
+        event_send_with(d, t->start.account, t->start.dest, encoding_compress(t->start.encoding, &text),
+                        &text);
     free(text.ptr);
     free(events.ptr);
     free(t->events.ptr);

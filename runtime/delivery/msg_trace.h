@@ -10,7 +10,7 @@
 #define DELIVERY_MSG_TRACE_H
 
 #include "delivery/delivery.h"
-#include "delivery/msg_trace_ask.h"
+#include "delivery/msg_trace_request.h"
 
 /* The ingress of the message, and the trace options from its headers. */
 struct msg_trace_start {
@@ -56,8 +56,8 @@ void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, s
 /* Records that a stream import carried the message to `account`. */
 void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to);
 /* Records the delivery to a client's subscription. `error` is NULL, or the reason why it failed. */
-void msg_trace_left(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name, const struct sub *sub,
-                    const char *error);
+void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name,
+                      const struct sub *sub, const char *error);
 
 /* An event that another loop supplies later, such as the result of storing the message in a stream. The
  * trace is published after all its parts have ended. */

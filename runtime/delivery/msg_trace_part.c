@@ -83,7 +83,7 @@ static void told(struct msg_trace_rest *r, struct delivery *d)
         put_parts(r);
         if (codec_out_ok(&r->text))
             event_send_with(d, r->account, slice_make(r->dest, r->dest_len),
-                            encoding_pack(r->encoding, &r->text), &r->text);
+                            encoding_compress(r->encoding, &r->text), &r->text);
     }
     for (struct msg_trace_part *p = r->first, *next; p != NULL; p = next) {
         next = p->next;

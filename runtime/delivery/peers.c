@@ -1,6 +1,6 @@
 #include "delivery/peers.h"
 
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 
 #include <stdlib.h>
 
@@ -41,7 +41,7 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
         return false; /* a request is not told on */
     if (to->kind == DELIVERY_ROUTE)
         return from->answer || may[from->from][TO_ROUTE];
-    if (to->kind == DELIVERY_GATEWAY && to->answers != way_back_is(subject))
+    if (to->kind == DELIVERY_GATEWAY && to->answers != is_mapped_reply(subject))
         return false;
     if (to->kind == DELIVERY_GATEWAY)
         return from->imported ||

@@ -168,7 +168,7 @@ static bool w3c_asks(slice parent)
     return parts == 4 && flags.len == 2 && hex(flags.ptr[0]) < 8 && is_odd_hex(flags); /* Go reads 7 bits */
 }
 
-bool trace_headers_ask(slice block, struct codec_out *json)
+bool trace_headers_sampled(slice block, struct codec_out *json)
 {
     static const char *const several[] = {"X-B3-Parentspanid", "X-B3-Sampled", "X-B3-Spanid", "X-B3-Traceid"};
     static const char *const single[] = {"B3"}, *const w3c[] = {"Traceparent", "Tracestate"};

@@ -10,6 +10,6 @@
 
 /* Returns whether the headers request sampling. If so, appends to `json` an object that maps the canonical
  * names of the deciding headers to lists of their values. `block` is a whole header block, or empty. */
-bool trace_headers_ask(slice block, struct codec_out *json);
+bool trace_headers_sampled(slice block, struct codec_out *json);
 
 #endif

@@ -30,7 +30,7 @@ static void make_cluster_name(struct fabric *f)
     snprintf(f->cluster, sizeof f->cluster, "%.*s", LOG_SLICE(f->options.cluster));
     if (!f->cluster_dynamic)
         return;
-    env_random(f->options.terms.env, random, sizeof random);
+    env_random(f->options.params.env, random, sizeof random);
     for (size_t i = 0; i < sizeof random; i++)
         f->cluster[i] = letters[random[i] % 62];
     f->cluster[sizeof random] = '\0';
@@ -107,7 +107,7 @@ static void tell_clients(struct fabric *f, struct epoch_reader *r)
     const struct client_places all = {.plain = gather_urls(f, false), .websocket = gather_urls(f, true)};
     if (all.plain.items == NULL || all.websocket.items == NULL ||
         !client_set_urls(f->options.clients, r, slice_str(f->cluster), &own, &all))
-        log_err(f->options.terms.log, "out of memory: clients are not notified of other servers");
+        log_err(f->options.params.log, "out of memory: clients are not notified of other servers");
     free(all.plain.items);
     free(all.websocket.items);
 }
@@ -184,7 +184,7 @@ static void gossip(const struct route_set *set, const struct route *new, struct 
         struct route *r = set->routes[i];
         if (strcmp(r->id, new->id) != 0 && r->slot == 0 && new->slot == 0 &&
             strcmp(r->account, new->account) == 0)
-            route_tell_of(r, new, gossip_mode(new, r), t);
+            route_send_gossip(r, new, gossip_mode(new, r), t);
     }
 }
 
@@ -226,13 +226,13 @@ static void tell_others(struct route *r, bool came)
 {
     struct fabric *f = fabric_of(r);
     if (f->leafs != NULL && (has_own_leaf_url(r) || r->urls.websocket.count > 0))
-        leaf_nodes_tell_urls(f->leafs, &r->link.conn.loop->touched);
+        leaf_nodes_send_urls(f->leafs, &r->link.conn.loop->touched);
     if (f->gateways == NULL)
         return;
     if (r->gateway_url[0] != '\0')
-        gateways_tell_urls(f->gateways, &r->link.conn.loop->touched);
+        gateways_send_urls(f->gateways, &r->link.conn.loop->touched);
     if (came)
-        gateways_greet_route(f->gateways, r, &r->link.conn.loop->touched);
+        gateways_gossip_to_route(f->gateways, r, &r->link.conn.loop->touched);
 }
 
 bool fabric_register(struct route *r)
@@ -247,7 +247,7 @@ bool fabric_register(struct route *r)
     bool known = (slotted && r->slot >= r->slots) || pool_has(old, r);
     struct route_set *set = known ? NULL : set_with(old, r, NULL);
     if (set != NULL) {
-        route_introduce(r); /* once the others see the route, they write to it */
+        route_send_deferred_info(r); /* once the others see the route, they write to it */
         publish(f, set, reader);
         r->registered = true;
         gossip(set, r, &r->link.conn.loop->touched);
@@ -323,8 +323,8 @@ static void watch(struct account_link *link)
 {
     struct fabric *f = link->fabric;
     struct sublist *sl = link->account->sublist;
-    link->leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.terms.env);
-    link->gateways = f->gateways == NULL ? NULL : gateway_account_new(f->options.terms.env);
+    link->leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.params.env);
+    link->gateways = f->gateways == NULL ? NULL : gateway_account_new(f->options.params.env);
     sublist_set_edge(sl, interest_changed, link, true); /* a reload may have brought some with the account */
     if (link->leafs != NULL)
         sublist_set_remote(sl, remote_changed);
@@ -338,7 +338,7 @@ static void watch_for_leafs(struct account_link *link)
 {
     if (link->fabric->leafs == NULL || link->leafs != NULL)
         return;
-    link->leafs = leaf_account_new(link->fabric->options.terms.env);
+    link->leafs = leaf_account_new(link->fabric->options.params.env);
     if (link->leafs != NULL)
         sublist_set_remote(link->account->sublist, remote_changed);
 }
@@ -371,7 +371,7 @@ static void follow_accounts(struct net_loop *l, void *ctx)
 
 void fabric_accounts_changed(struct fabric *f)
 {
-    const struct accounts *t = accounts_now(f->options.terms.accounts);
+    const struct accounts *t = accounts_now(f->options.params.accounts);
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
         struct account *a = accounts_at(t, i);
@@ -389,8 +389,8 @@ void fabric_accounts_changed(struct fabric *f)
     }
     bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);
-    if (routes && net_gather(f->options.terms.loops, follow_accounts, NULL, f) < 0)
-        log_err(f->options.terms.log,
+    if (routes && net_gather(f->options.params.loops, follow_accounts, NULL, f) < 0)
+        log_err(f->options.params.log,
                 "out of memory: interest of other servers in new accounts is not served");
     if (f->gateways != NULL)
         gateways_accounts_changed(f->gateways);
@@ -402,7 +402,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 {
     struct fabric *f = ctx;
     (void)sleep_ms;
-    log_limited_key(f->options.terms.log, LOG_ERR, SLICE_LIT("route accept"),
+    log_limited_key(f->options.params.log, LOG_ERR, SLICE_LIT("route accept"),
                     "Temporary Route Accept Error: %s", strerror(-err));
 }
 
@@ -411,22 +411,22 @@ struct fabric *fabric_new(const struct fabric_options *o)
     static const struct net_listener_handler handler = {.accepted = route_accept, .trouble = on_trouble};
     struct fabric *f = calloc(1, sizeof *f);
     if (f == NULL) {
-        net_tls_context_drop(o->terms.tls);
+        net_tls_context_drop(o->params.tls);
         return NULL;
     }
     f->options = *o;
-    f->compression = o->terms.compression;
+    f->compression = o->params.compression;
     atomic_init(&f->pool_size, o->pool_size);
     atomic_init(&f->retries, o->retries);
     atomic_init(&f->advertises, !o->no_advertise);
-    atomic_init(&f->terms, &f->options.terms);
-    atomic_init(&f->own, pool_own_new(o->accounts, o->account_count));
+    atomic_init(&f->params, &f->options.params);
+    atomic_init(&f->own, pool_pinned_new(o->accounts, o->account_count));
     pthread_mutex_init(&f->lock, NULL);
     atomic_init(&f->next_rid, 1);
     make_cluster_name(f);
-    f->listener = net_listener_new(o->terms.loops, &handler, f);
-    atomic_init(&f->rights, rights_new(o->import, o->export));
-    if (f->listener != NULL && atomic_load(&f->own) != NULL && atomic_load(&f->rights) != NULL &&
+    f->listener = net_listener_new(o->params.loops, &handler, f);
+    atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
+    if (f->listener != NULL && atomic_load(&f->own) != NULL && atomic_load(&f->permissions) != NULL &&
         fabric_set_login(f, &o->login) && fabric_set_address(f, o->info.host, o->info.port, o->advertised))
         return f;
     fabric_free(f, NULL); /* there are no accounts yet */
@@ -441,17 +441,17 @@ int fabric_start(struct fabric *f, const struct client_places *urls)
     f->options.info.ws_connect_urls = urls->websocket;
     fabric_accounts_changed(f);
     pthread_mutex_lock(&f->lock);
-    tell_clients(f, &o->terms.loops->loops[0].reader);
+    tell_clients(f, &o->params.loops->loops[0].reader);
     pthread_mutex_unlock(&f->lock);
     if (o->host != NULL) {
-        int rc = net_addr_to_listen(o->terms.env, o->host, o->port, &addr);
+        int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
         if (rc == 0)
             rc = net_listener_open(f->listener, &addr, &bound);
         if (rc < 0)
             return rc;
         atomic_store(&f->port, net_addr_port(&bound));
-        log_inf(o->terms.log, "Cluster name is %s", f->cluster);
-        log_inf(o->terms.log, "Listening for route connections on %s:%d", o->host, atomic_load(&f->port));
+        log_inf(o->params.log, "Cluster name is %s", f->cluster);
+        log_inf(o->params.log, "Listening for route connections on %s:%d", o->host, atomic_load(&f->port));
     }
     servers_start(f);
     return 0;
@@ -463,10 +463,10 @@ void fabric_renamed(struct fabric *f, const struct route *by, struct net_loop *l
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_relaxed);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (set->routes[i] != by)
-            link_ask_to_close(&set->routes[i]->link, &l->touched, "Cluster Name Conflict");
+            link_request_close(&set->routes[i]->link, &l->touched, "Cluster Name Conflict");
     }
     tell_clients(f, &l->reader);
-    log_inf(f->options.terms.log, "Cluster name updated to %s", f->cluster);
+    log_inf(f->options.params.log, "Cluster name updated to %s", f->cluster);
     pthread_mutex_unlock(&f->lock);
     if (f->leafs != NULL)
         leaf_nodes_renamed(f->leafs, &l->touched);
@@ -482,7 +482,7 @@ void fabric_set_cluster(struct fabric *f, slice name)
     }
     pthread_mutex_unlock(&f->lock);
     if (other)
-        fabric_renamed(f, NULL, &f->options.terms.loops->loops[0]);
+        fabric_renamed(f, NULL, &f->options.params.loops->loops[0]);
 }
 
 struct compression fabric_compression(struct fabric *f)
@@ -497,7 +497,7 @@ void fabric_renew_routes(struct fabric *f)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++)
-        link_renew(&set->routes[i]->link, &f->options.terms.loops->loops[0].touched);
+        link_renew(&set->routes[i]->link, &f->options.params.loops->loops[0].touched);
 }
 
 void fabric_set_compression(struct fabric *f, const struct compression *c)
@@ -518,7 +518,7 @@ static void silence(const struct fabric *f)
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route *r = set->routes[i];
         pthread_mutex_lock(&r->lock);
-        r->tells = r->tells && pool_keeps(r);
+        r->advertising = r->advertising && pool_keeps(r);
         pthread_mutex_unlock(&r->lock);
     }
 }
@@ -528,12 +528,12 @@ static void end_unwanted(struct fabric *f)
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (!pool_wants(set->routes[i]))
-            link_ask_to_close(&set->routes[i]->link, &f->options.terms.loops->loops[0].touched,
-                              "Client Closed");
+            link_request_close(&set->routes[i]->link, &f->options.params.loops->loops[0].touched,
+                               "Client Closed");
     }
 }
 
-static bool same_accounts(const struct own_accounts *own, const slice *accounts, size_t count)
+static bool same_accounts(const struct pinned_accounts *own, const slice *accounts, size_t count)
 {
     size_t i = 0;
     while (i < count && i < own->count && slice_eq(own->names[i], accounts[i]))
@@ -548,10 +548,10 @@ static void free_own(struct epoch_node *n)
 
 bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, size_t count)
 {
-    struct own_accounts *old = atomic_load(&f->own), *own;
+    struct pinned_accounts *old = atomic_load(&f->own), *own;
     if (size == pool_size(f) && same_accounts(old, accounts, count))
         return true;
-    own = pool_own_new(accounts, count);
+    own = pool_pinned_new(accounts, count);
     if (own == NULL)
         return false;
     atomic_store(&f->pool_size, size);
@@ -563,25 +563,25 @@ bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, siz
     }
     atomic_fetch_add(&f->pool_number, 1);
     end_unwanted(f);
-    epoch_retire(&f->options.terms.loops->loops[0].reader, &old->dead, free_own);
+    epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_own);
     return true;
 }
 
-bool fabric_set_tls(struct fabric *f, const struct link_terms *asked)
+bool fabric_set_tls(struct fabric *f, const struct link_params *asked)
 {
-    struct route_terms *t = malloc(sizeof *t + asked->tls_name.len);
+    struct route_params *t = malloc(sizeof *t + asked->tls_name.len);
     if (t == NULL) {
         net_tls_context_drop(asked->tls);
         return false;
     }
     uint8_t *at = t->tls_name;
-    t->terms = f->options.terms;
-    t->terms.tls = asked->tls;
-    t->terms.auth_timeout = asked->auth_timeout;
-    t->terms.tls_name = bytes_keep(&at, asked->tls_name);
+    t->params = f->options.params;
+    t->params.tls = asked->tls;
+    t->params.auth_timeout = asked->auth_timeout;
+    t->params.tls_name = bytes_keep(&at, asked->tls_name);
     t->before = f->made;
     f->made = t;
-    atomic_store(&f->terms, &t->terms);
+    atomic_store(&f->params, &t->params);
     return true;
 }
 
@@ -602,7 +602,7 @@ bool fabric_set_address(struct fabric *f, slice host, int64_t port, bool adverti
     new->host = bytes_keep(&at, host);
     atomic_store(&f->address, new);
     if (old != NULL)
-        epoch_retire(&f->options.terms.loops->loops[0].reader, &old->dead, free_address);
+        epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_address);
     return true;
 }
 
@@ -617,7 +617,7 @@ void fabric_set_advertise(struct fabric *f, bool on)
     if (atomic_exchange(&f->advertises, on) == on)
         return;
     pthread_mutex_lock(&f->lock);
-    tell_clients(f, &f->options.terms.loops->loops[0].reader);
+    tell_clients(f, &f->options.params.loops->loops[0].reader);
     pthread_mutex_unlock(&f->lock);
 }
 
@@ -632,7 +632,7 @@ void fabric_lame_duck(struct fabric *f)
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (set->routes[i]->account[0] == '\0' && set->routes[i]->slot == 0) /* one to each server */
-            route_tell_lame_duck(set->routes[i], &f->options.terms.loops->loops[0].touched);
+            route_send_lame_duck(set->routes[i], &f->options.params.loops->loops[0].touched);
     }
 }
 
@@ -660,16 +660,16 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
     }
     if (f->listener != NULL)
         net_listener_free(f->listener);
-    net_tls_context_drop(f->options.terms.tls);
+    net_tls_context_drop(f->options.params.tls);
     while (f->made != NULL) {
-        struct route_terms *t = f->made;
+        struct route_params *t = f->made;
         f->made = t->before;
-        net_tls_context_drop(t->terms.tls);
+        net_tls_context_drop(t->params.tls);
         free(t);
     }
     free(atomic_load(&f->routes));
     free(f->login);
-    free(atomic_load(&f->rights));
+    free(atomic_load(&f->permissions));
     free(atomic_load(&f->own));
     free(atomic_load(&f->address));
     pthread_mutex_destroy(&f->lock);
@@ -678,7 +678,7 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
 
 struct net_tls_context *fabric_tls(const struct fabric *f)
 {
-    return atomic_load(&f->terms)->tls;
+    return atomic_load(&f->params)->tls;
 }
 
 int fabric_port(const struct fabric *f)

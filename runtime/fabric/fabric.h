@@ -24,7 +24,7 @@ struct fabric;
 
 /* The strings and arrays must live as long as the fabric. */
 struct fabric_options {
-    struct link_terms terms;
+    struct link_params params;
     const char *host; /* the listen address; NULL: the server only dials */
     uint16_t port;    /* 0: any free port */
     struct fabric_url *urls;
@@ -75,8 +75,8 @@ bool fabric_set_login(struct fabric *, const struct peer_login *asked);
 void fabric_set_cluster(struct fabric *, slice name);
 
 /* [first loop] Replaces the route permissions, also on open routes. NULL allows all subjects. */
-bool fabric_set_rights(struct fabric *, const struct codec_permission *import,
-                       const struct codec_permission *export);
+bool fabric_set_permissions(struct fabric *, const struct codec_permission *import,
+                            const struct codec_permission *export);
 /* [first loop] Changes the compression. Routes that must negotiate it again close and reconnect. */
 void fabric_set_compression(struct fabric *, const struct compression *);
 
@@ -85,8 +85,8 @@ void fabric_set_compression(struct fabric *, const struct compression *);
 bool fabric_set_pool(struct fabric *, unsigned size, const slice *accounts, size_t count);
 
 /* [first loop] Changes TLS for new connections; open ones stay. Uses only `tls` (NULL: no TLS), `tls_name`
- * and `auth_timeout` of `terms`. Takes over the reference to `tls`, even on failure. */
-bool fabric_set_tls(struct fabric *, const struct link_terms *terms);
+ * and `auth_timeout` of `params`. Takes over the reference to `tls`, even on failure. */
+bool fabric_set_tls(struct fabric *, const struct link_params *params);
 
 /* [first loop] Turns the exchange of client URLs on or off (the inverse of `no_advertise`). Peers that are
  * already connected are not notified. */

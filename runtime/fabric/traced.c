@@ -28,7 +28,7 @@ static bool silence(struct traced *t, struct message *m)
 }
 
 static void begin(struct traced *t, struct link *l, struct delivery *d, struct account *a,
-                  const struct message *m, const struct msg_trace_ask *ask)
+                  const struct message *m, const struct msg_trace_request *ask)
 {
     const struct msg_trace_start start = {.account = a,
                                           .kind = l->kind->delivery,
@@ -50,8 +50,8 @@ bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct ac
 {
     const struct share *share = account_share(a);
     slice to = share == NULL ? SLICE_EMPTY : share->trace_dest;
-    struct msg_trace_ask ask;
-    if (!msg_trace_may_ask(m->hdr, to.len > 0) || !msg_trace_asks(m->hdr, &ask))
+    struct msg_trace_request ask;
+    if (!msg_trace_may_be_requested(m->hdr, to.len > 0) || !msg_trace_parse_request(m->hdr, &ask))
         return true;
     if (ask.obsolete.len > 0) {
         link_log(

@@ -6,14 +6,15 @@
 
 static slice packing_of(const struct link *l)
 {
-    return compression_text(atomic_load_explicit(&l->packing, memory_order_relaxed));
+    return compression_text(atomic_load_explicit(&l->effective_compression, memory_order_relaxed));
 }
 
 static void show(struct route *r, struct route_view *v)
 {
     struct link *l = &r->link;
     struct outbox *o = &l->conn.out;
-    const struct said_rights *rights = atomic_load_explicit(&r->said_rights, memory_order_acquire);
+    const struct peer_permissions *permissions =
+        atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
     *v = (struct route_view){.rid = l->peer.number,
                              .remote_id = slice_str(r->id),
                              .remote_name = slice_str(r->name),
@@ -28,8 +29,8 @@ static void show(struct route *r, struct route_view *v)
                              .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
                              .subscriptions = atomic_load_explicit(&r->interests, memory_order_relaxed),
                              .account = slice_str(r->account),
-                             .may_import = rights == NULL ? SLICE_EMPTY : rights->import,
-                             .may_export = rights == NULL ? SLICE_EMPTY : rights->export,
+                             .may_import = permissions == NULL ? SLICE_EMPTY : permissions->import,
+                             .may_export = permissions == NULL ? SLICE_EMPTY : permissions->export,
                              .compression = packing_of(l)};
     outbox_lock(o);
     v->pending = o->pending;

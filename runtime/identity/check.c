@@ -1,7 +1,7 @@
 #include "identity/check.h"
 
 #include "base/zone.h"
-#include "identity/place.h"
+#include "identity/restrictions.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
 #include <stdarg.h>
@@ -110,7 +110,7 @@ static void check_hour(struct check *c, slice text, const char *missing, const c
     int seconds;
     if (text.len == 0)
         check_blocking(c, "%s", missing);
-    else if (!place_clock(text, &seconds))
+    else if (!restriction_parse_time(text, &seconds))
         check_quoted(c, bad, text, "");
 }
 
@@ -119,8 +119,8 @@ void check_user_limits(struct check *c, const struct claim_user_limits *l)
     const struct claim_window *w = l->windows.items;
     check_permissions(c, &l->permissions);
     for (size_t i = 0; i < l->sources.count; i++) {
-        struct place_net net;
-        if (!place_net_read(l->sources.items[i], &net))
+        struct cidr_block net;
+        if (!cidr_block_parse(l->sources.items[i], &net))
             check_quoted(c, "invalid cidr ", l->sources.items[i], " in user src limits");
     }
     for (size_t i = 0; i < l->windows.count; i++) {
@@ -150,7 +150,7 @@ static void check_activation(struct check *c, const struct activation_claims *a)
     check_account_key(c, a->issuer_account, "account_id");
 }
 
-static void check_response(struct check *c, const struct token *t)
+static void check_response(struct check *c, const struct jwt *t)
 {
     const struct response_claims *r = &t->response;
     if (!codec_nkey_is(t->subject, CODEC_NKEY_USER))
@@ -164,23 +164,23 @@ static void check_response(struct check *c, const struct token *t)
     check_account_key(c, r->issuer_account, "issuer_account");
 }
 
-void check_token(struct check *c, const struct token *t)
+void check_jwt(struct check *c, const struct jwt *t)
 {
-    if (t->kind == TOKEN_ACCOUNT) {
+    if (t->kind == JWT_ACCOUNT) {
         check_account(c, t);
-    } else if (t->kind == TOKEN_USER) {
+    } else if (t->kind == JWT_USER) {
         check_user_limits(c, &t->user.limits);
         check_account_key(c, t->user.issuer_account, "account_id");
-    } else if (t->kind == TOKEN_ACTIVATION) {
+    } else if (t->kind == JWT_ACTIVATION) {
         check_activation(c, &t->activation);
-    } else if (t->kind == TOKEN_RESPONSE) {
+    } else if (t->kind == JWT_RESPONSE) {
         check_response(c, t);
     }
 }
 
-void check_time(struct check *c, const struct token *t, int64_t now)
+void check_time(struct check *c, const struct jwt *t, int64_t now)
 {
-    const char *why = token_time_fault(t, now);
+    const char *why = jwt_time_fault(t, now);
     if (why == NULL)
         return;
     c->time++;

@@ -7,7 +7,7 @@
 #ifndef IDENTITY_CHECK_H
 #define IDENTITY_CHECK_H
 
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 enum { CHECK_TEXT_MAX = 4096 };
 
@@ -22,9 +22,9 @@ struct check {
 };
 
 /* Validates everything except the validity period. */
-void check_token(struct check *c, const struct token *t);
+void check_jwt(struct check *c, const struct jwt *t);
 /* Validates the validity period at `now`, in Unix seconds. */
-void check_time(struct check *c, const struct token *t, int64_t now);
+void check_time(struct check *c, const struct jwt *t, int64_t now);
 
 /* The rest is private to this directory. check_blocking records one blocking error. */
 __attribute__((format(printf, 2, 3))) void check_blocking(struct check *c, const char *fmt, ...);
@@ -34,7 +34,7 @@ void check_quoted(struct check *c, const char *before, slice text, const char *a
 void check_subject(struct check *c, slice subject);
 void check_permissions(struct check *c, const struct claim_permissions *p);
 void check_user_limits(struct check *c, const struct claim_user_limits *l);
-void check_account(struct check *c, const struct token *t);
+void check_account(struct check *c, const struct jwt *t);
 /* Returns whether the pattern `of` matches every subject that `subject` matches. */
 bool check_is_subset(slice subject, slice of);
 

@@ -153,8 +153,8 @@ static void check_local(struct check *c, const struct claim_import *im)
 
 static void check_activated(struct check *c, const struct claim_import *im, slice importer)
 {
-    char err[TOKEN_ERROR_MAX], a[QUOTED_MAX], b[QUOTED_MAX];
-    struct token *t = token_read_kind(im->token, TOKEN_ACTIVATION, err);
+    char err[JWT_ERROR_MAX], a[QUOTED_MAX], b[QUOTED_MAX];
+    struct jwt *t = jwt_read_kind(im->token, JWT_ACTIVATION, err);
     if (t == NULL) {
         check_quoted(c, "import ", im->subject, " contains an invalid activation token");
         return;
@@ -167,11 +167,11 @@ static void check_activated(struct check *c, const struct claim_import *im, slic
     if (t->activation.kind != im->type)
         check_blocking(c, "mismatch between token import type %s and type of import %s",
                        share_name(t->activation.kind), share_name(im->type));
-    check_token(c, t);
+    check_jwt(c, t);
     if (!check_is_subset(subject, t->activation.subject))
         check_blocking(c, "activation token import subject %s doesn't match import %s",
                        quoted(t->activation.subject, a), quoted(im->subject, b));
-    token_unref(t);
+    jwt_unref(t);
 }
 
 static void check_import(struct check *c, const struct claim_import *im, slice importer)
@@ -306,7 +306,7 @@ static void check_trace(struct check *c, const struct claim_trace *t)
             (long long)t->sampling);
 }
 
-void check_account(struct check *c, const struct token *t)
+void check_account(struct check *c, const struct jwt *t)
 {
     const struct account_claims *a = &t->account;
     const struct claim_import *imports = a->imports.items;

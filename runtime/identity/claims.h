@@ -1,6 +1,6 @@
 /* claims.h: the claims in the JWTs of operators, accounts, users, activations and auth callout responses.
  *
- * These are plain data, filled by token_read (token.h) and owned by their struct token. An absent number
+ * These are plain data, filled by jwt_read (jwt.h) and owned by their struct jwt. An absent number
  * is 0 unless noted, and -1 means no limit. Times are Unix seconds and durations are nanoseconds. See
  * docs/spec/accounts-auth.md, section 4. */
 #ifndef IDENTITY_CLAIMS_H

@@ -63,7 +63,7 @@ static bool take_items(slice value, enum codec_json_event open, size_t size, str
     return p != NULL;
 }
 
-/* When there is no room, the arena says so by itself: see token.c. */
+/* When there is no room, the arena says so by itself: see jwt.c. */
 static slice text_of(const struct codec_json_token *string, struct codec_arena *arena)
 {
     if (string->plain)

@@ -17,7 +17,7 @@ const char *ocsp_status_text(enum ocsp_status s)
 
 /* ---- the question ---- */
 
-slice ocsp_question(X509 *cert, X509 *issuer)
+slice ocsp_request_der(X509 *cert, X509 *issuer)
 {
     OCSP_REQUEST *req = OCSP_REQUEST_new();
     OCSP_CERTID *id = OCSP_cert_to_id(NULL, cert, issuer); /* SHA-1, which every responder knows */
@@ -106,7 +106,7 @@ static bool read_time(const ASN1_GENERALIZEDTIME *t, int64_t *out)
     return true;
 }
 
-static enum ocsp_rc read_basic(OCSP_BASICRESP *basic, X509 *cert, X509 *issuer, struct ocsp_answer *out,
+static enum ocsp_rc read_basic(OCSP_BASICRESP *basic, X509 *cert, X509 *issuer, struct ocsp_response *out,
                                char err[OCSP_ERROR_MAX])
 {
     ASN1_GENERALIZEDTIME *since = NULL, *until = NULL;
@@ -127,11 +127,11 @@ static enum ocsp_rc read_basic(OCSP_BASICRESP *basic, X509 *cert, X509 *issuer, 
     return OCSP_OK;
 }
 
-enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_answer *out,
+enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_response *out,
                        char err[OCSP_ERROR_MAX])
 {
     const uint8_t *at = answer.ptr;
-    OCSP_RESPONSE *resp = answer.len == 0 || answer.len > OCSP_ANSWER_MAX
+    OCSP_RESPONSE *resp = answer.len == 0 || answer.len > OCSP_RESPONSE_MAX
                               ? NULL
                               : d2i_OCSP_RESPONSE(NULL, &at, (long)answer.len);
     if (resp == NULL)

@@ -12,7 +12,7 @@
 #include <openssl/x509.h>
 
 enum {
-    OCSP_ANSWER_MAX = 64 * 1024, /* bytes; a larger response is rejected */
+    OCSP_RESPONSE_MAX = 64 * 1024, /* bytes; a larger response is rejected */
     OCSP_ERROR_MAX = 160,
 };
 
@@ -20,7 +20,7 @@ enum ocsp_status { OCSP_GOOD, OCSP_REVOKED, OCSP_UNKNOWN };
 const char *ocsp_status_text(enum ocsp_status s); /* returns "good", "revoked" or "unknown" */
 
 /* A verified response. Times are Unix seconds, clamped to the years 1970 to 2262 so that they fit in ns. */
-struct ocsp_answer {
+struct ocsp_response {
     enum ocsp_status status;
     int64_t since, until; /* thisUpdate and nextUpdate; `until` is 0 if absent */
 };
@@ -33,11 +33,11 @@ enum ocsp_rc {
 
 /* Returns the DER request for `cert`, which the caller frees. Returns an empty slice on allocation
  * failure. */
-slice ocsp_question(X509 *cert, X509 *issuer);
+slice ocsp_request_der(X509 *cert, X509 *issuer);
 
 /* Parses and verifies the DER response `answer` about `cert`. Fills `*out` on OCSP_OK, and `err`
  * otherwise. */
-enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_answer *out,
+enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_response *out,
                        char err[OCSP_ERROR_MAX]);
 
 /* Returns the certificate's i-th HTTP or HTTPS responder URL, counted from 0, or NULL if there are no

@@ -6,7 +6,7 @@
 enum { PARTS_MAX = 32 }; /* templates in one subject */
 
 struct scope {
-    const struct token *user, *account;
+    const struct jwt *user, *account;
     struct arena *arena;
     char *err;
 };
@@ -28,7 +28,7 @@ static bool fail(const struct scope *s, const char *before, slice what, const ch
     return false;
 }
 
-bool scope_is_bare(const struct token *user)
+bool scope_is_bare(const struct jwt *user)
 {
     const struct claim_user_limits *l = &user->user.limits;
     const struct claim_permissions *p = &l->permissions;
@@ -236,9 +236,8 @@ static bool expand_rules(const struct scope *s, const struct claim_rules *rules,
     return true;
 }
 
-bool scope_expand(const struct claim_permissions *template, const struct token *user,
-                  const struct token *account, struct arena *arena, struct claim_permissions *out,
-                  char err[SCOPE_ERROR_MAX])
+bool scope_expand(const struct claim_permissions *template, const struct jwt *user, const struct jwt *account,
+                  struct arena *arena, struct claim_permissions *out, char err[SCOPE_ERROR_MAX])
 {
     const struct scope s = {user, account, arena, err};
     *out = *template;

@@ -6,18 +6,17 @@
 #define IDENTITY_SCOPE_H
 
 #include "base/arena.h"
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 enum { SCOPE_RESULTS_MAX = 4096, SCOPE_ERROR_MAX = 512 }; /* subjects in one list; bytes of an error */
 
 /* Returns whether the user JWT sets no permissions or limits of its own, as a scoped user must not. */
-bool scope_is_bare(const struct token *user);
+bool scope_is_bare(const struct jwt *user);
 
 /* Expands `template` for this user into `*out`. An allow entry that names a missing tag is left out; if
  * that empties the allow list, everything is denied. Returns false with a message in `err` if a deny entry
  * names a missing tag, an operation is unknown, there are too many results, or an allocation fails. */
-bool scope_expand(const struct claim_permissions *template, const struct token *user,
-                  const struct token *account, struct arena *arena, struct claim_permissions *out,
-                  char err[SCOPE_ERROR_MAX]);
+bool scope_expand(const struct claim_permissions *template, const struct jwt *user, const struct jwt *account,
+                  struct arena *arena, struct claim_permissions *out, char err[SCOPE_ERROR_MAX]);
 
 #endif

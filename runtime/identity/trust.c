@@ -16,7 +16,7 @@ struct trust {
     char (*pinned)[CODEC_NKEY_PUBLIC];
     size_t pinned_count;
     _Atomic uint64_t refusals;
-    struct token *sentinel;
+    struct jwt *sentinel;
     char *sentinel_text;
 };
 
@@ -43,7 +43,7 @@ static size_t count_keys(const struct trust_config *cfg)
 }
 
 /* A strict operator's own key signs nothing but itself. */
-static void add_operator(struct trust *t, const struct token *o)
+static void add_operator(struct trust *t, const struct jwt *o)
 {
     if (!o->operator.strict)
         add_key(t, o->subject, false);
@@ -51,10 +51,10 @@ static void add_operator(struct trust *t, const struct token *o)
         add_key(t, o->operator.signing_keys.items[i], o->operator.strict);
 }
 
-struct trust *trust_new(const struct trust_config *cfg, char err[TOKEN_ERROR_MAX])
+struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
 {
     struct trust *t = calloc(1, sizeof *t);
-    snprintf(err, TOKEN_ERROR_MAX, "out of memory");
+    snprintf(err, JWT_ERROR_MAX, "out of memory");
     if (t == NULL)
         return NULL;
     atomic_init(&t->refs, 1);
@@ -73,7 +73,7 @@ struct trust *trust_new(const struct trust_config *cfg, char err[TOKEN_ERROR_MAX
     if (cfg->pinned_count > 0)
         add_pinned(t, cfg->system_account);
     t->sentinel_text = strndup((const char *)slice_ptr(cfg->sentinel), cfg->sentinel.len);
-    t->sentinel = cfg->sentinel.len == 0 ? NULL : token_read_kind(cfg->sentinel, TOKEN_USER, err);
+    t->sentinel = cfg->sentinel.len == 0 ? NULL : jwt_read_kind(cfg->sentinel, JWT_USER, err);
     if (t->sentinel_text == NULL || (cfg->sentinel.len > 0 && t->sentinel == NULL)) {
         trust_unref(t);
         return NULL;
@@ -91,7 +91,7 @@ void trust_unref(struct trust *t)
 {
     if (t == NULL || atomic_fetch_sub(&t->refs, 1) != 1)
         return;
-    token_unref(t->sentinel);
+    jwt_unref(t->sentinel);
     free(t->sentinel_text);
     free(t->keys);
     free(t->pinned);
@@ -137,7 +137,7 @@ uint64_t trust_refusals(const struct trust *t)
     return t == NULL ? 0 : atomic_load_explicit(&t->refusals, memory_order_relaxed);
 }
 
-struct token *trust_sentinel(const struct trust *t)
+struct jwt *trust_sentinel(const struct trust *t)
 {
     return t->sentinel;
 }
@@ -147,13 +147,13 @@ slice trust_sentinel_text(const struct trust *t)
     return slice_str(t->sentinel_text);
 }
 
-const char *trust_account_fault(const struct trust *t, const struct token *account, int64_t now)
+const char *trust_account_fault(const struct trust *t, const struct jwt *account, int64_t now)
 {
     struct check c = {0};
     if (!trust_has(t, account->issuer))
         return "it is not signed by a trusted operator";
-    check_token(&c, account);
+    check_jwt(&c, account);
     if (c.blocking > 0)
         return "its claims are not valid";
-    return token_time_fault(account, now);
+    return jwt_time_fault(account, now);
 }

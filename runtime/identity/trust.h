@@ -5,10 +5,10 @@
 #ifndef IDENTITY_TRUST_H
 #define IDENTITY_TRUST_H
 
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 struct trust_config {
-    struct token *const *operators; /* operator JWTs */
+    struct jwt *const *operators; /* operator JWTs */
     size_t operator_count;
     const slice *keys; /* trusted public keys without a JWT */
     size_t key_count;
@@ -22,7 +22,7 @@ struct trust;
 
 /* Copies what it needs from `cfg` and returns one reference. Returns NULL with a message in `err` if the
  * sentinel is invalid or an allocation fails. */
-struct trust *trust_new(const struct trust_config *cfg, char err[TOKEN_ERROR_MAX]);
+struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX]);
 struct trust *trust_ref(struct trust *t);
 void trust_unref(struct trust *t); /* the last reference frees it; NULL is allowed */
 
@@ -34,12 +34,12 @@ bool trust_is_strict(const struct trust *t, slice key);
 /* Returns whether `account` is pinned, or no account is. */
 bool trust_admits(const struct trust *t, slice account);
 /* Returns the sentinel, borrowed from `t`, or NULL if there is none. */
-struct token *trust_sentinel(const struct trust *t);
+struct jwt *trust_sentinel(const struct trust *t);
 /* Returns the sentinel's text, which lives as long as `t`, or an empty slice. */
 slice trust_sentinel_text(const struct trust *t);
 
 /* Returns NULL if the account JWT has a trusted issuer, has valid claims and is valid at `now` (Unix
  * seconds). Otherwise returns a static text with the reason. */
-const char *trust_account_fault(const struct trust *t, const struct token *account, int64_t now);
+const char *trust_account_fault(const struct trust *t, const struct jwt *account, int64_t now);
 
 #endif

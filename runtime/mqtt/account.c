@@ -98,9 +98,9 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
     struct mqtt_building *b = &a->building;
-    struct mqtt_js_answer answer;
+    struct mqtt_js_response answer;
     char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
-    bool ok = mqtt_read_answer(r, &answer) && mqtt_has_part(&answer, answer.has_config);
+    bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_config);
     int64_t code = answer.error.err_code;
     bool missing = !ok && !b->creating && code == MQTT_JS_NO_STREAM;
     if (!ok && !missing && !(b->creating && code == ERR_NAME_IN_USE))
@@ -142,11 +142,11 @@ static void ask_next(struct mqtt_account *a)
     const struct stream_spec *s = &specs[b->at];
     int n =
         snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.%s", b->creating ? "CREATE" : "INFO", s->name);
-    const struct mqtt_question q = {.kind = b->creating ? "SC" : "SL",
-                                    .subject = slice_make(subject, (size_t)n),
-                                    .body =
-                                        b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};
-    if (!mqtt_ask(a, b->loop, &q, on_stream, a))
+    const struct mqtt_request q = {.kind = b->creating ? "SC" : "SL",
+                                   .subject = slice_make(subject, (size_t)n),
+                                   .body =
+                                       b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};
+    if (!mqtt_send_request(a, b->loop, &q, on_stream, a))
         end_building(a, "out of memory");
 }
 
@@ -215,11 +215,11 @@ static struct mqtt_account *new_account(struct mqtt_host *h, struct account *acc
     a->reaper = mqtt_reaper_new(a);
     if (a->account != NULL)
         choose_domain(a);
-    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_calls_open(a, r) &&
-        mqtt_rivals_open(a, r))
+    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_requests_open(a, r) &&
+        mqtt_takeover_open(a, r))
         return a;
-    if (a->account != NULL && a->heard != NULL)
-        sublist_remove(a->account->sublist, r, a->heard);
+    if (a->account != NULL && a->reply_sub != NULL)
+        sublist_remove(a->account->sublist, r, a->reply_sub);
     mqtt_account_free(a, r);
     return NULL;
 }

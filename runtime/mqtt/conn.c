@@ -1,7 +1,7 @@
 /* An MQTT connection: packets in, and its end. */
 #include "mqtt/session_private.h"
 
-#include "websocket/door.h"
+#include "websocket/upgrade.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -33,7 +33,7 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
          {.id = CODEC_MQTT_ASSIGNED_CLIENT_ID,
           .value = CODEC_MQTT_STRING,
           .text = client_said(c) != NULL ? client_said(c)->name : SLICE_EMPTY}},
-        {m->proved,
+        {m->enhanced_auth,
          {.id = CODEC_MQTT_AUTH_METHOD, .value = CODEC_MQTT_STRING, .text = SLICE_LIT(MQTT_AUTH_METHOD)}},
     };
     size_t n = 0;
@@ -121,8 +121,8 @@ static void leave(struct client *c, const struct codec_mqtt_reason *r)
             mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "session that ends with its connection cannot be kept");
             return;
         }
-        m->session->life.clean = expiry.number == 0;
-        m->session->life.expiry = mqtt_expiry(expiry.number);
+        m->session->lifecycle.clean = expiry.number == 0;
+        m->session->lifecycle.expiry = mqtt_expiry(expiry.number);
         m->session->changes++;
     }
     if (r->reason == MQTT_OK)
@@ -143,7 +143,7 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
 {
     if (client_tracing(c) && ev->type != CODEC_MQTT_CONNECT)
         mqtt_trace_in(c, ev);
-    if (mqtt_of(c)->proof != NULL && !mqtt_of(c)->greeted && ev->type != CODEC_MQTT_AUTH &&
+    if (mqtt_of(c)->exchange != NULL && !mqtt_of(c)->greeted && ev->type != CODEC_MQTT_AUTH &&
         ev->type != CODEC_MQTT_DISCONNECT) {
         mqtt_send_connack(c, false, MQTT_PROTOCOL_ERROR);
         mqtt_fail(c, "%s instead of AUTH", codec_mqtt_type_name(ev->type));
@@ -260,7 +260,7 @@ static void on_let_in(struct client *c)
 {
     struct mqtt *m = mqtt_of(c);
     if (m->session != NULL) {
-        mqtt_proved_again(c);
+        mqtt_send_reauthenticated(c);
         return;
     }
     if (m->keep_alive > 0)
@@ -326,7 +326,7 @@ static void on_leaving(struct client *c, enum close_reason why)
 {
     struct mqtt *m = mqtt_of(c);
     mqtt_drop_acks(c);
-    mqtt_proof_free(c);
+    mqtt_auth_free(c);
     if (m->session == NULL)
         return;
     mqtt_set_subscribing(c, false);
@@ -345,7 +345,7 @@ static void on_reauthorized(struct client *c)
 static void on_free(struct client *c)
 {
     mqtt_free_will(c);
-    mqtt_proof_free(c);
+    mqtt_auth_free(c);
     free(mqtt_of(c)->staged);
     mqtt_aliases_free(mqtt_of(c)->aliases);
     mqtt_aliases_free(mqtt_of(c)->own_aliases);
@@ -401,12 +401,14 @@ void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe)
         client_begin_direct(c);
 }
 
-void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_door *d, const struct websocket_request *r)
+void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
+                           const struct websocket_request *r)
 {
     struct client *c = new_client(h);
     if (c == NULL)
         return;
-    if (!websocket_enter(d, r, &c->conn, &client_handler, client_settings(h->clients)->max_pending)) {
+    if (!websocket_upgrade_complete(d, r, &c->conn, &client_handler,
+                                    client_settings(h->clients)->max_pending)) {
         free_client(c);
         return;
     }

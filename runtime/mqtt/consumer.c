@@ -54,15 +54,16 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
     codec_json_object_end(w);
 }
 
-static void ask(struct mqtt_feed *f, const char *kind, const char *verb, slice body, mqtt_session_answer *fn)
+static void ask(struct mqtt_feed *f, const char *kind, const char *verb, slice body,
+                mqtt_session_reply_fn *fn)
 {
     char subject[3 * MQTT_NAME];
     snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.%s.%s", verb, stream_of(f), f->consumer.durable);
-    const struct mqtt_question q = {.kind = kind, .subject = slice_str(subject), .body = body};
-    mqtt_session_ask(f->session, &q, fn, f);
+    const struct mqtt_request q = {.kind = kind, .subject = slice_str(subject), .body = body};
+    mqtt_session_request(f->session, &q, fn, f);
 }
 
-static void fail(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
+static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
 {
     struct mqtt_session *s = f->session;
     char why[MQTT_ERROR_MAX];
@@ -82,7 +83,7 @@ static void fail(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
 
 /* ---- creating, checking and rewinding ---- */
 
-static void take_info(struct mqtt_feed *f, const struct mqtt_js_answer *info)
+static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
 {
     const struct mqtt_session *s = f->session;
     if (f->state == MQTT_FEED_CREATE && info->delivered.consumer_seq == 0 && info->num_ack_pending == 0 &&
@@ -101,7 +102,7 @@ static void take_info(struct mqtt_feed *f, const struct mqtt_js_answer *info)
         mqtt_queue_set_backlog(f, info->num_pending + info->num_ack_pending > 0);
 }
 
-static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
     if (f->state == MQTT_FEED_CHECK && answer->error.err_code == MQTT_JS_NO_CONSUMER) {
@@ -109,7 +110,7 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *an
                    f->consumer.durable);
         f->state = MQTT_FEED_CREATE;
         f->was_lost = true;
-    } else if (!mqtt_has_part(answer, answer->has_config)) {
+    } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;
     } else if (f->state != MQTT_FEED_DELETE) {
@@ -132,7 +133,7 @@ static void create(struct mqtt_feed *f)
     free(body.ptr);
 }
 
-static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
     (void)s;
@@ -146,7 +147,7 @@ static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_answer 
 
 /* ---- deleting ---- */
 
-static void end_delete(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
+static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answer)
 {
     struct mqtt_session *s = f->session;
     char why[MQTT_ERROR_MAX];
@@ -162,7 +163,7 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_answer *answer)
     mqtt_feed_requested(f, true);
 }
 
-static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;
     end_delete(ctx, answer);
@@ -177,11 +178,11 @@ static slice member_subject(const struct mqtt_feed *f, const char *session, char
     return mqtt_record_subject(f->session->account, last, out);
 }
 
-static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
     (void)s;
-    if (!mqtt_has_part(answer, answer->seq > 0))
+    if (!mqtt_response_has(answer, answer->seq > 0))
         fail(f, answer);
     else if (f->state == MQTT_FEED_CREATE)
         create(f);
@@ -192,11 +193,11 @@ static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *
 static void join(struct mqtt_feed *f)
 {
     char subject[3 * MQTT_NAME];
-    const struct mqtt_question q = {.kind = "MS", .subject = member_subject(f, f->session->hash, subject)};
-    mqtt_session_ask(f->session, &q, on_joined, f);
+    const struct mqtt_request q = {.kind = "MS", .subject = member_subject(f, f->session->hash, subject)};
+    mqtt_session_request(f->session, &q, on_joined, f);
 }
 
-static void on_other_member(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_other_member(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;
     if (answer->error.err_code == MQTT_JS_NO_MESSAGE)
@@ -205,17 +206,17 @@ static void on_other_member(struct mqtt_session *s, void *ctx, struct mqtt_js_an
         end_delete(ctx, answer);
 }
 
-static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
     struct codec_out body = codec_out_on(room, sizeof room);
-    const struct mqtt_question q = {.kind = "ML",
-                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-                                    .body = mqtt_last_on(member_subject(ctx, "*", subject), &body)};
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+                                   .body = mqtt_last_msg_body(member_subject(ctx, "*", subject), &body)};
     if (answer->has_error)
         end_delete(ctx, answer);
     else
-        mqtt_session_ask(s, &q, on_other_member, ctx);
+        mqtt_session_request(s, &q, on_other_member, ctx);
 }
 
 static void leave(struct mqtt_feed *f)
@@ -223,9 +224,9 @@ static void leave(struct mqtt_feed *f)
     char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
     member_subject(f, f->session->hash, subject);
     snprintf(body, sizeof body, "{\"filter\":\"%s\"}", subject);
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"), .body = slice_str(body)};
-    mqtt_session_ask(f->session, &q, on_left, f);
+    mqtt_session_request(f->session, &q, on_left, f);
 }
 
 void mqtt_consumer_request(struct mqtt_feed *f)

@@ -12,8 +12,8 @@ enum mqtt_reason {
     MQTT_OK = 0x00,
     MQTT_WITH_WILL = 0x04,
     MQTT_NO_SUBSCRIPTION = 0x11,
-    MQTT_GO_ON = 0x18,
-    MQTT_AGAIN = 0x19, /* in AUTH: a connected client starts reauthentication */
+    MQTT_CONTINUE_AUTH = 0x18,
+    MQTT_REAUTHENTICATE = 0x19, /* in AUTH: a connected client starts reauthentication */
     MQTT_UNSPECIFIED = 0x80,
     MQTT_MALFORMED = 0x81,
     MQTT_PROTOCOL_ERROR = 0x82,

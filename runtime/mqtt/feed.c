@@ -48,11 +48,11 @@ static void new_consumer(struct mqtt_feed *f)
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
     char token[MQTT_TOKEN + 1];
     /* A session with an expiry keeps its consumers until the reaper ends it. */
-    f->consumer =
-        (struct mqtt_consumer){.ack_wait = settings.ack_wait,
-                               .inactive = s->life.expiry > 0 && !f->shared ? 0 : settings.consumer_inactive,
-                               .max_pending = settings.max_ack_pending,
-                               .in_memory = settings.consumers_in_memory};
+    f->consumer = (struct mqtt_consumer){
+        .ack_wait = settings.ack_wait,
+        .inactive = s->lifecycle.expiry > 0 && !f->shared ? 0 : settings.consumer_inactive,
+        .max_pending = settings.max_ack_pending,
+        .in_memory = settings.consumers_in_memory};
     mqtt_token(s->account->host, token);
     snprintf(f->consumer.durable, MQTT_NAME, "%s_%s", s->hash, token);
     snprintf(f->consumer.deliver, MQTT_NAME, "$MQTT.sub.%s", token);
@@ -245,8 +245,8 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
     arm(f, PULL_EXPIRY + MQTT_SECOND);
-    mqtt_tell_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer.deliver),
-                         slice_str(body));
+    mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer.deliver),
+                            slice_str(body));
 }
 
 void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room)
@@ -301,7 +301,7 @@ static void arrive(struct mqtt_feed *f, const struct arrival *a)
             arm(f, RETRY_DELAY);
     } else if (f->listener == NULL || (!f->shared && !is_in_order(f, a))) {
         if (f->shared)
-            mqtt_tell(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, SLICE_LIT("-NAK"));
+            mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, SLICE_LIT("-NAK"));
         mqtt_entry_free(s, e);
     } else {
         if (f->shared)

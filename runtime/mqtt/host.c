@@ -117,7 +117,7 @@ void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l)
         net_disarm(l, &h->end.timer);
     for (struct mqtt_account *a = mqtt_first_account(h); l->index == 0 && a != NULL; a = a->next)
         mqtt_reaper_stop(a->reaper);
-    mqtt_calls_end(h, l);
+    mqtt_requests_end(h, l);
 }
 
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings)

@@ -92,7 +92,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
     said.name = id;
     said.user = p->user_name;
     said.pass = said.auth_token = said.jwt = p->password; /* which of them it is the server's mode decides */
-    if (!mqtt_ask_proof(c, p, &said))
+    if (!mqtt_auth_begin(c, p, &said))
         client_login(c, &said);
 }
 
@@ -158,7 +158,7 @@ static void greet(struct mqtt_session *s)
 static void update_threshold(struct mqtt_feed *f)
 {
     const struct mqtt_session *s = f->session;
-    int64_t wanted = s->life.expiry > 0 ? 0 : mqtt_settings_now(s->account->host).consumer_inactive;
+    int64_t wanted = s->lifecycle.expiry > 0 ? 0 : mqtt_settings_now(s->account->host).consumer_inactive;
     if (f->shared || f->consumer.inactive == 0 || f->consumer.inactive == wanted)
         return;
     f->consumer.inactive = wanted;
@@ -175,7 +175,7 @@ static void check_consumers(struct mqtt_session *s)
     if (!s->bound) { /* another server was faster */
         mqtt_session_unload(s);
         s->tries--;
-        s->asked_handover = false;
+        s->requested_handover = false;
         mqtt_session_after(s, MQTT_SECOND / 100 * (LOGIN_TRIES - s->tries), load_record);
         return;
     }
@@ -194,10 +194,11 @@ static void save_record(struct mqtt_session *s)
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = env_wall_ns(s->loop->env);
     bool ok = !s->abandoned;
-    s->life = (struct mqtt_life){.clean = m->ends,
-                                 .expiry = m->expiry,
-                                 .created = s->present && s->life.created != 0 ? s->life.created : now,
-                                 .connected = now};
+    s->lifecycle = (struct mqtt_lifecycle){
+        .clean = m->ends,
+        .expiry = m->expiry,
+        .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
+        .connected = now};
     for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); ok && f != NULL;
          f = table_item_after(&s->filters, &f->link))
         ok = mqtt_filter_adjust_feeds(s, f);
@@ -213,22 +214,23 @@ static void save_record(struct mqtt_session *s)
 static bool is_over(const struct mqtt_session *s)
 {
     int64_t now = env_wall_ns(s->loop->env);
-    return mqtt_of(s->client)->clean || s->life.clean ||
-           (s->life.expiry > 0 && now - mqtt_life_left(&s->life, s->account->host, now) >= s->life.expiry);
+    return mqtt_of(s->client)->clean || s->lifecycle.clean ||
+           (s->lifecycle.expiry > 0 &&
+            now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= s->lifecycle.expiry);
 }
 
 /* The other server may have a connection of the session, or may be deleting it. */
 static bool may_be_open_elsewhere(const struct mqtt_session *s)
 {
     const struct mqtt_host *h = s->account->host;
-    return !h->alone && s->life.created != 0 && (s->life.left == 0 || s->life.clean) &&
-           strcmp(s->life.origin, h->node) != 0;
+    return !h->alone && s->lifecycle.created != 0 && (s->lifecycle.left == 0 || s->lifecycle.clean) &&
+           strcmp(s->lifecycle.origin, h->node) != 0;
 }
 
 static void take_record(struct mqtt_session *s)
 {
-    if (s->present && !s->asked_handover && may_be_open_elsewhere(s)) {
-        s->asked_handover = true;
+    if (s->present && !s->requested_handover && may_be_open_elsewhere(s)) {
+        s->requested_handover = true;
         mqtt_session_request_handover(s);
         mqtt_session_unload(s);
         mqtt_session_then(s, load_record);
@@ -244,13 +246,13 @@ static void take_record(struct mqtt_session *s)
     mqtt_session_then(s, save_record);
 }
 
-static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     (void)ctx;
     if (answer->error.err_code == MQTT_JS_NO_MESSAGE)
         return;
-    if (!mqtt_has_part(answer, answer->has_message)) {
+    if (!mqtt_response_has(answer, answer->has_message)) {
         snprintf(text, sizeof text, "loading session record: %s", mqtt_error_text(&answer->error, why));
         refuse_record(s, MQTT_UNAVAILABLE, text);
         return;

@@ -39,13 +39,14 @@ static const char *current(const struct mqtt_migration *g)
     return (const char *)g->names.ptr + g->at;
 }
 
-static void ask(struct mqtt_migration *g, const char *kind, const char *call, slice body, mqtt_answer *answer)
+static void ask(struct mqtt_migration *g, const char *kind, const char *call, slice body,
+                mqtt_reply_fn *answer)
 {
     char subject[2 * MQTT_NAME + 300];
     const struct mqtt_reply none = {.failed = "out of memory"};
     int n = snprintf(subject, sizeof subject, "$JS.API.%s.%.255s", call, current(g));
-    const struct mqtt_question q = {.kind = kind, .subject = slice_make(subject, (size_t)n), .body = body};
-    if (!mqtt_ask(g->account, g->loop, &q, answer, g))
+    const struct mqtt_request q = {.kind = kind, .subject = slice_make(subject, (size_t)n), .body = body};
+    if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
 }
 
@@ -59,8 +60,8 @@ static void skip(struct mqtt_migration *g, bool failed)
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
-    struct mqtt_js_answer answer;
-    bool ok = mqtt_read_answer(r, &answer);
+    struct mqtt_js_response answer;
+    bool ok = mqtt_parse_response(r, &answer);
     free(answer.memory);
     g->moved += ok;
     skip(g, !ok);
@@ -69,8 +70,8 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
 static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
-    struct mqtt_js_answer answer;
-    bool ok = mqtt_read_answer(r, &answer) && answer.seq > 0;
+    struct mqtt_js_response answer;
+    bool ok = mqtt_parse_response(r, &answer) && answer.seq > 0;
     free(answer.memory);
     if (ok)
         ask(g, "SD", "STREAM.DELETE", SLICE_EMPTY, on_deleted);
@@ -92,8 +93,8 @@ static bool store(struct mqtt_migration *g, slice json)
         return false;
     mqtt_hash(record.id, hash);
     int n = snprintf(subject, sizeof subject, "$MQTT.sess.%s%s", g->account->token, hash);
-    const struct mqtt_question q = {.kind = "MS", .subject = slice_make(subject, (size_t)n), .body = json};
-    if (!mqtt_ask(g->account, g->loop, &q, on_stored, g))
+    const struct mqtt_request q = {.kind = "MS", .subject = slice_make(subject, (size_t)n), .body = json};
+    if (!mqtt_send_request(g->account, g->loop, &q, on_stored, g))
         on_stored(g, &none);
     return true;
 }
@@ -101,8 +102,8 @@ static bool store(struct mqtt_migration *g, slice json)
 static void on_record(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
-    struct mqtt_js_answer answer;
-    bool ok = mqtt_read_answer(r, &answer) && answer.has_message;
+    struct mqtt_js_response answer;
+    bool ok = mqtt_parse_response(r, &answer) && answer.has_message;
     if (!ok)
         skip(g, answer.error.err_code != ERR_NO_MESSAGE);
     else if (!store(g, answer.message.data)) {
@@ -156,15 +157,15 @@ static void next(struct mqtt_migration *g)
     }
     mqtt_quoted(moving, "  Transferring stream ", slice_str(current(g)));
     log_inf(g->account->host->clients->log, "%s to \"$MQTT_sess\"", moving);
-    ask(g, "ML", "STREAM.MSG.GET", mqtt_last_on(slice_str(current(g)), &body), on_record);
+    ask(g, "ML", "STREAM.MSG.GET", mqtt_last_msg_body(slice_str(current(g)), &body), on_record);
     free(body.ptr);
 }
 
 static void on_names(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
-    struct mqtt_js_answer answer;
-    g->failed = !mqtt_read_answer(r, &answer);
+    struct mqtt_js_response answer;
+    g->failed = !mqtt_parse_response(r, &answer);
     g->at = g->count = g->moved = 0;
     for (size_t i = 0; i < answer.streams.count; i++) {
         slice name = answer.streams.items[i];
@@ -186,9 +187,9 @@ static void on_names(void *ctx, const struct mqtt_reply *r)
 
 static void ask_names(struct mqtt_migration *g)
 {
-    const struct mqtt_question q = {.kind = "SN", .subject = SLICE_LIT("$JS.API.STREAM.NAMES")};
+    const struct mqtt_request q = {.kind = "SN", .subject = SLICE_LIT("$JS.API.STREAM.NAMES")};
     const struct mqtt_reply none = {.failed = "out of memory"};
-    if (!mqtt_ask(g->account, g->loop, &q, on_names, g))
+    if (!mqtt_send_request(g->account, g->loop, &q, on_names, g))
         on_names(g, &none);
 }
 

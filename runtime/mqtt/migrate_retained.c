@@ -51,11 +51,11 @@ static const struct codec_json_field old_fields[] = {
 static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.mqttRetainedMsg", struct old_message, old_fields);
 
-static void ask(struct mqtt_move *g, const char *kind, const char *subject, slice body, mqtt_answer *answer)
+static void ask(struct mqtt_move *g, const char *kind, const char *subject, slice body, mqtt_reply_fn *answer)
 {
-    const struct mqtt_question q = {.kind = kind, .subject = slice_str(subject), .body = body};
+    const struct mqtt_request q = {.kind = kind, .subject = slice_str(subject), .body = body};
     const struct mqtt_reply none = {.failed = "out of memory"};
-    if (!mqtt_ask(g->account, g->loop, &q, answer, g))
+    if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
 }
 
@@ -80,9 +80,9 @@ static void end_round(struct mqtt_move *g);
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_move *g = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (mqtt_has_part(&answer, answer.success))
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (mqtt_response_has(&answer, answer.success))
         next(g);
     else
         end(g, &answer.error);
@@ -99,9 +99,9 @@ static void drop(struct mqtt_move *g)
 static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_move *g = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (mqtt_has_part(&answer, answer.seq > 0)) {
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (mqtt_response_has(&answer, answer.seq > 0)) {
         g->moved++;
         drop(g);
     } else {
@@ -124,9 +124,9 @@ static bool store(struct mqtt_move *g, slice json)
               codec_subject_is_destination(old.subject);
     codec_out_put(&to, SLICE_LIT(OLD_SUBJECT "."));
     codec_out_put(&to, old.subject);
-    const struct mqtt_question q = {.kind = "MS", .subject = codec_out_slice(&to), .body = json};
+    const struct mqtt_request q = {.kind = "MS", .subject = codec_out_slice(&to), .body = json};
     const struct mqtt_reply none = {.failed = "out of memory"};
-    if (ok && (!codec_out_ok(&to) || !mqtt_ask(g->account, g->loop, &q, on_stored, g)))
+    if (ok && (!codec_out_ok(&to) || !mqtt_send_request(g->account, g->loop, &q, on_stored, g)))
         on_stored(g, &none);
     free(to.ptr);
     free(memory);
@@ -137,9 +137,9 @@ static void on_message(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_move *g = ctx;
     struct log *log = g->account->host->clients->log;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (!mqtt_has_part(&answer, answer.has_message)) {
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (!mqtt_response_has(&answer, answer.has_message)) {
         if (answer.error.err_code != ERR_NO_MESSAGE)
             end(g, &answer.error);
         else
@@ -203,9 +203,9 @@ static bool write_config(const struct mqtt_move *g, bool one_each, struct codec_
 static void on_updated(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_move *g = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (mqtt_has_part(&answer, answer.has_config))
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (mqtt_response_has(&answer, answer.has_config))
         next(g);
     else
         end(g, &answer.error);

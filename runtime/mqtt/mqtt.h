@@ -13,7 +13,7 @@
 #include "client/client.h"
 
 struct mqtt_host;
-struct websocket_door;
+struct websocket_upgrade;
 struct websocket_request;
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
@@ -64,9 +64,10 @@ void mqtt_host_prepare(struct mqtt_host *h);
 /* [loop l] Creates an MQTT connection that belongs to `l`, and takes ownership of the pipe. A failure closes
  * the pipe. */
 void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe);
-/* [from websocket_door_host.open] Completes the upgrade and creates an MQTT connection. On failure `d` keeps
- * the socket and closes it. */
-void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_door *d, const struct websocket_request *r);
+/* [from websocket_upgrade_host.open] Completes the upgrade and creates an MQTT connection. On failure `d`
+ * keeps the socket and closes it. */
+void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
+                           const struct websocket_request *r);
 
 /* The delivery operations for DELIVERY_MQTT. */
 extern const struct delivery_ops mqtt_delivery_ops;

@@ -60,13 +60,13 @@ enum {
  * add. */
 #define MQTT_COUNTED_HDR SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n")
 
-/* ---- requests to JetStream: calls.c ---- */
+/* ---- requests to JetStream: request.c ---- */
 
 struct mqtt_account;
 struct mqtt_session;
 
 /* A request. Its slices need to be valid only during the call that sends it. */
-struct mqtt_question {
+struct mqtt_request {
     const char *kind; /* two letters for the reply subject: docs/spec/mqtt.md, 6.1 */
     slice hash;       /* the hash of the client id if `kind` is "SP"; otherwise empty */
     slice subject, hdr, body;
@@ -79,17 +79,18 @@ struct mqtt_reply {
     const char *failed; /* why no reply came; NULL: `data` is the reply */
     slice data;
 };
-typedef void mqtt_answer(void *ctx, const struct mqtt_reply *r);
+typedef void mqtt_reply_fn(void *ctx, const struct mqtt_reply *r);
 
 /* [loop] Sends a request. The callback runs exactly once on this loop, never before this function returns,
  * and `ctx` must live until then. Returns false, without sending or calling back, on allocation failure or
  * after the loop has stopped. */
-bool mqtt_ask(struct mqtt_account *a, struct net_loop *l, const struct mqtt_question *q, mqtt_answer *answer,
-              void *ctx);
+bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
+                       mqtt_reply_fn *answer, void *ctx);
 /* [loop] Publishes a message in the account and expects no reply. Failures are not reported. */
-void mqtt_tell(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
+void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
 /* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`. */
-void mqtt_tell_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
+void mqtt_publish_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply,
+                             slice body);
 /* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL on
  * allocation failure. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
@@ -97,9 +98,9 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
 /* [loop] Fails the loop's pending requests, and refuses further ones. */
-void mqtt_calls_end(struct mqtt_host *h, struct net_loop *l);
+void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l);
 /* [loop of `r`] Subscribes to the account's replies. Returns false on allocation failure. */
-bool mqtt_calls_open(struct mqtt_account *a, struct epoch_reader *r);
+bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r);
 
 /* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */
 struct mqtt_js_message {
@@ -110,7 +111,7 @@ struct mqtt_js_error {
     int64_t code, err_code;
     slice description;
 };
-struct mqtt_js_answer {
+struct mqtt_js_response {
     struct mqtt_js_error error;
     bool has_error;
     struct mqtt_js_message message;
@@ -135,16 +136,16 @@ struct mqtt_js_answer {
 };
 /* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
  * `out`. */
-slice mqtt_last_on(slice subject, struct codec_out *out);
+slice mqtt_last_msg_body(slice subject, struct codec_out *out);
 /* Parses a reply into `a`. Returns false, with a->error set, if the request failed, the reply is malformed or
  * JetStream reports an error. The caller frees a->memory in either case. */
-bool mqtt_read_answer(const struct mqtt_reply *r, struct mqtt_js_answer *a);
-/* Call this after mqtt_read_answer. Returns true if the response has no error and `there` is true. If only
+bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a);
+/* Call this after mqtt_parse_response. Returns true if the response has no error and `there` is true. If only
  * `there` is false, it sets an "incomplete response" error. */
-bool mqtt_has_part(struct mqtt_js_answer *a, bool there);
+bool mqtt_response_has(struct mqtt_js_response *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
-bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_answer *answer);
+bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer);
 /* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
@@ -168,9 +169,9 @@ void mqtt_wake(struct mqtt_waiter *w);
 
 /* The MQTT state of one account. It is created on first use and lives as long as the host. */
 struct mqtt_account {
-    struct delivery_service answers;  /* first; receives replies and the requests of other servers */
-    struct delivery_service rivals;   /* receives the acks of session records that other servers store */
-    struct sub *heard;                /* the subscription of the first member */
+    struct delivery_service replies;  /* first; receives replies and the requests of other servers */
+    struct delivery_service takeover; /* receives the acks of session records that other servers store */
+    struct sub *reply_sub;            /* the subscription of the first member */
     struct mqtt_migration *migration; /* the migration of old sessions in progress, or NULL */
     struct origin_client who;         /* the client that JetStream sees as the requestor */
     int64_t since;                    /* that client's start time, in ns of Unix time */
@@ -214,7 +215,7 @@ struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
 
 /* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false on
  * allocation failure. */
-bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r);
+bool mqtt_takeover_open(struct mqtt_account *a, struct epoch_reader *r);
 /* [loop] Serves a handover request or liveness probe of another server. Returns false if `m` is neither. */
 bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);
 
@@ -234,7 +235,7 @@ void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice inf
 /* ---- the host: host.c ---- */
 
 /* The pending requests of one loop. */
-struct mqtt_call_list {
+struct mqtt_request_table {
     struct table open; /* by id */
     uint64_t last_id;
     bool stopped;
@@ -249,10 +250,10 @@ struct mqtt_host {
     struct mqtt_settings settings; /* under the lock */
     atomic_uint max_ack_pending;   /* a copy of the setting that is read without the lock */
     struct mqtt_account *accounts;
-    struct mqtt_call_list calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
-    int64_t start;                              /* the server's start time, in ns of Unix time */
-    uint64_t seed;                              /* of hash tables */
-    bool alone;                                 /* no other server can have sessions in the same streams */
+    struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
+    int64_t start;                                  /* the server's start time, in ns of Unix time */
+    uint64_t seed;                                  /* of hash tables */
+    bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
     atomic_uint open_sessions;
     struct mqtt_waiter prepare; /* of mqtt_host_prepare */
@@ -307,18 +308,18 @@ struct mqtt {
     int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
     struct mqtt_ack *acks, **acks_end;
     uint32_t ack_count;
-    bool greeted;                     /* CONNACK has been sent */
-    bool clean;                       /* Clean Start: an existing session is discarded */
-    bool ends;                        /* the session ends with the connection */
-    int64_t expiry;                   /* otherwise its expiry interval in ns; 0: never */
-    uint32_t receive_max, max_packet; /* the client's limits; 0: none */
-    uint32_t alias_max;               /* the highest alias that the client accepts */
-    struct mqtt_aliases *aliases;     /* inbound; NULL: none yet */
-    struct mqtt_aliases *own_aliases; /* outbound; under the outbox lock */
-    struct mqtt_proof *proof;         /* the enhanced authentication in progress, or NULL */
-    bool proved;                      /* the client used enhanced authentication */
-    bool named;                       /* the server assigned the client id */
-    atomic_bool subscribing;          /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
+    bool greeted;                        /* CONNACK has been sent */
+    bool clean;                          /* Clean Start: an existing session is discarded */
+    bool ends;                           /* the session ends with the connection */
+    int64_t expiry;                      /* otherwise its expiry interval in ns; 0: never */
+    uint32_t receive_max, max_packet;    /* the client's limits; 0: none */
+    uint32_t alias_max;                  /* the highest alias that the client accepts */
+    struct mqtt_aliases *aliases;        /* inbound; NULL: none yet */
+    struct mqtt_aliases *own_aliases;    /* outbound; under the outbox lock */
+    struct mqtt_auth_exchange *exchange; /* the enhanced authentication in progress, or NULL */
+    bool enhanced_auth;                  /* the client used enhanced authentication */
+    bool named;                          /* the server assigned the client id */
+    atomic_bool subscribing; /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
     /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
      * again. */
     int64_t waits_since, may_wait_at;
@@ -382,18 +383,18 @@ bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *
 /* Returns the retain bit of a live message for a subscription with these options. */
 uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
 
-/* spread.c: a message that a client or a will publishes. */
+/* distribute.c: a message that a client or a will publishes. */
 
 struct mqtt_publication {
     slice subject, payload; /* subject: after the account's mappings */
     uint8_t qos;
     bool retain;
-    bool tells_retain;  /* add MQTT_RETAIN_LINE; set by mqtt_spread */
+    bool marks_retain;  /* add MQTT_RETAIN_LINE; set by mqtt_distribute */
     const char *msg_id; /* the Nats-Msg-Id of the stored copy; "": none */
     slice lines, reply; /* the MQTT 5 properties as header lines; the reply subject */
 };
 /* The publisher of a message. For a delayed will, its connection has already closed. */
-struct mqtt_speaker {
+struct mqtt_publisher {
     struct mqtt_account *account;
     struct net_loop *loop;
     struct origin *from;
@@ -404,7 +405,7 @@ struct mqtt_speaker {
 /* [the publisher's loop] Delivers an authorized message to live subscribers, stores it if its QoS is above 0,
  * and updates the retained message if it has the retain flag. `a` may be NULL; otherwise it waits for those
  * writes. */
-void mqtt_spread(const struct mqtt_speaker *s, const struct mqtt_publication *p, struct mqtt_ack *a);
+void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
 /* publish.c: handles a complete PUBLISH packet. */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
@@ -415,10 +416,10 @@ void mqtt_on_pubrel(struct client *c, uint16_t id);
 /* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);
 /* Returns the client as a publisher. The result borrows from the client. */
-struct mqtt_speaker mqtt_speaker_of(struct client *c);
+struct mqtt_publisher mqtt_publisher_of(struct client *c);
 /* Sends a request that stores a message, and delays the acknowledgement until its PubAck. An error closes the
  * connection. */
-void mqtt_ack_ask(struct mqtt_ack *a, const struct mqtt_question *q);
+void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q);
 /* Delays the acknowledgement until a matching call of mqtt_ack_settle. */
 void mqtt_ack_wait(struct mqtt_ack *a);
 /* Ends one wait, and sends the acknowledgements that are due. This may free `a`. */
@@ -434,25 +435,25 @@ void mqtt_free_will(struct client *c);
  * client must still be bound to its account. */
 void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why);
 /* [the publisher's loop] Publishes a will whose permissions have been checked. The caller keeps `w`. */
-void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w);
+void mqtt_will_publish(const struct mqtt_publisher *s, const struct mqtt_will *w);
 
 /* login.c: handles CONNECT, and starts the authentication. */
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
 /* Opens the session of an authenticated client. The connection is parked until CONNACK has been sent. */
 void mqtt_begin_session(struct client *c);
 
-/* prove.c: enhanced authentication */
+/* enhanced_auth.c: enhanced authentication */
 #define MQTT_AUTH_METHOD "nkey"
 
 /* Returns false if the CONNECT names no authentication method. Otherwise sends a nonce to sign, or refuses
  * the client, and returns true. `said` is the CONNECT as NATS options. */
-bool mqtt_ask_proof(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said);
+bool mqtt_auth_begin(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said);
 /* Handles AUTH, which carries the signature or starts a reauthentication. */
 void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p);
 /* Sends the AUTH packet that confirms a reauthentication. */
-void mqtt_proved_again(struct client *c);
+void mqtt_send_reauthenticated(struct client *c);
 /* Frees the exchange in progress, if there is one. */
-void mqtt_proof_free(struct client *c);
+void mqtt_auth_free(struct client *c);
 /* subscribe.c: handles SUBSCRIBE. The connection is parked until SUBACK has been sent. */
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
 /* wait.c: sets or clears `subscribing`, and keeps the account's count. */

@@ -91,11 +91,11 @@ void mqtt_ack_settle(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
-static void ask(struct mqtt_ack *a, const struct mqtt_question *q, mqtt_answer *fn)
+static void ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
 {
     struct client *c = a->client;
     mqtt_ack_wait(a);
-    if (mqtt_ask(mqtt_of(c)->account, c->conn.loop, q, fn, a))
+    if (mqtt_send_request(mqtt_of(c)->account, c->conn.loop, q, fn, a))
         return;
     a->waits--;
     a->staged = 0;
@@ -118,25 +118,25 @@ static void failed(struct mqtt_ack *a, const struct mqtt_js_error *e)
 static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_answer answer;
-    if (!mqtt_read_answer(r, &answer) || !mqtt_has_part(&answer, answer.seq > 0))
+    struct mqtt_js_response answer;
+    if (!mqtt_parse_response(r, &answer) || !mqtt_response_has(&answer, answer.seq > 0))
         failed(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
 
-void mqtt_ack_ask(struct mqtt_ack *a, const struct mqtt_question *q)
+void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q)
 {
     ask(a, q, on_stored);
 }
 
 /* ---- as who publishes ---- */
 
-struct mqtt_speaker mqtt_speaker_of(struct client *c)
+struct mqtt_publisher mqtt_publisher_of(struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
     const struct codec_connect *said = client_said(c);
-    return (struct mqtt_speaker){
+    return (struct mqtt_publisher){
         .account = m->account,
         .loop = c->conn.loop,
         .from = &c->origin,
@@ -164,10 +164,10 @@ static void publish(struct client *c, const struct mqtt_publication *said, struc
 {
     struct message m = {.subject = said->subject, .hdr = MQTT_COUNTED_HDR, .data = said->payload};
     if (mqtt_admit(c, &m)) {
-        const struct mqtt_speaker speaker = mqtt_speaker_of(c);
+        const struct mqtt_publisher publisher = mqtt_publisher_of(c);
         struct mqtt_publication p = *said;
         p.subject = m.subject;
-        mqtt_spread(&speaker, &p, a);
+        mqtt_distribute(&publisher, &p, a);
     } else if (a != NULL && a->type == CODEC_MQTT_PUBACK) {
         a->reason = MQTT_NOT_AUTHORIZED;
     }
@@ -199,9 +199,9 @@ static slice stage_subject(const struct client *c, uint16_t id, char **text)
 static void on_staged(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (!mqtt_has_part(&answer, answer.seq > 0) && answer.error.err_code != ERR_STAGED)
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (!mqtt_response_has(&answer, answer.seq > 0) && answer.error.err_code != ERR_STAGED)
         failed(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
@@ -263,7 +263,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         put_line(&hdr, "Nmqtt-Mapped:", said);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "MS", .subject = where, .hdr = codec_out_slice(&hdr), .body = p->payload};
     if (a != NULL)
         ask(a, &q, on_staged);
@@ -275,9 +275,9 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(r, &answer);
-    if (!mqtt_has_part(&answer, answer.success) && answer.error.err_code != MQTT_JS_NO_SEQUENCE &&
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (!mqtt_response_has(&answer, answer.success) && answer.error.err_code != MQTT_JS_NO_SEQUENCE &&
         answer.error.err_code != MQTT_JS_NO_MESSAGE)
         failed(a, &answer.error);
     free(answer.memory);
@@ -288,9 +288,9 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
 static void delete_staged(struct mqtt_ack *a)
 {
     char body[MQTT_NAME];
-    const struct mqtt_question q = {.kind = "MD",
-                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
-                                    .body = mqtt_delete_body(a->staged, body)};
+    const struct mqtt_request q = {.kind = "MD",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
+                                   .body = mqtt_delete_body(a->staged, body)};
     a->staged = 0;
     ask(a, &q, on_deleted);
 }
@@ -333,8 +333,8 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_answer answer;
-    bool ok = mqtt_read_answer(r, &answer) && mqtt_has_part(&answer, answer.has_message);
+    struct mqtt_js_response answer;
+    bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_message);
     if (!a->dropped && ok)
         release(a, &answer.message);
     else if (!ok && answer.error.err_code == MQTT_JS_NO_MESSAGE)
@@ -362,9 +362,9 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
     char *text;
     slice where = stage_subject(c, id, &text);
     struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBCOMP, id);
-    const struct mqtt_question q = {.kind = "ML",
-                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
-                                    .body = mqtt_last_on(where, &body)};
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
+                                   .body = mqtt_last_msg_body(where, &body)};
     if (a != NULL)
         ask(a, &q, on_loaded);
     free(body.ptr);

@@ -167,7 +167,7 @@ static void destroy(struct mqtt_session *s, struct mqtt_entry *e)
 static void tell_consumer(struct mqtt_session *s, const struct mqtt_entry *e, slice body)
 {
     if (e->ack != NULL)
-        mqtt_tell(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, body);
+        mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, body);
 }
 
 static void acknowledge(struct mqtt_session *s, struct mqtt_entry *e)
@@ -188,7 +188,7 @@ static void on_checkpoint(void *ctx);
 
 static void plan_checkpoint(struct mqtt_session *s)
 {
-    if (!s->life.clean && !s->closed && s->queue.save_timer.slot == 0)
+    if (!s->lifecycle.clean && !s->closed && s->queue.save_timer.slot == 0)
         net_arm(s->loop, &s->queue.save_timer, s->loop->now + checkpoint_delay(s), on_checkpoint, s);
 }
 
@@ -280,11 +280,11 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id)
         mqtt_entry_finish(s, e);
 }
 
-static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
-    if (!mqtt_has_part(answer, answer->seq > 0))
+    if (!mqtt_response_has(answer, answer->seq > 0))
         mqtt_fail(s->client, "unable to store PUBREL: %s", mqtt_error_text(&answer->error, why));
 }
 
@@ -294,8 +294,8 @@ static void store_pubrel(struct mqtt_session *s, uint16_t id)
     char subject[MQTT_NAME], hdr[MQTT_NAME];
     snprintf(subject, sizeof subject, "$MQTT.out.pubrel.%s", s->hash);
     snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-PubRel:%u\r\n\r\n", id);
-    const struct mqtt_question q = {.kind = "MS", .subject = slice_str(subject), .hdr = slice_str(hdr)};
-    mqtt_session_ask(s, &q, on_pubrel_stored, NULL);
+    const struct mqtt_request q = {.kind = "MS", .subject = slice_str(subject), .hdr = slice_str(hdr)};
+    mqtt_session_request(s, &q, on_pubrel_stored, NULL);
 }
 
 void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)

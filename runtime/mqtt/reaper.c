@@ -14,9 +14,9 @@
 enum { BUSY_MAX = 32, PEERS_MAX = 1024 };
 
 struct delayed_will {
-    struct mqtt_will *will; /* NULL: there is none */
-    int64_t due;            /* monotonic */
-    struct mqtt_life life;  /* of the session when its connection closed */
+    struct mqtt_will *will;          /* NULL: there is none */
+    int64_t due;                     /* monotonic */
+    struct mqtt_lifecycle lifecycle; /* of the session when its connection closed */
     char *user;
     bool configured; /* the user is one of the configuration */
 };
@@ -83,24 +83,24 @@ static void publish_will(struct watch *w)
 {
     struct mqtt_reaper *r = w->reaper;
     struct origin from = {.from = FROM_CLIENT};
-    const struct mqtt_speaker speaker = {.account = r->account,
-                                         .loop = r->loop,
-                                         .from = &from,
-                                         .user = slice_str(w->delayed.user),
-                                         .session = w->hash};
+    const struct mqtt_publisher publisher = {.account = r->account,
+                                             .loop = r->loop,
+                                             .from = &from,
+                                             .user = slice_str(w->delayed.user),
+                                             .session = w->hash};
     if (w->delayed.will != NULL && is_still_allowed(r, &w->delayed))
-        mqtt_will_publish(&speaker, w->delayed.will);
+        mqtt_will_publish(&publisher, w->delayed.will);
     drop_will(r, &w->delayed);
 }
 
-/* `life` is NULL when the session has no record any more. */
-static void decide_will(struct watch *w, const struct mqtt_life *life)
+/* `lifecycle` is NULL when the session has no record any more. */
+static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
 {
-    const struct mqtt_life *then = &w->delayed.life;
+    const struct mqtt_lifecycle *then = &w->delayed.lifecycle;
     if (w->delayed.will == NULL)
         return;
-    bool ended = life == NULL || (life->created != 0 && life->created != then->created);
-    if (!ended && life->connected != then->connected)
+    bool ended = lifecycle == NULL || (lifecycle->created != 0 && lifecycle->created != then->created);
+    if (!ended && lifecycle->connected != then->connected)
         drop_will(w->reaper, &w->delayed); /* the client has come back */
     else if (ended || w->reaper->loop->now >= w->delayed.due)
         publish_will(w);
@@ -161,17 +161,17 @@ static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
 
 /* Returns in how many ns the record needs the reaper, unless this server turns out to have the session open.
  */
-static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_life *life)
+static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
     const struct mqtt_host *h = r->account->host;
-    if (!life->clean && life->expiry == 0)
+    if (!lifecycle->clean && lifecycle->expiry == 0)
         return NEVER;
-    if (life->left != 0)
-        return life->clean ? 0 : life->left + life->expiry - wall_now(r);
-    if (h->alone || strcmp(life->origin, h->node) == 0)
+    if (lifecycle->left != 0)
+        return lifecycle->clean ? 0 : lifecycle->left + lifecycle->expiry - wall_now(r);
+    if (h->alone || strcmp(lifecycle->origin, h->node) == 0)
         return 0;
     const struct peer *p =
-        life->created == 0 ? NULL : peer_of(r, life->origin); /* Go servers answer no probe */
+        lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
     return p != NULL && p->dead ? 0 : NEVER;
 }
 
@@ -190,10 +190,10 @@ static void reap(struct watch *w, slice id, const struct mqtt_js_message *record
     if (mqtt_session_claim(s, false) == MQTT_CLAIMED && mqtt_record_read(s, record->data) == NULL) {
         s->seq = record->seq;
         s->has_staged = true;
-        s->life.created = s->life.created != 0 ? s->life.created : wall_now(r);
-        s->life.left = mqtt_life_left(&s->life, r->account->host, wall_now(r));
-        s->life.clean = s->life.clean || s->life.left + s->life.expiry <= wall_now(r);
-        if (s->life.clean)
+        s->lifecycle.created = s->lifecycle.created != 0 ? s->lifecycle.created : wall_now(r);
+        s->lifecycle.left = mqtt_disconnect_time(&s->lifecycle, r->account->host, wall_now(r));
+        s->lifecycle.clean = s->lifecycle.clean || s->lifecycle.left + s->lifecycle.expiry <= wall_now(r);
+        if (s->lifecycle.clean)
             publish_will(w);
         mqtt_session_save(s, true);
     }
@@ -203,18 +203,19 @@ static void reap(struct watch *w, slice id, const struct mqtt_js_message *record
 static void on_record(void *ctx, const struct mqtt_reply *reply)
 {
     struct watch *w = ctx;
-    struct mqtt_js_answer answer;
-    struct mqtt_life life;
-    mqtt_read_answer(reply, &answer);
-    char *id =
-        mqtt_has_part(&answer, answer.has_message) ? mqtt_record_life(answer.message.data, &life) : NULL;
+    struct mqtt_js_response answer;
+    struct mqtt_lifecycle lifecycle;
+    mqtt_parse_response(reply, &answer);
+    char *id = mqtt_response_has(&answer, answer.has_message)
+                   ? mqtt_record_lifecycle(answer.message.data, &lifecycle)
+                   : NULL;
     bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
                   !mqtt_stream_is_gone(w->reaper->account, &answer);
     if (failed)
         schedule(w, RETRY);
     if (!w->again || w->reaper->loop->now >= w->delayed.due)
-        decide_will(w, failed ? &w->delayed.life : id == NULL ? NULL : &life);
-    int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &life);
+        decide_will(w, failed ? &w->delayed.lifecycle : id == NULL ? NULL : &lifecycle);
+    int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &lifecycle);
     if (delay <= 0)
         reap(w, slice_str(id), &answer.message);
     else if (delay != NEVER)
@@ -237,11 +238,11 @@ static void inspect(void *ctx)
         schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)MQTT_SECOND));
         return;
     }
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "ML",
         .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-        .body = mqtt_last_on(mqtt_record_subject(r->account, w->hash, subject), &body)};
-    w->reading = mqtt_ask(r->account, r->loop, &q, on_record, w);
+        .body = mqtt_last_msg_body(mqtt_record_subject(r->account, w->hash, subject), &body)};
+    w->reading = mqtt_send_request(r->account, r->loop, &q, on_record, w);
     if (w->reading)
         r->busy++;
     else
@@ -254,9 +255,9 @@ static void scan_next(struct mqtt_reaper *r);
 
 static void consider(struct mqtt_reaper *r, const struct mqtt_js_message *record)
 {
-    struct mqtt_life life;
-    char *id = mqtt_record_life(record->data, &life);
-    int64_t delay = id == NULL || record->subject.len < MQTT_HASH ? NEVER : due_in(r, &life);
+    struct mqtt_lifecycle lifecycle;
+    char *id = mqtt_record_lifecycle(record->data, &lifecycle);
+    int64_t delay = id == NULL || record->subject.len < MQTT_HASH ? NEVER : due_in(r, &lifecycle);
     struct watch *w =
         delay == NEVER ? NULL : watch_of(r, slice_from(record->subject, record->subject.len - MQTT_HASH));
     if (w != NULL)
@@ -267,10 +268,10 @@ static void consider(struct mqtt_reaper *r, const struct mqtt_js_message *record
 static void on_scanned(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_reaper *r = ctx;
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(reply, &answer);
+    struct mqtt_js_response answer;
+    mqtt_parse_response(reply, &answer);
     r->scanning = false;
-    if (mqtt_has_part(&answer, answer.has_message && answer.message.seq > r->scanned)) {
+    if (mqtt_response_has(&answer, answer.has_message && answer.message.seq > r->scanned)) {
         r->scanned = answer.message.seq;
         consider(r, &answer.message);
         scan_next(r);
@@ -286,9 +287,9 @@ static void scan_next(struct mqtt_reaper *r)
     mqtt_record_subject(r->account, "*", subject);
     snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\"%s\"}", (unsigned long long)r->scanned + 1,
              subject);
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(body)};
-    r->scanning = !r->stopped && mqtt_ask(r->account, r->loop, &q, on_scanned, r);
+    r->scanning = !r->stopped && mqtt_send_request(r->account, r->loop, &q, on_scanned, r);
 }
 
 /* ---- other servers ---- */
@@ -316,9 +317,9 @@ static void probe_peers(struct mqtt_reaper *r)
     char subject[MQTT_NAME];
     for (struct peer *p = table_item_after(&r->peers, NULL); p != NULL;
          p = table_item_after(&r->peers, &p->link)) {
-        const struct mqtt_question q = {
+        const struct mqtt_request q = {
             .kind = "HR", .subject = mqtt_probe_subject(p->node, p->dead, subject), .timeout = TICK};
-        p->probing = p->probing || mqtt_ask(r->account, r->loop, &q, on_probed, p);
+        p->probing = p->probing || mqtt_send_request(r->account, r->loop, &q, on_probed, p);
     }
 }
 
@@ -354,7 +355,7 @@ static void run_note(struct net_task *task, struct net_loop *l)
     struct watch *w = n->only_with_will ? table_get(&r->watches, hash) : watch_of(r, hash);
     (void)l;
     if (w != NULL && !r->stopped && n->delayed.will != NULL) {
-        decide_will(w, &n->delayed.life); /* an earlier will of this client id */
+        decide_will(w, &n->delayed.lifecycle); /* an earlier will of this client id */
         drop_will(r, &w->delayed);
         w->delayed = n->delayed;
         w->again = w->reading;
@@ -397,12 +398,12 @@ void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote)
 
 bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w)
 {
-    slice user = mqtt_speaker_of(s->client).user;
+    slice user = mqtt_publisher_of(s->client).user;
     int64_t delay = w->delay * MQTT_SECOND;
     const struct note n = {.delay = s->abandoned ? 0 : delay, /* another server has the session already */
                            .delayed = {.will = w,
                                        .due = s->loop->now + delay,
-                                       .life = s->life,
+                                       .lifecycle = s->lifecycle,
                                        .user = strndup((const char *)slice_ptr(user), user.len),
                                        .configured = accounts_user(accounts_now(&s->client->host->accounts),
                                                                    user, false) != NULL}};

@@ -4,7 +4,7 @@
  * drops them when it saves the record, so they never describe a connection that it has served since.
  *
  * | member | content |
- * | expiry, created, connected, left | struct mqtt_life |
+ * | expiry, created, connected, left | struct mqtt_lifecycle |
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
  * | delivery.last_id | the packet id that was given out last |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
@@ -192,17 +192,17 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     codec_json_object(&w);
     codec_json_put_string(&w, "origin", slice_str(s->account->host->node));
     codec_json_put_string(&w, "id", slice_str(s->id));
-    if (s->life.clean)
+    if (s->lifecycle.clean)
         codec_json_put_bool(&w, "clean", true);
-    if (delivers || s->life.clean || s->client == NULL || mqtt_is_v5(s->client)) {
-        put_unless_zero(&w, "expiry", s->life.expiry);
-        put_unless_zero(&w, "created", s->life.created);
-        put_unless_zero(&w, "connected", s->life.connected);
-        put_unless_zero(&w, "left", s->life.left);
+    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client)) {
+        put_unless_zero(&w, "expiry", s->lifecycle.expiry);
+        put_unless_zero(&w, "created", s->lifecycle.created);
+        put_unless_zero(&w, "connected", s->lifecycle.connected);
+        put_unless_zero(&w, "left", s->lifecycle.left);
     }
     write_filters(s, &w);
     bool ok = write_consumers(s, &w);
-    if (delivers && !s->life.clean && (complete || s->queue.by_id.count > 0))
+    if (delivers && !s->lifecycle.clean && (complete || s->queue.by_id.count > 0))
         write_delivery(s, &w);
     codec_json_object_end(&w);
     return ok && codec_out_ok(out);
@@ -217,7 +217,7 @@ struct rest {
 
 struct record {
     slice origin, id, subs, cons, pubrel, options;
-    struct mqtt_life life;
+    struct mqtt_lifecycle lifecycle;
     struct delivery_state {
         uint16_t last_id;
         struct codec_json_ints cursors, flight;
@@ -259,11 +259,11 @@ static const struct codec_json_table delivery_table =
 static const struct codec_json_field record_fields[] = {
     ROW(struct record, origin, "origin", STRING),
     ROW(struct record, id, "id", STRING),
-    ROW(struct record, life.clean, "clean", BOOL),
-    ROW(struct record, life.expiry, "expiry", INT),
-    ROW(struct record, life.created, "created", INT),
-    ROW(struct record, life.connected, "connected", INT),
-    ROW(struct record, life.left, "left", INT),
+    ROW(struct record, lifecycle.clean, "clean", BOOL),
+    ROW(struct record, lifecycle.expiry, "expiry", INT),
+    ROW(struct record, lifecycle.created, "created", INT),
+    ROW(struct record, lifecycle.connected, "connected", INT),
+    ROW(struct record, lifecycle.left, "left", INT),
     ROW(struct record, subs, "subs", RAW),
     ROW(struct record, cons, "cons", RAW),
     ROW(struct record, pubrel, "pubrel", RAW),
@@ -297,15 +297,16 @@ static bool parse(slice json, struct record *r)
     *r = (struct record){.memory = malloc(room)};
     struct codec_arena arena = codec_arena_on(r->memory, r->memory == NULL ? 0 : room);
     const struct codec_json_options options = {.arena = &arena, .borrow = true};
-    struct mqtt_life *life = &r->life;
+    struct mqtt_lifecycle *lifecycle = &r->lifecycle;
     if (!codec_json_read(&record_table, r, json, &options, &error))
         return false;
     if (r->origin.len == MQTT_HASH && is_name(r->origin))
-        memcpy(life->origin, r->origin.ptr, MQTT_HASH);
+        memcpy(lifecycle->origin, r->origin.ptr, MQTT_HASH);
     else
-        life->created = 0; /* there is no server to ask about it */
-    life->expiry = life->expiry > 0 ? life->expiry : 0;
-    return life->expiry <= mqtt_expiry(UINT32_MAX - 1) && life->left >= 0 && life->left <= INT64_MAX / 2;
+        lifecycle->created = 0; /* there is no server to ask about it */
+    lifecycle->expiry = lifecycle->expiry > 0 ? lifecycle->expiry : 0;
+    return lifecycle->expiry <= mqtt_expiry(UINT32_MAX - 1) && lifecycle->left >= 0 &&
+           lifecycle->left <= INT64_MAX / 2;
 }
 
 static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind, struct mqtt_filter *filter)
@@ -456,9 +457,9 @@ static bool read_delivery(struct record *r)
 
 static bool apply(struct record *r, struct mqtt_session *s)
 {
-    s->life = r->life;
+    s->lifecycle = r->lifecycle;
     s->adopted = !r->has_delivery;
-    s->uncertain = r->life.left == 0;
+    s->uncertain = r->lifecycle.left == 0;
     r->session = s;
     r->filter_count = 0;
     r->filters =
@@ -490,19 +491,20 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json)
     return wrong;
 }
 
-char *mqtt_record_life(slice json, struct mqtt_life *life)
+char *mqtt_record_lifecycle(slice json, struct mqtt_lifecycle *lifecycle)
 {
     struct record r;
     char *id = parse(json, &r) && r.id.len > 0 ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
-    *life = r.life;
+    *lifecycle = r.lifecycle;
     free(r.memory);
     return id;
 }
 
-int64_t mqtt_life_left(const struct mqtt_life *life, const struct mqtt_host *h, int64_t now)
+int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now)
 {
-    if (life->left != 0)
-        return life->left;
-    bool crashed_here = (h->alone || strcmp(life->origin, h->node) == 0) && life->connected < h->start;
+    if (lifecycle->left != 0)
+        return lifecycle->left;
+    bool crashed_here =
+        (h->alone || strcmp(lifecycle->origin, h->node) == 0) && lifecycle->connected < h->start;
     return crashed_here ? h->start : now;
 }

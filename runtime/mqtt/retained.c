@@ -172,7 +172,8 @@ static void drop_all(struct mqtt_matches *list)
 static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
 {
     char body[MQTT_NAME];
-    mqtt_tell(a, l, SLICE_LIT("$JS.API.STREAM.MSG.DELETE." STREAM), SLICE_EMPTY, mqtt_delete_body(seq, body));
+    mqtt_publish_internal(a, l, SLICE_LIT("$JS.API.STREAM.MSG.DELETE." STREAM), SLICE_EMPTY,
+                          mqtt_delete_body(seq, body));
 }
 
 static bool has_expired(const void *now_ms, const struct mqtt_node *n)
@@ -233,7 +234,7 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
         codec_out_put(&to, SLICE_LIT(MQTT_RETAINED_PREFIX));
         codec_out_put(&to, removed.items[i]->subject);
         if (codec_out_ok(&to))
-            mqtt_tell(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
+            mqtt_publish_internal(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
         free(to.ptr);
     }
     drop_all(&removed);
@@ -339,7 +340,7 @@ struct load {
     void (*done)(struct mqtt_account *a, const char *error);
 };
 
-static void end_request(const struct load *load, bool ok, const struct mqtt_js_answer *answer)
+static void end_request(const struct load *load, bool ok, const struct mqtt_js_response *answer)
 {
     struct mqtt_retained *r = load->account->retained;
     char error[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
@@ -362,9 +363,9 @@ static void end_request(const struct load *load, bool ok, const struct mqtt_js_a
 
 static void on_consumer(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(reply, &answer);
-    end_request(ctx, mqtt_has_part(&answer, answer.has_config), &answer);
+    struct mqtt_js_response answer;
+    mqtt_parse_response(reply, &answer);
+    end_request(ctx, mqtt_response_has(&answer, answer.has_config), &answer);
     free(answer.memory);
     free(ctx);
 }
@@ -392,7 +393,7 @@ static bool switch_consumer(struct load *load, struct net_loop *l, const char *t
     pthread_mutex_unlock(&r->lock);
     if (old != NULL)
         sublist_remove(a->account->sublist, &l->reader, old);
-    mqtt_tell(a, l, slice_str(subject), SLICE_EMPTY, SLICE_EMPTY);
+    mqtt_publish_internal(a, l, slice_str(subject), SLICE_EMPTY, SLICE_EMPTY);
     return true;
 }
 
@@ -400,7 +401,7 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
                         void (*done)(struct mqtt_account *a, const char *error))
 {
     const struct load wanted = {.account = a, .done = done};
-    const struct mqtt_js_answer failure = {.error = {.description = SLICE_LIT("out of memory")}};
+    const struct mqtt_js_response failure = {.error = {.description = SLICE_LIT("out of memory")}};
     char body[512], token[MQTT_TOKEN + 1];
     mqtt_token(a->host, token);
     snprintf(body, sizeof body,
@@ -409,12 +410,12 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
              "\"replay_policy\":\"instant\",\"deliver_subject\":\"$MQTT.sub.%s\","
              "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
              token, token);
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "CC", .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM), .body = slice_str(body)};
     struct load *load = malloc(sizeof *load);
     if (load != NULL)
         *load = wanted;
-    if (load != NULL && switch_consumer(load, l, token) && mqtt_ask(a, l, &q, on_consumer, load))
+    if (load != NULL && switch_consumer(load, l, token) && mqtt_send_request(a, l, &q, on_consumer, load))
         return;
     free(load);
     end_request(&wanted, false, &failure);
@@ -443,7 +444,7 @@ bool mqtt_retained_wants_check(struct mqtt_retained *r, int64_t now)
 
 /* The counts are comparable only while the index has seen everything that the stream has. The lock is held.
  */
-static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_answer *info)
+static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_response *info)
 {
     uint64_t last = info->state.last_seq;
     bool level = last == r->last_seq || (last == r->reloaded_for && r->last_seq < last);
@@ -455,7 +456,7 @@ static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_answer *info
     return (level || emptied) && r->storing == 0 && r->stored_seq <= last && info->state.messages < r->count;
 }
 
-void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_answer *info)
+void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *info)
 {
     struct mqtt_retained *r = a->retained;
     if (mqtt_retained_loading(r, l->now))

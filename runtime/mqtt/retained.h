@@ -30,7 +30,7 @@ bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now);
 /* Consumers do not report purges and deletions. Returns true, at most once a second, when the caller should
  * request the stream's info and pass it to mqtt_retained_check, which reloads an index that disagrees. */
 bool mqtt_retained_wants_check(struct mqtt_retained *r, int64_t now);
-void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_answer *info);
+void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *info);
 
 /* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
  * replied (`seq` is 0 after an error). Returns NULL on allocation failure. */

@@ -49,7 +49,7 @@ static bool outbox_is_full(struct client *c)
 
 static bool must_wait_for_save(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
-    return e->qos == 2 && !s->life.clean && e->change > s->saved;
+    return e->qos == 2 && !s->lifecycle.clean && e->change > s->saved;
 }
 
 /* ---- retained messages ---- */
@@ -126,7 +126,7 @@ static struct mqtt_message *loaded_message(const struct mqtt_entry *e, const str
                             mqtt_published_qos(m->hdrs));
 }
 
-static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_entry *e = s->queue.loading;
     char why[MQTT_ERROR_MAX];
@@ -135,7 +135,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *
     s->queue.load_is_open = false;
     if (e == NULL || e->sent_at != 0 || e->state == MQTT_ENTRY_PARKED || s->closed)
         return;
-    if (mqtt_has_part(answer, answer->has_message && answer->message.subject.len > sizeof "$MQTT.msgs")) {
+    if (mqtt_response_has(answer, answer->has_message && answer->message.subject.len > sizeof "$MQTT.msgs")) {
         struct mqtt_message *m = loaded_message(e, &answer->message);
         if (m != NULL)
             mqtt_entry_set_message(&s->queue, e, m);
@@ -164,13 +164,13 @@ static bool load(struct mqtt_session *s, struct mqtt_entry *e)
         return false;
     snprintf(body, sizeof body, "{\"seq\":%llu}",
              (unsigned long long)(e->retained ? e->message->seq : e->source.seq));
-    const struct mqtt_question q = {.kind = "ML",
-                                    .subject = slice_str(e->retained ? "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"
-                                                                     : "$JS.API.STREAM.MSG.GET.$MQTT_msgs"),
-                                    .body = slice_str(body)};
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = slice_str(e->retained ? "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"
+                                                                    : "$JS.API.STREAM.MSG.GET.$MQTT_msgs"),
+                                   .body = slice_str(body)};
     s->queue.loading = e;
     s->queue.load_is_open = true;
-    mqtt_session_ask(s, &q, on_loaded, NULL);
+    mqtt_session_request(s, &q, on_loaded, NULL);
     return false;
 }
 
@@ -349,7 +349,7 @@ void mqtt_queue_pump(struct mqtt_session *s)
     }
     if (s->closed)
         return;
-    if (!s->life.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
+    if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);
     mqtt_feeds_pull(s, room_for(s, q->publishes.count + q->heap.count));
 }

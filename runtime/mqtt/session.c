@@ -48,7 +48,7 @@ void mqtt_session_unload(struct mqtt_session *s)
 {
     mqtt_queue_clear(s);
     mqtt_filters_clear(s, false);
-    s->life = (struct mqtt_life){.clean = false};
+    s->lifecycle = (struct mqtt_lifecycle){.clean = false};
     s->seq = 0;
     s->present = s->adopted = s->uncertain = s->abandoned = false;
 }
@@ -174,14 +174,14 @@ void mqtt_session_settle(struct mqtt_session *s)
 
 struct request {
     struct mqtt_session *session;
-    mqtt_session_answer *fn;
+    mqtt_session_reply_fn *fn;
     void *ctx;
 };
 
 static void answer_request(const struct request *r, const struct mqtt_reply *reply)
 {
-    struct mqtt_js_answer answer;
-    mqtt_read_answer(reply, &answer);
+    struct mqtt_js_response answer;
+    mqtt_parse_response(reply, &answer);
     r->fn(r->session, r->ctx, &answer);
     free(answer.memory);
     mqtt_session_settle(r->session);
@@ -193,15 +193,15 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     free(ctx);
 }
 
-void mqtt_session_ask(struct mqtt_session *s, const struct mqtt_question *q, mqtt_session_answer *fn,
-                      void *ctx)
+void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, mqtt_session_reply_fn *fn,
+                          void *ctx)
 {
     const struct request wanted = {.session = s, .fn = fn, .ctx = ctx};
     struct request *r = q->subject.len == 0 ? NULL : malloc(sizeof *r);
     mqtt_session_hold(s);
     if (r != NULL) {
         *r = wanted;
-        if (mqtt_ask(s->account, s->loop, q, on_reply, r))
+        if (mqtt_send_request(s->account, s->loop, q, on_reply, r))
             return;
     }
     free(r);
@@ -217,15 +217,15 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
     return slice_str(out);
 }
 
-void mqtt_session_load(struct mqtt_session *s, mqtt_session_answer *fn)
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn)
 {
     char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
     struct codec_out body = codec_out_on(room, sizeof room);
-    const struct mqtt_question q = {
+    const struct mqtt_request q = {
         .kind = "ML",
         .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-        .body = mqtt_last_on(mqtt_record_subject(s->account, s->hash, subject), &body)};
-    mqtt_session_ask(s, &q, fn, NULL);
+        .body = mqtt_last_msg_body(mqtt_record_subject(s->account, s->hash, subject), &body)};
+    mqtt_session_request(s, &q, fn, NULL);
 }
 
 static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *error, bool required)
@@ -246,15 +246,15 @@ static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *e
               s->active ? "" : "unable to connect: ", id, (unsigned long long)s->seq, why);
 }
 
-static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_answer *answer)
+static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
 {
     s->saving = false;
-    if (mqtt_has_part(answer, answer->seq > 0)) {
+    if (mqtt_response_has(answer, answer->seq > 0)) {
         s->seq = answer->seq;
         s->saved = s->saving_changes;
         s->bound = true;
         s->save_retries = 0;
-        mqtt_session_check_rival(s);
+        mqtt_session_check_takeover(s);
     } else if (answer->error.err_code == MQTT_JS_SEQUENCE_IN_FLIGHT && s->bound &&
                ++s->save_retries < SAVE_RETRIES) {
         s->save_required =
@@ -282,18 +282,18 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
                  (unsigned long long)s->seq);
     struct codec_out body = {.grow = delivery_text_grow};
-    struct mqtt_question q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
+    struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
     if (mqtt_record_write(s, &body)) { /* a request without a subject fails */
         q.subject = mqtt_record_subject(s->account, s->hash, subject);
         q.body = codec_out_slice(&body);
     }
-    mqtt_session_ask(s, &q, on_saved, required ? s : NULL);
+    mqtt_session_request(s, &q, on_saved, required ? s : NULL);
     free(body.ptr);
 }
 
 /* ---- the end ---- */
 
-static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     int64_t code = answer->error.err_code;
     (void)ctx;
@@ -306,7 +306,7 @@ static void purge_staged(struct mqtt_session *s)
 {
     struct codec_out filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&body);
-    struct mqtt_question q = {.kind = "SG"};
+    struct mqtt_request q = {.kind = "SG"};
     mqtt_put_stage_prefix(s, &filter);
     codec_out_byte(&filter, '*');
     codec_json_object(&w);
@@ -316,7 +316,7 @@ static void purge_staged(struct mqtt_session *s)
         q.subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in");
         q.body = codec_out_slice(&body);
     }
-    mqtt_session_ask(s, &q, on_removed, NULL);
+    mqtt_session_request(s, &q, on_removed, NULL);
     free(filter.ptr);
     free(body.ptr);
 }
@@ -332,24 +332,24 @@ void mqtt_session_empty(struct mqtt_session *s)
 
 static void end_close(struct mqtt_session *s)
 {
-    bool in_doubt =
-        s->abandoned ? s->life.clean || s->life.expiry > 0 : !s->bound && s->client != NULL && s->claimed;
+    bool in_doubt = s->abandoned ? s->lifecycle.clean || s->lifecycle.expiry > 0
+                                 : !s->bound && s->client != NULL && s->claimed;
     if (in_doubt)
         mqtt_reaper_watch(s->account->reaper, s->hash, REAPER_RETRY);
-    else if (s->bound && !s->life.clean && s->life.expiry > 0)
+    else if (s->bound && !s->lifecycle.clean && s->lifecycle.expiry > 0)
         mqtt_reaper_watch(s->account->reaper, s->hash,
-                          s->life.left + s->life.expiry - env_wall_ns(s->loop->env));
+                          s->lifecycle.left + s->lifecycle.expiry - env_wall_ns(s->loop->env));
     mqtt_session_finish(s);
 }
 
 static void delete_record(struct mqtt_session *s)
 {
     char body[MQTT_NAME];
-    const struct mqtt_question q = {.kind = "MD",
-                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
-                                    .body = mqtt_delete_body(s->seq, body)};
+    const struct mqtt_request q = {.kind = "MD",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
+                                   .body = mqtt_delete_body(s->seq, body)};
     if (!s->abandoned)
-        mqtt_session_ask(s, &q, on_removed, NULL);
+        mqtt_session_request(s, &q, on_removed, NULL);
     set_next(s, end_close);
 }
 
@@ -357,14 +357,14 @@ static void begin_close(struct mqtt_session *s)
 {
     bool owned = s->bound && !s->abandoned;
     mqtt_queue_close(s);
-    if (owned && s->life.clean) {
+    if (owned && s->lifecycle.clean) {
         mqtt_session_empty(s);
         set_next(s, delete_record);
         return;
     }
-    if (s->life.left == 0)
-        s->life.left = env_wall_ns(s->loop->env);
-    if (owned && s->client != NULL && (s->changes != s->saved || s->life.expiry > 0))
+    if (s->lifecycle.left == 0)
+        s->lifecycle.left = env_wall_ns(s->loop->env);
+    if (owned && s->client != NULL && (s->changes != s->saved || s->lifecycle.expiry > 0))
         mqtt_session_save(s, true);
     set_next(s, end_close);
 }

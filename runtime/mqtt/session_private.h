@@ -245,7 +245,7 @@ uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
 /* ---- sessions: session.c ---- */
 
 /* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
-struct mqtt_life {
+struct mqtt_lifecycle {
     char origin[MQTT_HASH + 1]; /* the server that wrote the record */
     bool clean;                 /* it ends with its connection */
     int64_t expiry;             /* how long it lasts without a connection, in ns; 0: for ever */
@@ -272,7 +272,7 @@ struct mqtt_session {
     uint32_t awaited; /* requests that the next step waits for */
     unsigned save_retries;
     unsigned tries; /* that the login has left */
-    bool scheduled, claimed, finished, asked_handover, starting_requests;
+    bool scheduled, claimed, finished, requested_handover, starting_requests;
     bool present;    /* there was a record */
     bool bound;      /* this server has saved the record, and owns the session */
     bool active;     /* CONNACK is sent */
@@ -282,9 +282,9 @@ struct mqtt_session {
     bool uncertain;  /* the last connection ended without a save */
     bool has_staged; /* $MQTT_qos2in may have messages of it */
     bool saving, save_again, save_required;
-    struct mqtt_life life;
-    uint64_t seq;       /* of the record; 0: there is none */
-    uint64_t rival_seq; /* of the newest record that another server is known to have written */
+    struct mqtt_lifecycle lifecycle;
+    uint64_t seq;        /* of the record; 0: there is none */
+    uint64_t remote_seq; /* of the newest record that another server is known to have written */
     uint64_t changes, saving_changes,
         saved; /* counts changes; the count that is being saved, and that is saved */
     struct table filters;
@@ -333,13 +333,13 @@ void mqtt_session_settle(struct mqtt_session *s);
 /* Runs the queue, and the next step if it is due, at the end of this turn. */
 void mqtt_session_wake(struct mqtt_session *s);
 
-/* mqtt_session_ask sends a request that the next step waits for. `fn` is called once, with a response that is
- * valid during the call; at once with an error if the request cannot be sent. */
-typedef void mqtt_session_answer(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer);
-void mqtt_session_ask(struct mqtt_session *s, const struct mqtt_question *q, mqtt_session_answer *fn,
-                      void *ctx);
-/* Requests the session's record as mqtt_session_ask does. */
-void mqtt_session_load(struct mqtt_session *s, mqtt_session_answer *fn);
+/* mqtt_session_request sends a request that the next step waits for. `fn` is called once, with a response
+ * that is valid during the call; at once with an error if the request cannot be sent. */
+typedef void mqtt_session_reply_fn(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
+void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, mqtt_session_reply_fn *fn,
+                          void *ctx);
+/* Requests the session's record as mqtt_session_request does. */
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn);
 /* Saves the record, after the save that is under way. If that fails and it is `required`, or if another
  * server has the session, the connection is closed; during a login the step that follows decides. */
 void mqtt_session_save(struct mqtt_session *s, bool required);
@@ -351,7 +351,7 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 enum mqtt_signal {
     MQTT_SIGNAL_TAKEOVER,        /* a new connection on this server wants the session */
     MQTT_SIGNAL_REMOTE_TAKEOVER, /* one on another server does */
-    MQTT_SIGNAL_RIVAL,           /* another server has written the record with this sequence */
+    MQTT_SIGNAL_REMOTE_SAVE,     /* another server has written the record with this sequence */
     MQTT_SIGNAL_VERIFY, /* another server took this one for dead: check that the record is still there */
     MQTT_SIGNAL_SHUTDOWN,
 };
@@ -362,7 +362,7 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
 /* [any] Posts a signal to every open session of the account. */
 void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal);
 /* Closes the session if another server has written a newer record. */
-void mqtt_session_check_rival(struct mqtt_session *s);
+void mqtt_session_check_takeover(struct mqtt_session *s);
 /* Asks the server that wrote the record to close and save the session. The next step waits for that. */
 void mqtt_session_request_handover(struct mqtt_session *s);
 /* Writes the subject on which the server `node` replies to liveness probes, and returns it. With `verify`,
@@ -378,9 +378,9 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out);
 const char *mqtt_record_read(struct mqtt_session *s, slice json);
 /* Reads only the lifecycle. Returns the client id for the caller to free, or NULL if the record is
  * malformed. */
-char *mqtt_record_life(slice json, struct mqtt_life *life);
+char *mqtt_record_lifecycle(slice json, struct mqtt_lifecycle *lifecycle);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
-int64_t mqtt_life_left(const struct mqtt_life *life, const struct mqtt_host *h, int64_t now);
+int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now);
 
 #endif

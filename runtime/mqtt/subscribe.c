@@ -204,16 +204,16 @@ static void check_consumers(struct mqtt_session *s)
     mqtt_session_then(s, save_failures);
 }
 
-static void on_retained_info(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_retained_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)ctx;
-    if (mqtt_has_part(answer, answer->has_state))
+    if (mqtt_response_has(answer, answer->has_state))
         mqtt_retained_check(s->account, s->loop, answer);
 }
 
 static void create_consumers(struct mqtt_session *s)
 {
-    const struct mqtt_question info = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_rmsgs")};
+    const struct mqtt_request info = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_rmsgs")};
     if (s->pubrel != NULL)
         mqtt_feed_sync(s->pubrel);
     for (size_t i = 0; i < s->batch->count; i++) {
@@ -224,7 +224,7 @@ static void create_consumers(struct mqtt_session *s)
         }
     }
     if (mqtt_retained_wants_check(s->account->retained, s->loop->now))
-        mqtt_session_ask(s, &info, on_retained_info, NULL);
+        mqtt_session_request(s, &info, on_retained_info, NULL);
     mqtt_session_then(s, check_consumers);
 }
 
@@ -282,7 +282,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     if (!s->closed && s->feed_count > feeds)
         mqtt_set_subscribing(s->client, true);
     s->changes += changed;
-    if (s->feed_count != feeds || (changed && (!s->life.clean || s->filters.count <= FILTERS_SAVED)))
+    if (s->feed_count != feeds || (changed && (!s->lifecycle.clean || s->filters.count <= FILTERS_SAVED)))
         s->batch->must_save = true;
     return item->qos;
 }
@@ -323,7 +323,7 @@ void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p)
         item->code = f != NULL ? MQTT_OK : item->key.len > 0 ? MQTT_NO_SUBSCRIPTION : MQTT_BAD_FILTER;
         if (f == NULL)
             continue;
-        b->must_save = b->must_save || !s->life.clean || s->filters.count <= FILTERS_SAVED;
+        b->must_save = b->must_save || !s->lifecycle.clean || s->filters.count <= FILTERS_SAVED;
         mqtt_filter_remove(s, f);
     }
     mqtt_session_then(s, save_removals);

@@ -38,9 +38,9 @@ static void evict(struct mqtt_session *s, bool remote)
     client_close(c, CLOSE_DUPLICATE_CLIENT_ID);
 }
 
-void mqtt_session_check_rival(struct mqtt_session *s)
+void mqtt_session_check_takeover(struct mqtt_session *s)
 {
-    if (!s->bound || s->rival_seq <= s->seq)
+    if (!s->bound || s->remote_seq <= s->seq)
         return;
     s->abandoned = true;
     evict(s, true);
@@ -56,12 +56,12 @@ static void run_signal(struct net_task *task, struct net_loop *l)
     case MQTT_SIGNAL_REMOTE_TAKEOVER:
         evict(s, signal->kind == MQTT_SIGNAL_REMOTE_TAKEOVER);
         break;
-    case MQTT_SIGNAL_RIVAL:
-        s->rival_seq = signal->seq > s->rival_seq ? signal->seq : s->rival_seq;
-        mqtt_session_check_rival(s);
+    case MQTT_SIGNAL_REMOTE_SAVE:
+        s->remote_seq = signal->seq > s->remote_seq ? signal->seq : s->remote_seq;
+        mqtt_session_check_takeover(s);
         break;
     case MQTT_SIGNAL_VERIFY:
-        if (s->active && !s->closed && (s->life.clean || s->life.expiry > 0))
+        if (s->active && !s->closed && (s->lifecycle.clean || s->lifecycle.expiry > 0))
             mqtt_session_save(s, true);
         break;
     case MQTT_SIGNAL_SHUTDOWN:
@@ -113,7 +113,7 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal)
 
 /* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.alive and .PR.verify ---- */
 
-static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_answer *answer)
+static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
@@ -125,12 +125,12 @@ static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_answer
 void mqtt_session_request_handover(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
-    snprintf(subject, sizeof subject, PREFIX "%s.HO.%s", s->life.origin, s->hash);
-    const struct mqtt_question q = {.kind = "HR",
-                                    .subject = slice_str(subject),
-                                    .body = slice_str(s->account->token),
-                                    .timeout = HANDOVER_TIMEOUT};
-    mqtt_session_ask(s, &q, on_handover, NULL);
+    snprintf(subject, sizeof subject, PREFIX "%s.HO.%s", s->lifecycle.origin, s->hash);
+    const struct mqtt_request q = {.kind = "HR",
+                                   .subject = slice_str(subject),
+                                   .body = slice_str(s->account->token),
+                                   .timeout = HANDOVER_TIMEOUT};
+    mqtt_session_request(s, &q, on_handover, NULL);
 }
 
 slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
@@ -148,7 +148,7 @@ struct peer_reply {
 static void send_reply(void *ctx)
 {
     struct peer_reply *r = ctx;
-    mqtt_tell(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY, SLICE_LIT("{}"));
+    mqtt_publish_internal(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY, SLICE_LIT("{}"));
     free(r);
 }
 
@@ -185,9 +185,9 @@ static bool is_our_domain(const struct mqtt_account *a, slice domain)
 static enum delivery_verdict take_ack(struct delivery_service *s, struct delivery *d, struct origin *from,
                                       struct message *m)
 {
-    struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, rivals);
+    struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, takeover);
     const struct mqtt_reply reply = {.data = m->data};
-    struct mqtt_js_answer answer;
+    struct mqtt_js_response answer;
     (void)d;
     (void)from;
     slice node = slice_first(slice_from(m->subject, sizeof PREFIX - 1), MQTT_HASH);
@@ -195,16 +195,16 @@ static enum delivery_verdict take_ack(struct delivery_service *s, struct deliver
         slice_first(slice_from(m->subject, sizeof PREFIX - 1 + node.len + sizeof ".SP." - 1), MQTT_HASH);
     if (slice_eq_str(node, a->host->node) || hash.len < MQTT_HASH)
         return DELIVERY_YES;
-    if (mqtt_read_answer(&reply, &answer) && answer.seq > 0 && is_our_domain(a, answer.domain)) {
-        mqtt_signal(a, hash, MQTT_SIGNAL_RIVAL, answer.seq, NULL);
+    if (mqtt_parse_response(&reply, &answer) && answer.seq > 0 && is_our_domain(a, answer.domain)) {
+        mqtt_signal(a, hash, MQTT_SIGNAL_REMOTE_SAVE, answer.seq, NULL);
         mqtt_reaper_note_record(a->reaper, hash, true);
     }
     free(answer.memory);
     return DELIVERY_YES;
 }
 
-bool mqtt_rivals_open(struct mqtt_account *a, struct epoch_reader *r)
+bool mqtt_takeover_open(struct mqtt_account *a, struct epoch_reader *r)
 {
-    a->rivals.take = take_ack;
-    return mqtt_subscribe(a, r, SLICE_LIT(PREFIX "*.SP.*.*"), &a->rivals) != NULL;
+    a->takeover.take = take_ack;
+    return mqtt_subscribe(a, r, SLICE_LIT(PREFIX "*.SP.*.*"), &a->takeover) != NULL;
 }

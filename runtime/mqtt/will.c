@@ -33,7 +33,7 @@ void mqtt_free_will(struct client *c)
     mqtt_of(c)->will = NULL;
 }
 
-void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w)
+void mqtt_will_publish(const struct mqtt_publisher *s, const struct mqtt_will *w)
 {
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     mqtt_properties_read(w->properties, env_wall_ns(s->account->host->clients->env) / 1000000, &lines,
@@ -45,7 +45,7 @@ void mqtt_will_publish(const struct mqtt_speaker *s, const struct mqtt_will *w)
                                        .msg_id = "",
                                        .lines = codec_out_slice(&lines),
                                        .reply = codec_out_slice(&reply)};
-    mqtt_spread(s, &p, NULL);
+    mqtt_distribute(s, &p, NULL);
     free(lines.ptr);
     free(reply.ptr);
 }
@@ -71,10 +71,11 @@ void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum clo
     struct mqtt *m = mqtt_of(c);
     if (m->will == NULL || !may_publish(c, m->will, why))
         return;
-    if (m->will->delay > 0 && !s->life.clean && why != CLOSE_SHUTDOWN && mqtt_reaper_keep_will(s, m->will)) {
+    if (m->will->delay > 0 && !s->lifecycle.clean && why != CLOSE_SHUTDOWN &&
+        mqtt_reaper_keep_will(s, m->will)) {
         m->will = NULL;
         return;
     }
-    const struct mqtt_speaker speaker = mqtt_speaker_of(c);
-    mqtt_will_publish(&speaker, m->will);
+    const struct mqtt_publisher publisher = mqtt_publisher_of(c);
+    mqtt_will_publish(&publisher, m->will);
 }

@@ -133,7 +133,7 @@ static struct chunk *mask(const struct websocket *w, const struct chunk *from, s
     uint64_t at = 0;
     if (c == NULL)
         return NULL;
-    env_random(w->terms.dials, e.mask, sizeof e.mask);
+    env_random(w->params.dials, e.mask, sizeof e.mask);
     size_t n = codec_ws_encode_head(&e, c->data, CODEC_WS_HEAD_MAX);
     for (; from != NULL; from = from->next) {
         codec_ws_mask(c->data + n + at, from->ptr, from->len, e.mask, at);
@@ -151,7 +151,7 @@ static struct chunk *packed_message(const struct websocket *w, slice plain)
     if (packed == NULL)
         return NULL;
     const struct chunk one = {.ptr = packed, .len = (uint32_t)n};
-    size_t most = w->terms.browser && !w->terms.whole ? WEBSOCKET_FRAME_BROWSER : n;
+    size_t most = w->params.browser && !w->params.whole ? WEBSOCKET_FRAME_BROWSER : n;
     struct chunk *frames = websocket_masks(w) ? mask(w, &one, n, true) : cut(packed, n, most, true);
     free(packed);
     return frames;
@@ -161,8 +161,8 @@ static struct chunk *packed_message(const struct websocket *w, slice plain)
 static bool wrap_packed(const struct websocket *w, struct chunk **list, size_t len)
 {
     size_t most =
-        w->terms.max_payload > WEBSOCKET_COMPRESS_MIN && w->terms.max_payload < WEBSOCKET_COMPRESS_MAX
-            ? w->terms.max_payload
+        w->params.max_payload > WEBSOCKET_COMPRESS_MIN && w->params.max_payload < WEBSOCKET_COMPRESS_MAX
+            ? w->params.max_payload
             : WEBSOCKET_COMPRESS_MAX;
     struct chunk *messages = NULL, **end = &messages;
     uint8_t *all = flatten(*list, len);
@@ -183,11 +183,11 @@ static bool wrap_data(struct websocket *w, struct chunk **list)
     size_t len = length_of(*list);
     if (len == 0)
         return true;
-    if (w->terms.compress && len > WEBSOCKET_COMPRESS_MIN)
+    if (w->params.compress && len > WEBSOCKET_COMPRESS_MIN)
         return wrap_packed(w, list, len);
     if (websocket_masks(w))
         return replace(list, mask(w, *list, len, false));
-    if (!w->terms.browser || len <= WEBSOCKET_FRAME_BROWSER)
+    if (!w->params.browser || len <= WEBSOCKET_FRAME_BROWSER)
         return wrap_once(list);
     uint8_t *all = flatten(*list, len);
     bool ok = all != NULL && replace(list, cut(all, len, WEBSOCKET_FRAME_BROWSER, false));

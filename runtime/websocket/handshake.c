@@ -314,7 +314,8 @@ static bool is_address(slice s)
     return inet_pton(AF_INET, text, address) == 1 || inet_pton(AF_INET6, text, address) == 1;
 }
 
-void websocket_judge(slice head, bool tls, const struct websocket_settings *s, struct websocket_request *out)
+void websocket_validate(slice head, bool tls, const struct websocket_settings *s,
+                        struct websocket_request *out)
 {
     struct seen h = {.has_host = false};
     char text[WEBSOCKET_REASON_MAX];
@@ -335,7 +336,7 @@ void websocket_judge(slice head, bool tls, const struct websocket_settings *s, s
     bool browser = h.agent.len >= 8 && memcmp(h.agent.ptr, "Mozilla/", 8) == 0;
     out->status = 101;
     out->key = h.key;
-    out->terms = (struct websocket_terms){
+    out->params = (struct websocket_params){
         .compress = s->compress && h.deflate,
         .unmasked = h.unmasked,
         .browser = browser && out->path != WEBSOCKET_LEAF,
@@ -368,8 +369,8 @@ bool websocket_accept_key(slice key, uint8_t text[WEBSOCKET_ACCEPT_TEXT])
     return true;
 }
 
-size_t websocket_answer(const struct websocket_request *r, const struct websocket_settings *s, uint8_t *to,
-                        size_t cap)
+size_t websocket_write_response(const struct websocket_request *r, const struct websocket_settings *s,
+                                uint8_t *to, size_t cap)
 {
     uint8_t accept[WEBSOCKET_ACCEPT_TEXT];
     struct codec_out out = codec_out_on(to, cap);
@@ -379,12 +380,12 @@ size_t websocket_answer(const struct websocket_request *r, const struct websocke
               "Sec-WebSocket-Accept: ");
     codec_out_put(&out, slice_make(accept, sizeof accept));
     put(&out, "\r\n");
-    if (r->terms.compress) {
+    if (r->params.compress) {
         put(&out, "Sec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover; "
                   "client_no_context_takeover");
         put(&out, r->full_window ? "; server_max_window_bits=15\r\n" : "\r\n");
     }
-    if (r->terms.unmasked)
+    if (r->params.unmasked)
         put(&out, "Nats-No-Masking: true\r\n");
     if (r->protocol != NULL) {
         put(&out, "Sec-Websocket-Protocol: ");

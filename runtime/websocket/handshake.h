@@ -51,7 +51,7 @@ struct websocket_request {
     const char *protocol; /* the sub-protocol to confirm; NULL: none */
     bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
-    struct websocket_terms terms;
+    struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
 };
@@ -64,12 +64,13 @@ size_t websocket_head_end(slice in, size_t from);
 bool websocket_may_begin(slice begun);
 
 /* Validates the complete `head` against `s` and fills `*out`. `tls` says whether it arrived over TLS. */
-void websocket_judge(slice head, bool tls, const struct websocket_settings *s, struct websocket_request *out);
+void websocket_validate(slice head, bool tls, const struct websocket_settings *s,
+                        struct websocket_request *out);
 
 /* Writes the 101 response for a valid request to `out`. Returns its length, or 0 if the accept key cannot
  * be computed. The output is complete only if that length is at most `cap`. */
-size_t websocket_answer(const struct websocket_request *r, const struct websocket_settings *s, uint8_t *out,
-                        size_t cap);
+size_t websocket_write_response(const struct websocket_request *r, const struct websocket_settings *s,
+                                uint8_t *out, size_t cap);
 
 #define WEBSOCKET_ACCEPT_TEXT 28
 /* Writes the Sec-WebSocket-Accept value for a Sec-WebSocket-Key, without a NUL. Returns false if the key

@@ -82,7 +82,7 @@ void websocket_loop_free(struct websocket_loop *l)
 
 bool websocket_compresses(const struct net_layer *layer)
 {
-    return CONTAINER_OF(layer, struct websocket, layer)->terms.compress;
+    return CONTAINER_OF(layer, struct websocket, layer)->params.compress;
 }
 
 const char *websocket_error(const struct net_layer *layer)
@@ -100,14 +100,14 @@ static bool add_control(struct websocket *w, uint8_t opcode, slice payload)
     uint8_t masked[CODEC_WS_CONTROL_MAX];
     if (websocket_masks(w)) {
         e.masked = true;
-        env_random(w->terms.dials, e.mask, sizeof e.mask);
+        env_random(w->params.dials, e.mask, sizeof e.mask);
         codec_ws_mask(masked, slice_ptr(payload), payload.len, e.mask, 0);
         e.payload = slice_make(masked, payload.len);
     }
     return websocket_bytes_add(&w->control, frame, codec_ws_encode(&e, frame, sizeof frame));
 }
 
-void websocket_say_close(struct net_layer *layer, unsigned code, slice text)
+void websocket_queue_close(struct net_layer *layer, unsigned code, slice text)
 {
     struct websocket *w = of(layer);
     uint8_t frame[CODEC_WS_HEAD_MAX + CODEC_WS_CONTROL_MAX];
@@ -116,7 +116,7 @@ void websocket_say_close(struct net_layer *layer, unsigned code, slice text)
     w->close_sent = true;
     uint8_t mask[4];
     if (websocket_masks(w))
-        env_random(w->terms.dials, mask, sizeof mask);
+        env_random(w->params.dials, mask, sizeof mask);
     size_t n = codec_ws_encode_close(code, text, websocket_masks(w) ? mask : NULL, frame, sizeof frame);
     websocket_bytes_add(&w->bye, frame, n); /* without memory it ends without a word */
 }
@@ -130,7 +130,7 @@ static const char *protocol_error(struct websocket *w, const struct codec_ws_eve
         snprintf(w->number, sizeof w->number, "%s %u", text, number);
         text = w->number;
     }
-    websocket_say_close(&w->layer, 1002, slice_str(text));
+    websocket_queue_close(&w->layer, 1002, slice_str(text));
     return text;
 }
 
@@ -140,9 +140,9 @@ static void on_close(struct websocket *w, const struct codec_ws_event *e)
     codec_ws_mask(payload, e->payload.ptr, e->payload.len, e->mask, 0);
     slice text = e->payload.len > 2 ? slice_make(payload + 2, e->payload.len - 2) : SLICE_EMPTY;
     if (utf8_valid(text))
-        websocket_say_close(&w->layer, e->code, text);
+        websocket_queue_close(&w->layer, e->code, text);
     else
-        websocket_say_close(&w->layer, 1007, SLICE_LIT(BAD_CLOSE_TEXT));
+        websocket_queue_close(&w->layer, 1007, SLICE_LIT(BAD_CLOSE_TEXT));
     w->ended = true;
 }
 
@@ -310,7 +310,7 @@ bool websocket_feed(struct net_layer *layer, slice in)
     return websocket_bytes_add(&w->raw, in.ptr, in.len);
 }
 
-struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_terms *terms)
+struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_params *params)
 {
     static const struct net_layer_ops ops = {
         .read = layer_read, .pending = layer_pending, .wrap = websocket_wrap, .free = destroy};
@@ -319,9 +319,9 @@ struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket
         return NULL;
     w->layer.ops = &ops;
     w->shared = l;
-    w->terms = *terms;
+    w->params = *params;
     codec_ws_init(&w->parser,
-                  terms->unmasked || terms->dials != NULL ? CODEC_WS_MASK_NONE : CODEC_WS_MASK_REQUIRED);
-    w->parser.deflate = terms->compress;
+                  params->unmasked || params->dials != NULL ? CODEC_WS_MASK_NONE : CODEC_WS_MASK_REQUIRED);
+    w->parser.deflate = params->compress;
     return &w->layer;
 }

@@ -34,7 +34,7 @@ struct websocket {
     struct net_layer layer; /* first */
     struct websocket_loop *shared;
     struct codec_ws parser;
-    struct websocket_terms terms;
+    struct websocket_params params;
     const char *error;              /* the protocol error that ends the connection, or NULL */
     char number[48];                /* storage for an `error` that contains a number */
     struct websocket_bytes raw;     /* input that has been read but not parsed */
@@ -55,7 +55,7 @@ struct websocket {
 /* Returns whether this side masks the frames that it sends. */
 static inline bool websocket_masks(const struct websocket *w)
 {
-    return w->terms.dials != NULL && !w->terms.unmasked;
+    return w->params.dials != NULL && !w->params.unmasked;
 }
 
 /* The caller's buffer, into which a read puts payload bytes. */

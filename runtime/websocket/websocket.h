@@ -18,7 +18,7 @@ struct websocket_loop *websocket_loop_new(void); /* returns NULL on allocation f
 void websocket_loop_free(struct websocket_loop *l);
 
 /* The parameters negotiated in the handshake. */
-struct websocket_terms {
+struct websocket_params {
     bool compress; /* permessage-deflate */
     bool unmasked; /* Nats-No-Masking */
     bool browser;  /* split output into frames of 4096 bytes */
@@ -28,9 +28,9 @@ struct websocket_terms {
     struct env *dials;
 };
 
-/* Creates the layer and copies `terms`. The connection owns it after net_conn_layer. Returns NULL on
+/* Creates the layer and copies `params`. The connection owns it after net_conn_layer. Returns NULL on
  * allocation failure. */
-struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_terms *terms);
+struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_params *params);
 
 /* Copies bytes that were read after the handshake into the layer's input. Returns false on allocation
  * failure. */
@@ -43,6 +43,6 @@ bool websocket_compresses(const struct net_layer *layer);
  * The text belongs to the layer. */
 const char *websocket_error(const struct net_layer *layer);
 /* Prepares the close frame that is sent after all other output, unless one has been sent already. */
-void websocket_say_close(struct net_layer *layer, unsigned code, slice text);
+void websocket_queue_close(struct net_layer *layer, unsigned code, slice text);
 
 #endif

@@ -2,7 +2,7 @@
 #include <midge/nkeys.h>
 #include "base/float_text.h"
 #include "server/config/options_jetstream_private.h"
-#include "server/config/options_share.h"
+#include "server/config/options_exports_private.h"
 
 /* ---- authorization ----------------------------------------------------------------------------------------
  */

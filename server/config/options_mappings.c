@@ -1,5 +1,5 @@
 /* mappings { source: destination }, of the whole server and of accounts */
-#include "server/config/options_share.h"
+#include "server/config/options_exports_private.h"
 
 #include <midge/subject.h>
 

@@ -1,5 +1,5 @@
 /* msg_trace of an account: where traces of messages with W3C trace headers go. */
-#include "server/config/options_share.h"
+#include "server/config/options_exports_private.h"
 
 #include <inttypes.h>
 #include <midge/subject.h>

@@ -5,7 +5,7 @@
 #include "base/errtext.h"
 #include "identity/check.h"
 #include "server/config/options_read_private.h"
-#include "server/process/spread.h"
+#include "server/process/parallel_for.h"
 #include <midge/nkeys.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,13 +15,13 @@ enum { FILE_MAX = 2 << 20 };
 static void drop_operators(struct opt_operator *o)
 {
     while (o->operator_count > 0)
-        token_unref(o->operators[--o->operator_count]);
+        jwt_unref(o->operators[--o->operator_count]);
 }
 
 static void drop_preloads(struct opt_operator *o)
 {
     while (o->preload_count > 0)
-        token_text_unref(o->preloads[--o->preload_count].text);
+        jwt_text_unref(o->preloads[--o->preload_count].text);
 }
 
 void opt_operator_free(struct opt_operator *o)
@@ -65,21 +65,21 @@ static slice *read_texts(struct opt_reader *r, const struct cfg_value *v, const 
 /* ---- operators ---- */
 
 /* A token by the name of its file, or written down right here. */
-static bool token_text(struct opt_reader *r, slice named, slice *out, char err[TOKEN_ERROR_MAX])
+static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT_ERROR_MAX])
 {
     bool opened;
     char why[ERRTEXT_MAX];
     int rc = r->src->read(r->src->ctx, (const char *)named.ptr, FILE_MAX, r->arena, out, &opened);
     if (rc == 0 || slice_starts(named, SLICE_LIT("eyJ"))) {
-        *out = token_in_file(rc == 0 ? *out : named, NULL);
+        *out = jwt_in_file(rc == 0 ? *out : named, NULL);
         return true;
     }
-    snprintf(err, TOKEN_ERROR_MAX, "open %.*s: %s", OPT_S(slice_first(named, 500)), errtext(rc, why));
+    snprintf(err, JWT_ERROR_MAX, "open %.*s: %s", OPT_S(slice_first(named, 500)), errtext(rc, why));
     return false;
 }
 
 /* A single operator also says where accounts are and which is the system's, unless the file does. */
-static void take_hints(struct opt_reader *r, const struct token *t)
+static void take_hints(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
     struct opt_resolver *to = &r->o->operator.resolver;
@@ -100,10 +100,9 @@ bool opt_read_operators(struct opt_reader *r, void *into, const struct cfg_entry
     drop_operators(o); /* the key has several names: the last one counts */
     o->operators = arena_array(r->arena, count, sizeof *o->operators);
     for (size_t i = 0; o->operators != NULL && i < count; i++) {
-        char err[TOKEN_ERROR_MAX];
+        char err[JWT_ERROR_MAX];
         slice text;
-        struct token *t =
-            token_text(r, names[i], &text, err) ? token_read_kind(text, TOKEN_OPERATOR, err) : NULL;
+        struct jwt *t = jwt_text(r, names[i], &text, err) ? jwt_read_kind(text, JWT_OPERATOR, err) : NULL;
         if (t == NULL)
             opt_error(r, e->value, "error parsing operator JWT: %s", err);
         else
@@ -139,18 +138,18 @@ bool opt_read_pinned(struct opt_reader *r, void *into, const struct cfg_entry *e
 
 bool opt_preload_read(struct opt_preload *p)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     struct check c = {.blocking = 0};
-    struct token *t = token_read_kind(slice_make(p->text->bytes, p->text->len), TOKEN_ACCOUNT, err);
+    struct jwt *t = jwt_read_kind(slice_make(p->text->bytes, p->text->len), JWT_ACCOUNT, err);
     if (t == NULL)
         return false;
-    check_token(&c, t);
+    check_jwt(&c, t);
     memcpy(p->hash, t->hash, sizeof p->hash);
     p->issued = t->issued;
     p->expires = t->expires;
-    p->is_its_own = slice_eq(p->account, t->subject);
-    p->is_sound = c.blocking == 0 && t->expires == 0 && t->not_before <= 0;
-    token_unref(t);
+    p->is_for_account = slice_eq(p->account, t->subject);
+    p->is_always_valid = c.blocking == 0 && t->expires == 0 && t->not_before <= 0;
+    jwt_unref(t);
     return true;
 }
 
@@ -160,7 +159,7 @@ static void read_one(void *ctx, size_t i)
     struct opt_preload *p = (struct opt_preload *)ctx + i;
     if (p->text == NULL || opt_preload_read(p))
         return;
-    token_text_unref(p->text);
+    jwt_text_unref(p->text);
     p->text = NULL;
 }
 
@@ -174,7 +173,7 @@ static bool take_preloads(struct opt_reader *r, struct opt_operator *o, const st
         to->account = arena_copy(r->arena, p->key);
         if (p->value->type != CFG_STRING)
             continue;
-        to->text = token_text_new(p->value->string);
+        to->text = jwt_text_new(p->value->string);
         if (to->text == NULL)
             return false;
     }
@@ -197,7 +196,7 @@ bool opt_read_preload(struct opt_reader *r, void *into, const struct cfg_entry *
         opt_error(r, e->value, "out of memory");
         return true;
     }
-    spread(o->preload_count, read_one, o->preloads);
+    parallel_for(o->preload_count, read_one, o->preloads);
     const struct opt_preload *read = o->preloads;
     for (const struct cfg_entry *p = e->value->map->first; p != NULL; p = p->next, read++) {
         if (p->value->type != CFG_STRING)
@@ -225,9 +224,9 @@ __attribute__((format(printf, 2, 3))) static const char *text(const struct optio
  * which nobody knows here. */
 static const char *check_sentinel(const struct options *o)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     slice sentinel = o->operator.sentinel;
-    struct token *t = sentinel.len == 0 ? NULL : token_read_kind(sentinel, TOKEN_USER, err);
+    struct jwt *t = sentinel.len == 0 ? NULL : jwt_read_kind(sentinel, JWT_USER, err);
     if (t == NULL)
         return sentinel.len == 0 ? NULL : "default sentinel JWT not valid";
     const struct claim_permissions *p = &t->user.limits.permissions;
@@ -235,7 +234,7 @@ static const char *check_sentinel(const struct options *o)
                                              p->subscribe.allow.count + p->subscribe.deny.count >
                                          0;
     bool ok = t->user.limits.bearer || (t->user.issuer_account.len > 0 && !rules);
-    token_unref(t);
+    jwt_unref(t);
     return ok ? NULL : "default sentinel must be a bearer token";
 }
 
@@ -277,7 +276,7 @@ static bool read_version(slice s, int64_t version[3])
     return s.len == 0 || (part == 2 && digits > 0);
 }
 
-static const char *check_version(const struct options *o, const struct token *t)
+static const char *check_version(const struct options *o, const struct jwt *t)
 {
     static const char *const parts[] = {"major", "minor", "update"};
     slice asserted = t->operator.assert_server_version;

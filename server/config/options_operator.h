@@ -7,7 +7,7 @@
 #ifndef SERVER_OPTIONS_OPERATOR_H
 #define SERVER_OPTIONS_OPERATOR_H
 
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 enum opt_resolver_kind {
     OPT_RESOLVER_NONE,
@@ -35,15 +35,15 @@ struct opt_resolver {
 /* An entry of resolver_preload, with the facts that startup needs, so that each JWT is parsed only once. */
 struct opt_preload {
     slice account;
-    struct token_text *text;
-    uint8_t hash[TOKEN_HASH];
+    struct jwt_text *text;
+    uint8_t hash[JWT_HASH];
     int64_t issued, expires;
-    bool is_its_own; /* the JWT's subject is `account` */
-    bool is_sound;   /* its claims are valid and have no time limit */
+    bool is_for_account;  /* the JWT's subject is `account` */
+    bool is_always_valid; /* its claims are valid and have no time limit */
 };
 
 struct opt_operator {
-    struct token **operators;
+    struct jwt **operators;
     size_t operator_count;
     slice *trusted; /* public keys, instead of operators */
     size_t trusted_count;

@@ -4,7 +4,7 @@
 #include "server/config/options_leafnodes_private.h"
 #include "server/config/options_jetstream_private.h"
 #include "server/config/options_listener_private.h"
-#include "server/config/options_share.h"
+#include "server/config/options_exports_private.h"
 #include <midge/duration.h>
 
 /* ---- host and port ----------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@
 #ifndef SERVER_CREDS_CREDS_PRIVATE_H
 #define SERVER_CREDS_CREDS_PRIVATE_H
 
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 /* An NKey pair. */
 struct key {
@@ -27,7 +27,7 @@ __attribute__((noreturn, format(printf, 1, 2))) void die(const char *fmt, ...);
  * `memory`. */
 void *kept(void *memory);
 /* Sets the operator's directory, which is "." at first. `dir` is not copied. */
-void use_folder(const char *dir);
+void use_creds_dir(const char *dir);
 /* Returns `name` if it consists of 1 to 64 letters, digits, "-" and "_". `what` describes it in the error. */
 const char *checked_name(const char *what, const char *name);
 /* Returns "DIRECTORY/a/b", or "DIRECTORY/a" if `b` is NULL. */
@@ -36,7 +36,7 @@ const char *path_to(const char *a, const char *b);
 slice read_text(const char *path);
 bool exists(const char *path);
 /* Creates a directory with mode 0700, unless it exists. */
-void make_folder(const char *path);
+void make_creds_dir(const char *path);
 /* Writes and fsyncs a file, with mode 0600 if it is `secret`. With `fresh` the file must not exist; otherwise
  * it is replaced atomically. */
 void write_text(const char *path, slice text, bool secret, bool fresh);
@@ -52,9 +52,9 @@ slice seed_text(const struct key *k);
  * `expires` is in Unix seconds, or 0 for never. */
 slice sign(const struct key *by, slice about, slice name, int64_t expires, slice nats);
 /* Reads the JWT in a file or credentials file, and verifies its signature. */
-struct token *read_token_file(const char *path);
-/* Like read_token_file, but leaves the claims as JSON (token_read_generic). */
-struct token *read_claims(const char *path);
+struct jwt *read_jwt_file(const char *path);
+/* Like read_jwt_file, but leaves the claims as JSON (jwt_read_generic). */
+struct jwt *read_claims(const char *path);
 
 /* ---- edit.c: edits JSON as text, so that unknown members survive ---- */
 /* Returns the JSON value of a member, or an empty slice if it is absent. */
@@ -69,7 +69,7 @@ __attribute__((format(printf, 1, 2))) slice format(const char *fmt, ...);
 slice json_text(slice text);
 
 /* show.c: prints a description of the JWT in `text` to stdout. */
-void show_token(slice text);
+void show_jwt(slice text);
 
 /* Returns the time of the first call in Unix seconds, so that one command uses one time throughout. */
 int64_t command_time(void);

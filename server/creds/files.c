@@ -21,7 +21,7 @@ void die(const char *fmt, ...)
     exit(1);
 }
 
-void use_folder(const char *dir)
+void use_creds_dir(const char *dir)
 {
     folder = dir;
 }
@@ -60,7 +60,7 @@ slice read_text(const char *path)
     int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) != 0)
         die("%s: %s", path, strerror(errno));
-    size_t len = 0, room = (size_t)2 * TOKEN_MAX;
+    size_t len = 0, room = (size_t)2 * JWT_MAX;
     uint8_t *text = kept(malloc(room + 1));
     ssize_t n = 1;
     while (text != NULL && len < room && (n = read(fd, text + len, room - len)) > 0)
@@ -78,7 +78,7 @@ bool exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
-void make_folder(const char *path)
+void make_creds_dir(const char *path)
 {
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
         die("%s: %s", path, strerror(errno));

@@ -37,7 +37,7 @@ struct key key_of_seed(enum codec_nkey_kind kind, const uint8_t seed[CODEC_NKEY_
 struct key read_key(const char *path, enum codec_nkey_kind kind)
 {
     struct key k = {.kind = kind};
-    slice text = token_in_file(read_text(path), NULL);
+    slice text = jwt_in_file(read_text(path), NULL);
     if (!codec_nkey_decode_seed(text, &k.kind, k.seed) || k.kind != kind)
         die("%s does not hold a seed of the required kind", path);
     name_key(&k);
@@ -56,31 +56,31 @@ slice sign(const struct key *by, slice about, slice name, int64_t expires, slice
     size_t room = 2 * nats.len + 8192;
     void *text = kept(malloc(room));
     struct codec_out out = codec_out_on(text, room);
-    struct token_head head = {.subject = about, .name = name, .issued = command_time(), .expires = expires};
-    if (text == NULL || !token_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
+    struct jwt_head head = {.subject = about, .name = name, .issued = command_time(), .expires = expires};
+    if (text == NULL || !jwt_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
         die("the JWT could not be signed");
-    if (out.len > TOKEN_MAX)
+    if (out.len > JWT_MAX)
         die("the JWT would be larger than servers accept");
     return codec_out_slice(&out);
 }
 
-static struct token *read_by(const char *path, struct token *(*how)(slice, char *))
+static struct jwt *read_by(const char *path, struct jwt *(*how)(slice, char *))
 {
-    char err[TOKEN_ERROR_MAX];
-    struct token *t = kept(how(token_in_file(read_text(path), NULL), err));
+    char err[JWT_ERROR_MAX];
+    struct jwt *t = kept(how(jwt_in_file(read_text(path), NULL), err));
     if (t == NULL)
         die("%s: %s", path, err);
     return t;
 }
 
-struct token *read_token_file(const char *path)
+struct jwt *read_jwt_file(const char *path)
 {
-    return read_by(path, token_read);
+    return read_by(path, jwt_read);
 }
 
-struct token *read_claims(const char *path)
+struct jwt *read_claims(const char *path)
 {
-    return read_by(path, token_read_generic);
+    return read_by(path, jwt_read_generic);
 }
 
 int64_t command_time(void)

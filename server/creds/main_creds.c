@@ -138,13 +138,13 @@ static slice number(const struct given *g)
 /* Ends the program if a server would refuse the JWT. */
 static void check_signed(slice text)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     struct check c = {0};
-    struct token *t = token_read(text, err);
+    struct jwt *t = jwt_read(text, err);
     if (t == NULL)
         die("a server would refuse this JWT: %s", err);
-    check_token(&c, t);
-    token_unref(t);
+    check_jwt(&c, t);
+    jwt_unref(t);
     if (c.blocking > 0)
         die("a server would refuse this JWT: %s", c.text);
 }
@@ -239,7 +239,7 @@ static void run_user(const struct call *c)
 /* ---- accounts ---- */
 
 /* The export may still be added, so a missing one is only worth a warning. */
-static void warn_unless_exported(const struct token *exporter, const char *name, const char *subject,
+static void warn_unless_exported(const struct jwt *exporter, const char *name, const char *subject,
                                  const char *type)
 {
     const struct claim_export *exports = exporter->account.exports.items;
@@ -262,7 +262,7 @@ static slice import_of(const char *text, const char *type)
     if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT)) {
         const char *name =
             checked_name("an account", (const char *)format("%.*s", (int)account.len, text).ptr);
-        const struct token *exporter = read_token_file(path_to(name, "account.jwt"));
+        const struct jwt *exporter = read_jwt_file(path_to(name, "account.jwt"));
         warn_unless_exported(exporter, name, colon + 1, type);
         account = exporter->subject;
     }
@@ -314,7 +314,7 @@ static void make_account(const struct call *c, const char *name)
 {
     const char *path = path_to(name, "account.jwt");
     bool fresh = !exists(path);
-    const struct token *old = fresh ? NULL : read_claims(path);
+    const struct jwt *old = fresh ? NULL : read_claims(path);
     const struct key k = new_key(CODEC_NKEY_ACCOUNT); /* of a fresh one */
     slice key = fresh ? slice_str(k.public) : old->subject;
     slice nats = fresh ? SLICE_LIT("{\"limits\":" UNLIMITED ",\"type\":\"account\",\"version\":2}")
@@ -323,7 +323,7 @@ static void make_account(const struct call *c, const char *name)
         nats = apply_account(nats, &c->given[i]);
     slice token = sign_account(name, key, nats);
     if (fresh) {
-        make_folder(path_to(name, NULL));
+        make_creds_dir(path_to(name, NULL));
         write_text(path_to(name, "account.seed"), seed_text(&k), true, true);
     }
     keep_account(name, token);
@@ -341,8 +341,8 @@ static void run_revoke(const struct call *c)
     const char *account = checked_name("an account", operand(c, 0, "the account")),
                *user = checked_name("a user", operand(c, 1, "the user's name"));
     only(c, 0, 0);
-    struct token *t = read_claims(path_to(account, "account.jwt")),
-                 *who = read_token_file(path_to(account, (const char *)format("%s.creds", user).ptr));
+    struct jwt *t = read_claims(path_to(account, "account.jwt")),
+               *who = read_jwt_file(path_to(account, (const char *)format("%s.creds", user).ptr));
     slice revoked = json_member(t->generic.json, "revocations");
     revoked =
         json_with(revoked.len == 0 ? SLICE_LIT("{}") : revoked,
@@ -361,13 +361,13 @@ static void run_operator(const struct call *c)
     const char *name = operand(c, 0, "the operator's name");
     const struct call none = {.count = 0};
     only(c, 0, 0);
-    make_folder(path_to("", NULL));
+    make_creds_dir(path_to("", NULL));
     if (exists(path_to("operator.jwt", NULL)))
         die("there is an operator here already");
     struct key k = new_key(CODEC_NKEY_OPERATOR);
     write_text(path_to("operator.seed", NULL), seed_text(&k), true, true);
     make_account(&none, SYSTEM);
-    slice system = read_token_file(path_to(SYSTEM, "account.jwt"))->subject;
+    slice system = read_jwt_file(path_to(SYSTEM, "account.jwt"))->subject;
     slice token = sign(&k, slice_str(k.public), slice_str(name), 0,
                        format("{\"system_account\":\"%.*s\",\"type\":\"operator\",\"version\":2}",
                               (int)system.len, (const char *)system.ptr));
@@ -379,8 +379,8 @@ static void run_operator(const struct call *c)
 
 static void print_account(const char *name)
 {
-    struct token *t = read_token_file(path_to(name, "account.jwt"));
-    slice text = token_in_file(read_text(path_to(name, "account.jwt")), NULL);
+    struct jwt *t = read_jwt_file(path_to(name, "account.jwt"));
+    slice text = jwt_in_file(read_text(path_to(name, "account.jwt")), NULL);
     printf("  # %s\n  %.*s: %.*s\n", name, (int)t->subject.len, (const char *)t->subject.ptr, (int)text.len,
            (const char *)text.ptr);
 }
@@ -388,8 +388,8 @@ static void print_account(const char *name)
 static void run_config(const struct call *c)
 {
     only(c, OPT_RESOLVER, OPT_RESOLVER);
-    struct token *t = read_token_file(path_to("operator.jwt", NULL));
-    slice text = token_in_file(read_text(path_to("operator.jwt", NULL)), NULL),
+    struct jwt *t = read_jwt_file(path_to("operator.jwt", NULL));
+    slice text = jwt_in_file(read_text(path_to("operator.jwt", NULL)), NULL),
           system = t->operator.system_account;
     printf("operator: %.*s\nsystem_account: %.*s\n", (int)text.len, (const char *)text.ptr, (int)system.len,
            (const char *)system.ptr);
@@ -461,16 +461,16 @@ static bool show_seed(slice text, const char *of)
 
 static void run_show(const struct call *c)
 {
-    slice seed, text = token_in_file(read_text(operand(c, 0, "the file")), &seed);
-    char err[TOKEN_ERROR_MAX];
+    slice seed, text = jwt_in_file(read_text(operand(c, 0, "the file")), &seed);
+    char err[JWT_ERROR_MAX];
     only(c, 0, 0);
     if (show_seed(text, NULL))
         return;
-    struct token *t = seed.len == 0 ? NULL : kept(token_read(text, err));
+    struct jwt *t = seed.len == 0 ? NULL : kept(jwt_read(text, err));
     if (t != NULL)
         show_seed(seed, (const char *)format("%.*s", (int)t->subject.len, (const char *)t->subject.ptr).ptr);
-    token_unref(t);
-    show_token(text);
+    jwt_unref(t);
+    show_jwt(text);
 }
 
 /* ---- the front ---- */
@@ -494,7 +494,7 @@ int main(int argc, char **argv)
         if (id == '?')
             return 1;
         if (id == 'd')
-            use_folder(optarg);
+            use_creds_dir(optarg);
         else
             c.given[c.count++] = (struct given){id, optarg};
     }

@@ -86,38 +86,38 @@ static void show_json(slice json)
     free(text);
 }
 
-static const char *kind_name(enum token_kind k)
+static const char *kind_name(enum jwt_kind k)
 {
     static const char *const names[] = {"token",      "operator",     "account",      "user",
                                         "activation", "auth request", "auth response"};
     return names[k];
 }
 
-void show_token(slice text)
+void show_jwt(slice text)
 {
-    char err[TOKEN_ERROR_MAX];
-    struct token *t = kept(token_read(text, err));
+    char err[JWT_ERROR_MAX];
+    struct jwt *t = kept(jwt_read(text, err));
     if (t == NULL)
         die("not a valid JWT: %s", err);
-    struct token *claims = kept(token_read_generic(text, err));
+    struct jwt *claims = kept(jwt_read_generic(text, err));
     struct check c = {0};
-    check_token(&c, t);
+    check_jwt(&c, t);
     check_time(&c, t, (int64_t)time(NULL));
     line(kind_name(t->kind), t->name);
     line("key", t->subject);
     line("signed by", t->issuer);
-    if (t->kind == TOKEN_USER)
+    if (t->kind == JWT_USER)
         line("account", t->user.issuer_account.len > 0 ? t->user.issuer_account : t->issuer);
     line_time("issued", t->issued);
     line_time("not before", t->not_before);
     line_time("expires", t->expires);
-    if (t->kind == TOKEN_USER)
+    if (t->kind == JWT_USER)
         show_permissions(&t->user.limits.permissions);
-    if (t->kind == TOKEN_ACCOUNT)
+    if (t->kind == JWT_ACCOUNT)
         show_account(&t->account);
     line("faults", slice_make(c.text, c.len));
     if (claims != NULL)
         show_json(claims->generic.json);
-    token_unref(claims);
-    token_unref(t);
+    jwt_unref(claims);
+    jwt_unref(t);
 }

@@ -2,7 +2,7 @@
 
 #include "account/auth.h"
 #include "base/container_of.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
 
 #include <midge/base64.h>
@@ -106,8 +106,8 @@ static void reply(struct http_request *r, int status, const char *sentence)
     struct text t;
     text_init(&t);
     text_printf(&t, "%s\n", sentence);
-    http_answer(r, &(struct http_reply){
-                       .status = status, .type = "text/plain; charset=utf-8", .body = text_body(&t)});
+    http_respond(r, &(struct http_reply){
+                        .status = status, .type = "text/plain; charset=utf-8", .body = text_body(&t)});
     text_free(&t);
 }
 
@@ -190,7 +190,7 @@ static bool on_turn(struct work *w, struct net_loop *l)
     } else if (was_accepted(a, t->digest)) {
         conclude(t, CHECK_AGAIN);
     } else if (!begin_verifying(a)) {
-        pieces_add_at(&t->monitor->pieces[l->slot], w, l->now + RETRY_NS);
+        stepper_add_at(&t->monitor->stepper[l->slot], w, l->now + RETRY_NS);
     } else if (env_job(l->el, &(struct env_job){.work = verify, .done = on_verified, .ctx = t}) < 0) {
         end_verifying(a, NULL);
         conclude(t, BUSY);
@@ -219,7 +219,7 @@ static void start_attempt(struct monitor *m, struct http_request *r, const struc
     snprintf(t->hash, sizeof t->hash, "%.*s", LOG_SLICE(o->http_password));
     login_digest(o, &t->given, t->digest);
     t->user_matches = same_login(o->http_user, SLICE_EMPTY, t->given.user, SLICE_EMPTY);
-    pieces_add(&m->pieces[http_loop(r)->slot], &t->work);
+    stepper_add(&m->stepper[http_loop(r)->slot], &t->work);
 }
 
 void access_check(struct monitor *m, struct http_request *r,

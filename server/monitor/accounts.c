@@ -1,11 +1,11 @@
 /* Accounts: who is there, what one is like, and what went through them. */
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/sharing.h"
 #include "server/monitor/subsz.h"
 
 #include <stdio.h>
 
-static struct accounts *accounts_of(const struct ask *a)
+static struct accounts *accounts_of(const struct view_request *a)
 {
     return accounts_now(&a->monitor->config.host->accounts);
 }
@@ -27,9 +27,9 @@ static void read_accountz(struct query *q, void *into)
     ((struct accountz_options *)into)->account = query_string(q, "acc");
 }
 
-static const struct ask_options accountz = {.table = &accountz_table, .query = read_accountz};
+static const struct view_option_parser accountz = {.table = &accountz_table, .query = read_accountz};
 
-static bool has_jetstream(const struct ask *a, const struct account *acc)
+static bool has_jetstream(const struct view_request *a, const struct account *acc)
 {
     const struct accounts *t = accounts_of(a);
     for (size_t i = 0; a->monitor->jetstream != NULL && accounts_at(t, i) != NULL; i++) {
@@ -39,9 +39,9 @@ static bool has_jetstream(const struct ask *a, const struct account *acc)
     return false;
 }
 
-static void put_own_mappings(struct ask *a, slice name)
+static void put_own_mappings(struct view_request *a, slice name)
 {
-    const struct options *o = ask_server_options(a);
+    const struct options *o = view_server_options(a);
     if (slice_eq_str(name, ACCOUNT_GLOBAL))
         put_mappings(&a->json, o->mappings, o->mapping_count);
     for (size_t i = 0; i < o->account_count; i++) {
@@ -75,11 +75,11 @@ static void put_revoked(struct codec_json_writer *w, const struct claim_revocati
     codec_json_object_end(w);
 }
 
-static void put_detail(struct ask *a, const struct account *acc)
+static void put_detail(struct view_request *a, const struct account *acc)
 {
     struct codec_json_writer *w = &a->json;
     struct sublist_stats stats;
-    const struct token *claims = accounts_claims(accounts_of(a), acc->name);
+    const struct jwt *claims = accounts_claims(accounts_of(a), acc->name);
     int64_t now = env_wall_ns(a->monitor->config.host->env) / INT64_C(1000000000);
     subsz_stats(acc, &stats);
     codec_json_put_string(w, "account_name", acc->name);
@@ -104,22 +104,22 @@ static void put_detail(struct ask *a, const struct account *acc)
     codec_json_object_end(w);
 }
 
-void ask_accountz(struct ask *a)
+void view_accountz(struct view_request *a)
 {
     struct accountz_options o = {.account = SLICE_EMPTY};
     struct codec_json_writer *w = &a->json;
-    ask_count(a, MONITOR_ACCOUNTZ);
-    if (!ask_read(a, &accountz, &o))
+    view_count_request(a, MONITOR_ACCOUNTZ);
+    if (!view_read_options(a, &accountz, &o))
         return;
     const struct accounts *t = accounts_of(a);
     const struct account *system = accounts_system(t);
     const struct account *one = o.account.len == 0 ? NULL : accounts_find(t, o.account);
     if (o.account.len > 0 && one == NULL) {
-        ask_fail(a, a->home, 400, "Account %.*s does not exist", LOG_SLICE(o.account));
+        view_fail(a, a->home, 400, "Account %.*s does not exist", LOG_SLICE(o.account));
         return;
     }
     codec_json_object(w);
-    ask_put_server(a);
+    view_put_server(a);
     put_string_if(w, "system_account", system == NULL ? SLICE_EMPTY : system->name);
     if (one != NULL) {
         put_object(w, "account_detail");
@@ -132,22 +132,22 @@ void ask_accountz(struct ask *a)
         codec_json_array_end(w);
     }
     codec_json_object_end(w);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 /* ---- the detail alone, for $SYS.REQ.ACCOUNT.A.INFO ---- */
 
-void ask_account_info(struct ask *a)
+void view_account_info(struct view_request *a)
 {
     const struct account *acc = accounts_find(accounts_of(a), a->account);
     if (acc == NULL) {
-        ask_fail(a, a->home, 500, "Account %.*s does not exist", LOG_SLICE(a->account));
+        view_fail(a, a->home, 500, "Account %.*s does not exist", LOG_SLICE(a->account));
         return;
     }
     codec_json_object(&a->json);
     put_detail(a, acc);
     codec_json_object_end(&a->json);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 /* ---- accstatz ---- */
@@ -169,7 +169,7 @@ static void read_accstatz(struct query *q, void *into)
     ((struct accstatz_options *)into)->unused = query_bool(q, "unused");
 }
 
-static const struct ask_options accstatz = {.table = &accstatz_table, .query = read_accstatz};
+static const struct view_option_parser accstatz = {.table = &accstatz_table, .query = read_accstatz};
 
 /* All of it, then what went over connections to other servers. */
 static void put_data(struct codec_json_writer *w, const struct account_traffic *t, bool sent)
@@ -217,16 +217,16 @@ static bool is_asked(const struct accstatz_options *o, slice forced, slice name)
     return asked;
 }
 
-void ask_accstatz(struct ask *a)
+void view_accstatz(struct view_request *a)
 {
     struct accstatz_options o = {.unused = false};
     struct codec_json_writer *w = &a->json;
     const struct account *acc;
-    ask_count(a, MONITOR_ACCSTATZ);
-    if (!ask_read(a, &accstatz, &o))
+    view_count_request(a, MONITOR_ACCSTATZ);
+    if (!view_read_options(a, &accstatz, &o))
         return;
     codec_json_object(w);
-    ask_put_server(a);
+    view_put_server(a);
     put_array(w, "account_statz");
     for (size_t i = 0; (acc = accounts_at(accounts_of(a), i)) != NULL; i++) {
         bool used = ledger_used(&acc->connections) > 0;
@@ -238,5 +238,5 @@ void ask_accstatz(struct ask *a)
     }
     codec_json_array_end(w);
     codec_json_object_end(w);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }

@@ -23,7 +23,7 @@ enum { BY_STATE = SURVEY_NUMBER_COUNT, BY_NAME }; /* beside the numbers */
 struct clusterz {
     struct survey_waiter waiter; /* first */
     struct net_task task;
-    struct ask *ask;
+    struct view_request *ask;
     struct survey *survey;
     int64_t now; /* monotonic */
     enum list list;
@@ -238,12 +238,12 @@ static void write_clusterz(void *ctx)
 static void on_survey(struct survey_waiter *waiter, struct survey *s)
 {
     struct clusterz *z = CONTAINER_OF(waiter, struct clusterz, waiter);
-    struct ask *a = z->ask;
-    const struct options *o = ask_server_options(a);
+    struct view_request *a = z->ask;
+    const struct options *o = view_server_options(a);
     struct net_loop *l = &a->monitor->config.host->loops->loops[0];
     if (s == NULL) {
         free(z);
-        ask_fail(a, l, 503, "the cluster cannot be surveyed now");
+        view_fail(a, l, 503, "the cluster cannot be surveyed now");
         return;
     }
     if (o->http_local_only && !s->local_only) { /* a reload came while the survey was made */
@@ -254,7 +254,7 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
     z->survey = s;
     z->now = l->now;
     z->history = *history_samples(a->monitor->history);
-    ask_end_in_job(a, l, write_clusterz, z);
+    view_end_in_job(a, l, write_clusterz, z);
 }
 
 static void on_first_loop(struct net_task *task, struct net_loop *l)
@@ -299,15 +299,15 @@ static void read_query(struct query *q, void *into)
     z->wants_history = query_bool(q, "history");
 }
 
-void ask_clusterz(struct ask *a)
+void view_clusterz(struct view_request *a)
 {
-    static const struct ask_options options = {.query = read_query}; /* it is served over HTTP only */
+    static const struct view_option_parser options = {.query = read_query}; /* it is served over HTTP only */
     struct clusterz *z = calloc(1, sizeof *z);
     if (z == NULL) {
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return;
     }
-    if (!ask_read(a, &options, z)) {
+    if (!view_read_options(a, &options, z)) {
         free(z);
         return;
     }

@@ -60,21 +60,21 @@ static void write_in_job(void *ctx)
 
 static void on_gathered(struct connz *z, struct net_loop *here)
 {
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     if (z->options.state != CONNZ_CLOSED)
         connz_add_leafs(z);
     if (z->options.state != CONNZ_OPEN)
         add_closed(z);
     if (z->count > AT_ONCE) {
-        ask_end_in_job(a, here, write_in_job, z);
+        view_end_in_job(a, here, write_in_job, z);
         return;
     }
     write_in_job(z);
-    ask_end(a, here);
+    view_end(a, here);
 }
 
 /* Go knows neither its own name nor any list for an account that is not there. */
-static void write_unknown(struct ask *a, const struct connz_options *o)
+static void write_unknown(struct view_request *a, const struct connz_options *o)
 {
     struct codec_json_writer *w = &a->json;
     codec_json_object(w);
@@ -87,14 +87,14 @@ static void write_unknown(struct ask *a, const struct connz_options *o)
     codec_json_key(w, SLICE_LIT("connections"));
     codec_json_null(w);
     codec_json_object_end(w);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
-static void begin(struct ask *a)
+static void begin(struct view_request *a)
 {
     struct connz *z = calloc(1, sizeof *z);
     if (z == NULL) {
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return;
     }
     z->ask = a;
@@ -106,23 +106,23 @@ static void begin(struct ask *a)
         connz_gather(z, on_gathered);
 }
 
-void ask_connz(struct ask *a)
+void view_connz(struct view_request *a)
 {
     char error[QUERY_ERROR_MAX];
     struct connz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct connz_options));
     *o = (struct connz_options){.limit = 0};
-    if (!ask_read(a, &connz_options, o))
+    if (!view_read_options(a, &connz_options, o))
         return;
-    ask_count(a, MONITOR_CONNZ);
+    view_count_request(a, MONITOR_CONNZ);
     if (a->account.len > 0)
         o->account = a->account;
-    if (!connz_judge(o, error)) {
-        ask_fail(a, a->home, 400, "%s", error);
+    if (!connz_validate(o, error)) {
+        view_fail(a, a->home, 400, "%s", error);
     } else if (o->account.len > 0 &&
                accounts_find(accounts_now(&a->monitor->config.host->accounts), o->account) == NULL) {
         write_unknown(a, o);
     } else {
         a->view_options = o;
-        ask_heavy(a, begin);
+        view_begin_heavy(a, begin);
     }
 }

@@ -3,7 +3,7 @@
 
 #include "base/container_of.h"
 #include "net/walk.h"
-#include "server/monitor/pieces.h"
+#include "server/monitor/stepper.h"
 
 #include "base/heap.h"
 
@@ -203,12 +203,12 @@ static void on_loop(struct net_task *task, struct net_loop *l)
     struct part *p = CONTAINER_OF(task, struct part, task);
     net_walk_begin(l, &p->walk);
     p->walking = true;
-    pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);
+    stepper_add(&p->g->z->ask->monitor->stepper[l->slot], &p->work);
 }
 
 void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop *here))
 {
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     struct net_loops *loops = a->monitor->config.host->loops;
     struct gathering *g = calloc(1, sizeof *g + loops->count * sizeof g->parts[0]);
     if (g == NULL) {

@@ -54,7 +54,7 @@ static void read_query(struct query *q, void *into)
     o->mqtt_client = query_string(q, "mqtt_client");
 }
 
-const struct ask_options connz_options = {.table = &table, .query = read_query};
+const struct view_option_parser connz_options = {.table = &table, .query = read_query};
 
 /* false: there is no such order. */
 static bool find_order(struct connz_options *o)
@@ -88,7 +88,7 @@ static bool find_order(struct connz_options *o)
     return false;
 }
 
-bool connz_judge(struct connz_options *o, char error[QUERY_ERROR_MAX])
+bool connz_validate(struct connz_options *o, char error[QUERY_ERROR_MAX])
 {
     static const char closed_only[] = "sort by %s only valid on closed connections";
     error[0] = '\0';

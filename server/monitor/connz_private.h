@@ -9,7 +9,7 @@
 #define SERVER_MONITOR_CONNZ_PRIVATE_H
 
 #include "client/client_view.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 enum connz_sort {
     CONNZ_BY_CID,
@@ -36,16 +36,16 @@ struct connz_options {
     uint64_t cid;
     int64_t state;
     slice mqtt_client, user, account, filter_subject;
-    enum connz_sort order; /* parsed from `sort` by connz_judge */
+    enum connz_sort order; /* parsed from `sort` by connz_validate */
 };
 
-extern const struct ask_options connz_options;
+extern const struct view_option_parser connz_options;
 /* Fills in the defaults and validates the options. Returns false with a message in `error`. */
-bool connz_judge(struct connz_options *o, char error[QUERY_ERROR_MAX]);
+bool connz_validate(struct connz_options *o, char error[QUERY_ERROR_MAX]);
 
 /* The result of all loops. */
 struct connz {
-    struct ask *ask;
+    struct view_request *ask;
     struct connz_options options;
     int64_t now;                /* ns of Unix time */
     uint64_t total;             /* the connections of the account, before the other filters */

@@ -1,9 +1,9 @@
 /* Connections to other clusters: docs/spec/monitoring-events.md 10 and 6.2. */
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/gateway/gateways.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/listeners.h"
-#include "server/monitor/wanted.h"
+#include "server/monitor/remote_subs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,12 +36,12 @@ static void read_query(struct query *q, void *into)
     o->account = query_string(q, "acc_name");
 }
 
-static const struct ask_options gatewayz = {.table = &table, .query = read_query};
+static const struct view_option_parser gatewayz = {.table = &table, .query = read_query};
 
 /* All connections, the clusters in alphabetical order. */
 struct gatewayz {
-    struct ask *ask;
-    struct wanted *wanted;
+    struct view_request *ask;
+    struct remote_subs *wanted;
     struct gatewayz_options options;
     struct gateway_view *views;
     size_t count, cap;
@@ -88,7 +88,7 @@ static void put_account(void *ctx, const struct gateway_account_view *a)
     put_uint_if(w, "num_subs", a->plain + a->groups);
     put_uint_if(w, "num_queue_subs", a->groups);
     if (a->account != NULL)
-        wanted_put(z->wanted, z->shown->gid, a->account->id);
+        remote_subs_put(z->wanted, z->shown->gid, a->account->id);
     codec_json_object_end(w);
 }
 
@@ -187,12 +187,12 @@ static void put_inbound(struct gatewayz *z, int64_t now)
 
 static void write_gatewayz(struct gatewayz *z)
 {
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     struct codec_json_writer *w = &a->json;
     slice name, host;
     int port;
     codec_json_object(w);
-    ask_put_server(a);
+    view_put_server(a);
     if (fabric_gateway_self(a->monitor->fabric, &name, &host, &port)) {
         int64_t now = env_wall_ns(a->monitor->config.host->env);
         codec_json_put_string(w, "name", name);
@@ -212,38 +212,38 @@ static void write_gatewayz(struct gatewayz *z)
 }
 
 struct listing {
-    struct wanted_options wanted; /* first */
+    struct remote_subs_options wanted; /* first */
     struct gatewayz_options options;
 };
 
-static void write_with_lists(struct ask *a, struct wanted *wanted)
+static void write_with_lists(struct view_request *a, struct remote_subs *wanted)
 {
     const struct listing *l = a->view_options;
     struct gatewayz z = {.ask = a, .wanted = wanted, .options = l->options};
     write_gatewayz(&z);
 }
 
-void ask_gatewayz(struct ask *a)
+void view_gatewayz(struct view_request *a)
 {
     struct listing *l = codec_arena_take(&a->arena, sizeof *l, alignof(struct listing));
     const struct gatewayz_options *o = &l->options;
     *l = (struct listing){.options = {.subs = false}};
-    ask_count(a, MONITOR_GATEWAYZ);
-    if (!ask_read(a, &gatewayz, &l->options))
+    view_count_request(a, MONITOR_GATEWAYZ);
+    if (!view_read_options(a, &gatewayz, &l->options))
         return;
     if ((o->subs || o->subs_detail) && (o->accounts || o->account.len > 0)) {
-        l->wanted = (struct wanted_options){.kind = DELIVERY_GATEWAY,
-                                            .account = o->account,
-                                            .by_account = true,
-                                            .detail = o->subs_detail,
-                                            .depth = 5,
-                                            .write = write_with_lists};
-        wanted_ask(a, &l->wanted);
+        l->wanted = (struct remote_subs_options){.kind = DELIVERY_GATEWAY,
+                                                 .account = o->account,
+                                                 .by_account = true,
+                                                 .detail = o->subs_detail,
+                                                 .depth = 5,
+                                                 .write = write_with_lists};
+        remote_subs_serve(a, &l->wanted);
         return;
     }
     struct gatewayz z = {.ask = a, .options = *o};
     write_gatewayz(&z);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 /* ---- varz ---- */
@@ -286,7 +286,7 @@ static void put_remotes(struct codec_json_writer *w, const struct opt_gateway *g
     codec_json_array_end(w);
 }
 
-void gatewayz_put_config(struct ask *a, const struct options *o)
+void gatewayz_put_config(struct view_request *a, const struct options *o)
 {
     const struct opt_gateway *g = &o->gateway;
     struct codec_json_writer *w = &a->json;

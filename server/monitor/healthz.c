@@ -1,5 +1,5 @@
 /* Is the server well? docs/spec/monitoring-events.md, section 16. */
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 #include "base/container_of.h"
 #include "jetstream/cluster/groups/manager.h"
@@ -42,7 +42,7 @@ static void read_query(struct query *q, void *into)
     o->consumer = query_string(q, "consumer");
 }
 
-static const struct ask_options options = {.table = &table, .query = read_query};
+static const struct view_option_parser options = {.table = &table, .query = read_query};
 
 #define TROUBLE_MAX 2048 /* bytes of its text */
 
@@ -59,7 +59,7 @@ bool healthz_ok(const struct monitor *m)
     return serves && !atomic_load(&m->config.host->lame_duck);
 }
 
-static struct trouble judge(const struct ask *a, const struct healthz_options *o)
+static struct trouble judge(const struct view_request *a, const struct healthz_options *o)
 {
     struct trouble t = {.status = 400, .type = "BAD_REQUEST"};
     if (o->stream.len > 0 && o->account.len == 0) {
@@ -100,7 +100,7 @@ static void put_trouble(struct codec_json_writer *w, const struct trouble *t, co
     codec_json_array_end(w);
 }
 
-static void log_trouble(const struct ask *a, const struct trouble *t, bool details)
+static void log_trouble(const struct view_request *a, const struct trouble *t, bool details)
 {
     char text[TROUBLE_MAX + 256];
     struct codec_out out = codec_out_on(text, sizeof text - 1);
@@ -112,7 +112,7 @@ static void log_trouble(const struct ask *a, const struct trouble *t, bool detai
         log_wrn(a->monitor->config.host->log, "Healthcheck failed: %s", text);
 }
 
-static void answer(struct ask *a, const struct healthz_options *o, const struct trouble *t)
+static void answer(struct view_request *a, const struct healthz_options *o, const struct trouble *t)
 {
     struct codec_json_writer *w = &a->json;
     bool ok = t->status == 200;
@@ -131,7 +131,7 @@ static void answer(struct ask *a, const struct healthz_options *o, const struct 
     }
     codec_json_object_end(w);
     a->status = t->status;
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 /* ---- the cluster's JetStream; streams, and one account, stream or consumer ---- */
@@ -139,7 +139,7 @@ static void answer(struct ask *a, const struct healthz_options *o, const struct 
 /* On its way to the loop that knows them, and back. */
 struct search {
     struct net_task task; /* first */
-    struct ask *ask;
+    struct view_request *ask;
     struct net_loop *home;          /* the API loop */
     struct healthz_options options; /* whose texts are the question's */
     enum js_view_missing missing;
@@ -272,25 +272,25 @@ static void search(struct net_task *task, struct net_loop *l)
     net_post(all ? &l->group->loops[0] : s->ask->home, task);
 }
 
-static void begin_search(struct ask *a)
+static void begin_search(struct view_request *a)
 {
     struct search *s = a->view_options;
     net_post(s->home, &s->task);
 }
 
-static void report_stall(struct ask *a)
+static void report_stall(struct view_request *a)
 {
     struct search *s = a->view_options;
     s->trouble = STALL_TEXT;
     on_found(&s->task, a->home);
 }
 
-void ask_healthz(struct ask *a)
+void view_healthz(struct view_request *a)
 {
     struct healthz_options o = {.details = false};
     const struct monitor *m = a->monitor;
-    ask_count(a, MONITOR_HEALTHZ);
-    if (!ask_read(a, &options, &o))
+    view_count_request(a, MONITOR_HEALTHZ);
+    if (!view_read_options(a, &options, &o))
         return;
     if (o.js_enabled && a->form == MONITOR_QUERY)
         log_wrn(m->config.host->log, "Healthcheck: js-enabled deprecated, use js-enabled-only instead");

@@ -211,7 +211,7 @@ static void go_on(void *ctx)
     when_written(c, go_on);
 }
 
-void http_answer(struct http_request *r, const struct http_reply *reply)
+void http_respond(struct http_request *r, const struct http_reply *reply)
 {
     struct http_conn *c = conn_of_request(r);
     if (!c->conn.closing) {

@@ -1,7 +1,7 @@
 /* http.h: the HTTP/1.1 server of the monitoring and profiling ports, which runs on the server's own loops.
  *
  * Each loop serves the connections that the listener gives it. A request is passed to the configured handler,
- * which must call http_answer exactly once, at once or later, on the connection's loop (http_loop). A
+ * which must call http_respond exactly once, at once or later, on the connection's loop (http_loop). A
  * connection's next request starts only after the previous response was written, so a client that pipelines
  * and never reads costs the memory of one response.
  *
@@ -21,7 +21,7 @@ enum {
     HTTP_AUTHORIZATION_MAX = 1024, /* a longer value is cut, so that it matches nothing */
 };
 
-/* A request. It is valid until http_answer. */
+/* A request. It is valid until http_respond. */
 struct http_request {
     slice path;          /* decoded */
     slice query;         /* not decoded, and without '?' */
@@ -63,6 +63,6 @@ void http_server_free(struct http_server *s);
 struct net_loop *http_loop(const struct http_request *r);
 /* [http_loop] Sends the response, unless the connection has closed, and ends the request. Takes over the
  * reference to reply->body. A NULL body means an allocation failure, and sends status 500. */
-void http_answer(struct http_request *r, const struct http_reply *reply);
+void http_respond(struct http_request *r, const struct http_reply *reply);
 
 #endif

@@ -39,15 +39,15 @@ static void read_query(struct query *q, void *into)
     o->account = query_string(q, "acc");
 }
 
-static const struct ask_options options = {.table = &table, .query = read_query};
+static const struct view_option_parser options = {.table = &table, .query = read_query};
 
 /* A server without it says so in numbers. */
-static void write_disabled(struct ask *a)
+static void write_disabled(struct view_request *a)
 {
     struct codec_json_writer *w = &a->json;
     codec_json_object(w);
     jsz_put_stats(w, &(struct jsz_stats){.memory = 0}, 0);
-    ask_put_server(a);
+    view_put_server(a);
     codec_json_put_bool(w, "disabled", true);
     put_object(w, "config");
     codec_json_put_uint(w, "max_memory", 0);
@@ -57,7 +57,7 @@ static void write_disabled(struct ask *a)
     for (size_t i = 0; i < sizeof zeros / sizeof zeros[0]; i++)
         codec_json_put_uint(w, zeros[i], 0);
     codec_json_object_end(w);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 static void write_in_job(void *ctx)
@@ -69,34 +69,34 @@ static void write_in_job(void *ctx)
 
 static void on_gathered(struct jsz *z, struct net_loop *here)
 {
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     slice account = a->account;
     if (z->refused) {
         jsz_free(z);
-        ask_fail(a, here, 400, "filtered response: not leader");
+        view_fail(a, here, 400, "filtered response: not leader");
     } else if (account.len > 0 && z->shown == 0) {
         const struct accounts *t = accounts_now(&a->monitor->config.host->accounts);
         jsz_free(z);
         if (accounts_find(t, account) == NULL)
-            ask_fail(a, here, 500, "account \"%.*s\" not found", LOG_SLICE(account));
+            view_fail(a, here, 500, "account \"%.*s\" not found", LOG_SLICE(account));
         else
-            ask_fail(a, here, 500, "account \"%.*s\" not jetstream enabled", LOG_SLICE(account));
+            view_fail(a, here, 500, "account \"%.*s\" not jetstream enabled", LOG_SLICE(account));
     } else if (z->documents != NULL) {
-        ask_end_in_job(a, here, write_in_job, z);
+        view_end_in_job(a, here, write_in_job, z);
     } else {
         write_in_job(z);
-        ask_end(a, here);
+        view_end(a, here);
     }
 }
 
-struct jsz *jsz_new(struct ask *a, const struct jsz_options *which)
+struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which)
 {
     struct jsz *z = calloc(1, sizeof *z);
     struct arena *arena = arena_new(0);
     if (z == NULL || arena == NULL) {
         free(z);
         arena_free(arena);
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return NULL;
     }
     z->ask = a;
@@ -107,24 +107,24 @@ struct jsz *jsz_new(struct ask *a, const struct jsz_options *which)
     return z;
 }
 
-static void begin(struct ask *a)
+static void begin(struct view_request *a)
 {
     struct jsz *z = jsz_new(a, a->view_options);
     if (z != NULL)
         jsz_gather(z, on_gathered);
 }
 
-static void begin_heavy(struct ask *a)
+static void begin_heavy(struct view_request *a)
 {
-    ask_heavy(a, begin);
+    view_begin_heavy(a, begin);
 }
 
-void ask_jsz(struct ask *a)
+void view_jsz(struct view_request *a)
 {
     struct jsz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct jsz_options));
     *o = (struct jsz_options){.limit = 0};
-    ask_count(a, MONITOR_JSZ);
-    if (!ask_read(a, &options, o))
+    view_count_request(a, MONITOR_JSZ);
+    if (!view_read_options(a, &options, o))
         return;
     o->streams = o->streams || o->consumers;
     if (a->account.len > 0)
@@ -134,9 +134,9 @@ void ask_jsz(struct ask *a)
     if (a->monitor->jetstream != NULL)
         stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
     else if (o->leader_only)
-        ask_fail(a, a->home, 400, "filtered response: not leader");
+        view_fail(a, a->home, 400, "filtered response: not leader");
     else if (a->account.len > 0)
-        ask_fail(a, a->home, 500, "jetstream not enabled");
+        view_fail(a, a->home, 500, "jetstream not enabled");
     else
         write_disabled(a);
 }

@@ -7,7 +7,7 @@
 #define SERVER_MONITOR_JSZ_H
 
 #include "jetstream/node/view.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 struct jsz_options {
     bool accounts, streams, consumers, direct, config, leader_only, raft, stream_leader_only;
@@ -30,7 +30,7 @@ struct jsz_stream {
 };
 
 struct jsz {
-    struct ask *ask;
+    struct view_request *ask;
     struct js_node *node;
     struct jsz_options options;
     int64_t now; /* ns of Unix time */
@@ -46,7 +46,7 @@ struct jsz {
 
 /* Creates the state for a request, with a copy of the options. On allocation failure it ends the request and
  * returns NULL. */
-struct jsz *jsz_new(struct ask *a, const struct jsz_options *which);
+struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which);
 /* [the request's home loop] Collects what the options select, and then calls `done` on some loop. The server
  * must have JetStream. */
 void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here));
@@ -60,7 +60,7 @@ void jsz_free(struct jsz *z);
 /* [a->home] Adds up the accounts on the API loop, and then calls `done` on the home loop with totals that are
  * valid during the call. They are NULL without JetStream or on allocation failure. While the API loop is
  * stalled, they are the previous totals, without the meta group. */
-void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats));
+void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const struct jsz_stats *stats));
 
 /* These write the parts that /varz has too: the member `config`, the members of `stats`, the meta group under
  * `key` if there is one, and the member `limits`. */

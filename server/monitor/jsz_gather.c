@@ -114,13 +114,13 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 {
     struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->g->z->node, l, &p->walk);
-    pieces_add(&p->g->z->ask->monitor->pieces[l->slot], &p->work);
+    stepper_add(&p->g->z->ask->monitor->stepper[l->slot], &p->work);
 }
 
 /* ---- the meta group ---- */
 
 /* On the loop that knows it; `depth`: where the object will stand. */
-static void describe_meta(const struct ask *a, struct jsz_stats *s, unsigned depth)
+static void describe_meta(const struct view_request *a, struct jsz_stats *s, unsigned depth)
 {
     const struct js_cluster *c = js_node_cluster(a->monitor->jetstream);
     s->ha_assets = c == NULL ? 0 : js_cluster_groups(c);
@@ -264,11 +264,11 @@ void jsz_free(struct jsz *z)
 
 struct summing {
     struct net_task task; /* first */
-    struct ask *ask;
+    struct view_request *ask;
     const struct js_node *node;
     void *view_options; /* the request's own, during the check for a stall */
     struct jsz_stats stats;
-    void (*done)(struct ask *a, const struct jsz_stats *stats);
+    void (*done)(struct view_request *a, const struct jsz_stats *stats);
 };
 
 static void add_sum(void *ctx, const struct js_account_view *a)
@@ -286,7 +286,7 @@ static void remember_sums(struct monitor *m, const struct jsz_stats *stats)
     pthread_mutex_unlock(&m->lock);
 }
 
-static void use_last_sums(struct ask *a)
+static void use_last_sums(struct view_request *a)
 {
     struct summing *s = a->view_options;
     pthread_mutex_lock(&a->monitor->lock);
@@ -318,14 +318,14 @@ static void on_sum(struct net_task *task, struct net_loop *l)
     net_post(s->ask->home, task);
 }
 
-static void begin_sum(struct ask *a)
+static void begin_sum(struct view_request *a)
 {
     struct summing *s = a->view_options;
     a->view_options = s->view_options;
     net_post(js_view_api_loop(s->node), &s->task);
 }
 
-void jsz_sum(struct ask *a, void (*done)(struct ask *a, const struct jsz_stats *stats))
+void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const struct jsz_stats *stats))
 {
     const struct js_node *node = a->monitor->jetstream;
     struct summing *s = node == NULL ? NULL : calloc(1, sizeof *s);

@@ -157,7 +157,7 @@ static void put_totals(struct jsz *z)
 void jsz_write(struct jsz *z)
 {
     struct codec_json_writer *w = &z->ask->json;
-    const struct options *o = ask_server_options(z->ask);
+    const struct options *o = view_server_options(z->ask);
     size_t count, at = 0;
     struct jsz_stream **list = sort_documents(z, &count);
     codec_json_object(w);

@@ -2,7 +2,7 @@
 
 #include "server/monitor/put.h"
 #include "fabric/leaf/leaf_nodes.h"
-#include "websocket/door.h"
+#include "websocket/upgrade.h"
 #include <stdio.h>
 
 #define SECOND INT64_C(1000000000)
@@ -66,7 +66,7 @@ void put_websocket(struct codec_json_writer *w, const struct options *o, const s
     put_list(w, "allowed_origins", &b->origins);
     put_true(w, "compression", b->compress);
     put_ocsp(w, b->l.tls);
-    put_expiry(w, s->door != NULL ? s->door->tls : NULL);
+    put_expiry(w, s->upgrade != NULL ? s->upgrade->tls : NULL);
     codec_json_object_end(w);
 }
 

@@ -69,10 +69,10 @@ static size_t choose_accounts(const struct accounts *t, const struct account *ch
 }
 
 /* Returns a column of put_account_details. Only an account with a JWT has the limits. */
-static double detail_of(const struct ask *ask, const struct accounts *t, const struct account *a,
+static double detail_of(const struct view_request *ask, const struct accounts *t, const struct account *a,
                         size_t which)
 {
-    const struct token *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, a->name);
+    const struct jwt *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, a->name);
     const struct account_jetstream *js = accounts_jetstream_of(t, a->name);
     int64_t now = env_wall_ns(ask->monitor->config.host->env) / INT64_C(1000000000);
     const double state[] = {
@@ -95,8 +95,8 @@ static double detail_of(const struct ask *ask, const struct accounts *t, const s
     return (double)limits[which - first_limit];
 }
 
-static void put_account_details(const struct metrics *m, const struct ask *ask, const struct accounts *t,
-                                const struct account *const *chosen, size_t count)
+static void put_account_details(const struct metrics *m, const struct view_request *ask,
+                                const struct accounts *t, const struct account *const *chosen, size_t count)
 {
     static const char *const rows[][2] = {
         {"accountz_client_connections", "Open client connections of the account."},
@@ -132,7 +132,7 @@ static void put_account_details(const struct metrics *m, const struct ask *ask, 
     }
 }
 
-static void put_accounts(const struct metrics *m, const struct ask *ask, const struct accounts *t)
+static void put_accounts(const struct metrics *m, const struct view_request *ask, const struct accounts *t)
 {
     static const char *const rows[][2] = {
         {"accstatz_current_connections", "Open client connections of the account."},
@@ -210,7 +210,7 @@ enum { VIEWS = sizeof views / sizeof views[0] };
 /* Lives in its own arena, from the request until the text is written. */
 struct scrape {
     struct arena *arena;
-    struct ask *ask;
+    struct view_request *ask;
     struct metrics server, jetstream; /* they differ in the default prefix */
     slice server_name, domain;        /* copies, since a reload may free the settings */
     const char *trailer;
@@ -242,10 +242,10 @@ static void write_views(void *ctx)
 
 static void on_jetstream(struct jsz *z, struct net_loop *here)
 {
-    ask_end_in_job(z->ask, here, write_views, z->ask->view_options);
+    view_end_in_job(z->ask, here, write_views, z->ask->view_options);
 }
 
-static void gather_jetstream(struct ask *a)
+static void gather_jetstream(struct view_request *a)
 {
     static const struct jsz_options all = {
         .accounts = true, .streams = true, .consumers = true, .config = true, .raft = true, .limit = -1};
@@ -257,40 +257,40 @@ static void gather_jetstream(struct ask *a)
         free_scrape(s); /* jsz_new has ended the request */
 }
 
-static void with_streams(struct ask *a)
+static void with_streams(struct view_request *a)
 {
-    ask_heavy(a, gather_jetstream);
+    view_begin_heavy(a, gather_jetstream);
 }
 
-static void without_streams(struct ask *a)
+static void without_streams(struct view_request *a)
 {
-    ask_end_in_job(a, a->home, write_views, a->view_options);
+    view_end_in_job(a, a->home, write_views, a->view_options);
 }
 
-static void on_view(void *ctx, const struct monitor_answer *answer);
+static void on_view(void *ctx, const struct monitor_result *answer);
 
 /* The scrape becomes a heavy request only after the last view. Scrapes that held every slot would otherwise
  * wait for ever for /connz, which needs one too. */
 static void request_next(struct scrape *s)
 {
-    struct ask *a = s->ask;
+    struct view_request *a = s->ask;
     if (s->answered < VIEWS)
-        monitor_ask(a->monitor, a->home,
-                    &(struct monitor_question){.view = views[s->answered].view,
-                                               .form = MONITOR_JSON,
-                                               .options = slice_str(views[s->answered].options),
-                                               .done = on_view,
-                                               .ctx = s});
+        monitor_run(a->monitor, a->home,
+                    &(struct monitor_query){.view = views[s->answered].view,
+                                            .form = MONITOR_JSON,
+                                            .options = slice_str(views[s->answered].options),
+                                            .done = on_view,
+                                            .ctx = s});
     else if (a->monitor->jetstream != NULL)
         stall_check(a, STALL_ALL_LOOPS, with_streams, without_streams);
     else
         without_streams(a);
 }
 
-static void on_view(void *ctx, const struct monitor_answer *answer)
+static void on_view(void *ctx, const struct monitor_result *answer)
 {
     struct scrape *s = ctx;
-    struct ask *a = s->ask;
+    struct view_request *a = s->ask;
     bool valid = answer->status == 200 || views[s->answered].view == MONITOR_HEALTHZ;
     if (answer->text != NULL)
         s->answers[s->answered++] = answer->text;
@@ -299,17 +299,17 @@ static void on_view(void *ctx, const struct monitor_answer *answer)
         return;
     }
     free_scrape(s);
-    ask_fail(a, a->home, 500, "a monitoring view failed with status %d", answer->status);
+    view_fail(a, a->home, 500, "a monitoring view failed with status %d", answer->status);
 }
 
 /* Writes what only a loop may read. */
-static void put_local(const struct metrics *m, struct ask *a)
+static void put_local(const struct metrics *m, struct view_request *a)
 {
     struct client_host *h = a->monitor->config.host;
     struct sublist_stats stats;
     subsz_gather(a->monitor, &stats);
     metrics_put_number(m, "varz_max_connections", "Client connections allowed.",
-                       (double)ask_server_options(a)->max_connections);
+                       (double)view_server_options(a)->max_connections);
     put_subsz(m, &stats, subsz_cached(h));
     put_accounts(m, a, accounts_now(&h->accounts));
     put_syncs(m, h->env->disk);
@@ -326,14 +326,14 @@ static bool is_prefix(slice s)
     return s.len <= PREFIX_MAX;
 }
 
-static void scrape(struct ask *a, const char *trailer)
+static void scrape(struct view_request *a, const char *trailer)
 {
     struct query q = {.text = a->options, .arena = &a->arena};
     slice prefix = query_string(&q, "prefix");
     if (q.error[0] != '\0' || !is_prefix(prefix)) {
-        ask_fail(a, a->home, 400,
-                 "prefix must be at most %d letters, digits and underscores, and not begin with a digit",
-                 PREFIX_MAX);
+        view_fail(a, a->home, 400,
+                  "prefix must be at most %d letters, digits and underscores, and not begin with a digit",
+                  PREFIX_MAX);
         return;
     }
     struct arena *arena = arena_new(0);
@@ -349,12 +349,12 @@ static void scrape(struct ask *a, const char *trailer)
                              .server = {&a->text, prefix.len > 0 ? name : "gnatsd", id},
                              .jetstream = {&a->text, prefix.len > 0 ? name : "jetstream", id},
                              .server_name = arena_copy(arena, settings->info.server_name),
-                             .domain = arena_copy(arena, ask_server_options(a)->jetstream.domain),
+                             .domain = arena_copy(arena, view_server_options(a)->jetstream.domain),
                              .trailer = trailer};
     }
     if (name == NULL || arena_failed(arena)) {
         arena_free(arena);
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return;
     }
     a->view_options = s;
@@ -362,13 +362,13 @@ static void scrape(struct ask *a, const char *trailer)
     request_next(s);
 }
 
-void ask_metrics(struct ask *a)
+void view_metrics(struct view_request *a)
 {
     a->type = "text/plain; version=0.0.4; charset=utf-8";
     scrape(a, "");
 }
 
-void ask_openmetrics(struct ask *a)
+void view_openmetrics(struct view_request *a)
 {
     a->type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     scrape(a, "# EOF\n");

@@ -6,7 +6,7 @@
 #ifndef SERVER_MONITOR_METRICS_PRIVATE_H
 #define SERVER_MONITOR_METRICS_PRIVATE_H
 
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 #define METRICS_NAME_MAX 128 /* bytes of a name without its prefix, with the NUL */
 

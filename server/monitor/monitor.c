@@ -1,4 +1,4 @@
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 #include "net/addr.h"
 #include "net/tls.h"
@@ -65,20 +65,20 @@ void monitor_put_requests(const struct monitor *m, struct codec_json_writer *w)
 
 /* ---- HTTP ---- */
 
-static void on_answer(void *ctx, const struct monitor_answer *answer)
+static void on_answer(void *ctx, const struct monitor_result *answer)
 {
     struct http_reply reply = {.status = answer->status,
                                .type = answer->type,
                                .any_origin = strcmp(answer->type, "application/json") == 0,
                                .body = answer->text};
-    http_answer(ctx, &reply);
+    http_respond(ctx, &reply);
 }
 
 /* /clusterz shows other servers too, so the scripts of other sites may not read it. */
-static void on_cluster_answer(void *ctx, const struct monitor_answer *answer)
+static void on_cluster_answer(void *ctx, const struct monitor_result *answer)
 {
-    http_answer(ctx,
-                &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
+    http_respond(ctx,
+                 &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
 }
 
 static struct body *body_of(slice text)
@@ -91,11 +91,11 @@ static struct body *body_of(slice text)
 
 static void answer_text(struct http_request *r, int status, const char *type, const char *text)
 {
-    http_answer(r, &(struct http_reply){.status = status, .type = type, .body = body_of(slice_str(text))});
+    http_respond(r, &(struct http_reply){.status = status, .type = type, .body = body_of(slice_str(text))});
 }
 
 /* A probe without the password gets the status, but not the reason, which may name accounts and streams. */
-static void on_probe_answer(void *ctx, const struct monitor_answer *answer)
+static void on_probe_answer(void *ctx, const struct monitor_result *answer)
 {
     body_drop(answer->text);
     answer_text(ctx, answer->status, "application/json",
@@ -145,10 +145,10 @@ static bool redirect(struct monitor *m, struct http_request *r)
         text_printf(&text, "<a href=\"");
         text_html(&text, to);
         text_printf(&text, "\">Moved Permanently</a>.\n\n");
-        http_answer(r, &(struct http_reply){.status = 301,
-                                            .type = "text/html; charset=utf-8",
-                                            .location = to,
-                                            .body = text_body(&text)});
+        http_respond(r, &(struct http_reply){.status = 301,
+                                             .type = "text/html; charset=utf-8",
+                                             .location = to,
+                                             .body = text_body(&text)});
         text_free(&text);
     }
     arena_free(arena);
@@ -164,13 +164,13 @@ static void serve(struct monitor *m, struct http_request *r)
             answer_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
         return;
     }
-    struct monitor_question q = {
+    struct monitor_query q = {
         .view = e->view, .form = MONITOR_QUERY, .options = r->query, .done = on_answer, .ctx = r};
     if (q.view == MONITOR_METRICS && r->openmetrics)
         q.view = MONITOR_OPENMETRICS;
     if (q.view == MONITOR_CLUSTERZ)
         q.done = on_cluster_answer;
-    monitor_ask(m, http_loop(r), &q);
+    monitor_run(m, http_loop(r), &q);
 }
 
 /* A health check that names an account is no probe: its status tells whether the account exists. */
@@ -188,12 +188,12 @@ static void on_request(struct http_request *r, void *ctx)
 {
     struct monitor *m = ctx;
     if (options_of(m)->http_password.len > 0 && r->authorization.len == 0 && is_probe(m, r))
-        monitor_ask(m, http_loop(r),
-                    &(struct monitor_question){.view = MONITOR_HEALTHZ,
-                                               .form = MONITOR_QUERY,
-                                               .options = r->query,
-                                               .done = on_probe_answer,
-                                               .ctx = r});
+        monitor_run(m, http_loop(r),
+                    &(struct monitor_query){.view = MONITOR_HEALTHZ,
+                                            .form = MONITOR_QUERY,
+                                            .options = r->query,
+                                            .done = on_probe_answer,
+                                            .ctx = r});
     else
         access_check(m, r, serve);
 }
@@ -268,7 +268,7 @@ static bool make_tls(struct monitor *m, const struct options *o, char err[SETTIN
 {
     struct opt_tls t = *o->tls;
     t.verify = t.verify_and_map = false;
-    struct net_tls_context *tls = settings_tls(m->config.host->ocsp, TLS_OF_WATCHERS, &t, err);
+    struct net_tls_context *tls = settings_tls(m->config.host->ocsp, TLS_OF_MONITORING, &t, err);
     if (tls == NULL)
         return false;
     pthread_mutex_lock(&m->lock);
@@ -352,12 +352,12 @@ const struct fabric *monitor_peers(const struct monitor *m)
 
 void monitor_loop_start(struct monitor *m, struct net_loop *l)
 {
-    m->pieces[l->slot].loop = l;
+    m->stepper[l->slot].loop = l;
 }
 
 void monitor_loop_stop(struct monitor *m, struct net_loop *l)
 {
-    pieces_end(&m->pieces[l->slot]);
+    stepper_end(&m->stepper[l->slot]);
 }
 
 void monitor_reloaded(struct monitor *m, const struct options *o)
@@ -390,7 +390,7 @@ struct monitor *monitor_new(const struct monitor_config *config)
     m->arena = arena_new(0);
     if (m->arena != NULL) {
         m->base = base_path(m->arena, options_of(m));
-        m->pieces = arena_array(m->arena, config->loops, sizeof *m->pieces);
+        m->stepper = arena_array(m->arena, config->loops, sizeof *m->stepper);
         if (!arena_failed(m->arena))
             return m;
     }

@@ -1,7 +1,7 @@
 /* monitor.h: the monitoring endpoints of the server.
  *
  * A view produces the response of one endpoint, such as /varz or /connz. The same view serves HTTP and,
- * through monitor_ask, the requests `$SYS.REQ.SERVER.*` and `$SYS.REQ.ACCOUNT.*`. Names, order and texts are
+ * through monitor_run, the requests `$SYS.REQ.SERVER.*` and `$SYS.REQ.ACCOUNT.*`. Names, order and texts are
  * those of the Go server (docs/spec/monitoring-events.md). No response contains a password, token, signature
  * or private key.
  *
@@ -101,7 +101,7 @@ enum monitor_form {
     MONITOR_JSON,  /* the options are a JSON object or empty; the response is compact */
 };
 
-struct monitor_answer {
+struct monitor_result {
     int status; /* an HTTP status */
     /* The content type. It is text/plain for an error message; a failed health check is still
      * application/json. */
@@ -109,17 +109,17 @@ struct monitor_answer {
     struct body *text; /* a reference that the callback must drop; NULL: allocation failure */
 };
 
-struct monitor_question {
+struct monitor_query {
     enum monitor_view view;
     enum monitor_form form;
     slice options; /* copied */
     slice account; /* if not empty, overrides the account in the options; copied */
-    void (*done)(void *ctx, const struct monitor_answer *answer);
+    void (*done)(void *ctx, const struct monitor_result *answer);
     void *ctx;
 };
 
 /* [loop l] Runs a view. `done` is called exactly once on this loop, perhaps before the function returns. `q`
  * need not outlive the call. */
-void monitor_ask(struct monitor *m, struct net_loop *l, const struct monitor_question *q);
+void monitor_run(struct monitor *m, struct net_loop *l, const struct monitor_query *q);
 
 #endif

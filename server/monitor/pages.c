@@ -1,6 +1,6 @@
 /* The pages for people: the list of endpoints, and the dashboard, which asks the others. */
 #include "base/path.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 extern const unsigned char dashboard_html[]; /* dashboard.html, NUL-terminated */
 
@@ -15,7 +15,7 @@ static const char style[] =
     "</head>\n<body>\n<h1>NATS server</h1>\n";
 
 /* Links are relative, so that they work behind a proxy, too: the page stands at the last part of the base. */
-void ask_root(struct ask *a)
+void view_root(struct view_request *a)
 {
     static const char *const rows[][2] = {
         {"/varz", "General"},       {"/jsz", "JetStream"},          {"/connz", "Connections"},
@@ -25,7 +25,7 @@ void ask_root(struct ask *a)
         {"/metrics", "Prometheus"}, {"/clusterz", "Cluster"},       {"/dashboard", "Dashboard"},
     };
     slice base = path_base(a->monitor->base);
-    ask_count(a, MONITOR_ROOT);
+    view_count_request(a, MONITOR_ROOT);
     codec_out_put(&a->text.out, slice_str(style));
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         codec_out_put(&a->text.out, SLICE_LIT("<a href=\"./"));
@@ -40,12 +40,12 @@ void ask_root(struct ask *a)
         "</body>\n</html>\n",
         OPTIONS_VERSION);
     a->type = "text/html; charset=utf-8";
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
-void ask_dashboard(struct ask *a)
+void view_dashboard(struct view_request *a)
 {
     codec_out_put(&a->text.out, slice_str((const char *)dashboard_html));
     a->type = "text/html; charset=utf-8";
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }

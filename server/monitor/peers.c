@@ -1,6 +1,6 @@
 /* Routes and leaf nodes. */
 #include "fabric/view.h"
-#include "server/monitor/wanted.h"
+#include "server/monitor/remote_subs.h"
 
 struct peers_options {
     bool subs, subs_detail;
@@ -27,7 +27,7 @@ static void read_routez(struct query *q, void *into)
     o->subs = query_subs(q, &o->subs_detail);
 }
 
-static const struct ask_options routez = OPTIONS("server.RoutezEventOptions", route_rows, read_routez);
+static const struct view_option_parser routez = OPTIONS("server.RoutezEventOptions", route_rows, read_routez);
 
 static void put_raw(struct codec_json_writer *w, const char *key, slice json)
 {
@@ -59,14 +59,14 @@ static void put_rules(struct codec_json_writer *w, const char *key, const struct
 }
 
 struct routez {
-    struct ask *ask;
-    struct wanted *wanted;
+    struct view_request *ask;
+    struct remote_subs *wanted;
 };
 
 static void put_route(void *ctx, const struct route_view *v)
 {
     const struct routez *z = ctx;
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     struct codec_json_writer *w = &a->json;
     int64_t now = env_wall_ns(a->monitor->config.host->env);
     codec_json_object(w);
@@ -91,13 +91,13 @@ static void put_route(void *ctx, const struct route_view *v)
     codec_json_put_uint(w, "in_bytes", v->in_bytes);
     codec_json_put_uint(w, "out_bytes", v->out_bytes);
     codec_json_put_uint(w, "subscriptions", v->subscriptions);
-    wanted_put(z->wanted, v->rid, 0);
+    remote_subs_put(z->wanted, v->rid, 0);
     put_string_if(w, "account", v->account);
     put_string_if(w, "compression", v->compression);
     codec_json_object_end(w);
 }
 
-static void write_routez(struct ask *a, struct wanted *wanted)
+static void write_routez(struct view_request *a, struct remote_subs *wanted)
 {
     struct routez z = {a, wanted};
     struct codec_json_writer *w = &a->json;
@@ -105,7 +105,7 @@ static void write_routez(struct ask *a, struct wanted *wanted)
     codec_json_put_string(w, "server_id", slice_str(a->monitor->config.identity->id));
     codec_json_put_string(w, "server_name", client_settings(a->monitor->config.host)->info.server_name);
     put_time(w, "now", env_wall_ns(a->monitor->config.host->env));
-    const struct permissions_config *p = ask_server_options(a)->cluster.permissions;
+    const struct permissions_config *p = view_server_options(a)->cluster.permissions;
     if (p != NULL) {
         put_rules(w, "import", &p->publish);
         put_rules(w, "export", &p->subscribe);
@@ -117,24 +117,26 @@ static void write_routez(struct ask *a, struct wanted *wanted)
     codec_json_object_end(w);
 }
 
-void ask_routez(struct ask *a)
+void view_routez(struct view_request *a)
 {
-    static const struct wanted_options subs = {.kind = DELIVERY_ROUTE, .depth = 3, .write = write_routez},
-                                       detail = {.kind = DELIVERY_ROUTE,
-                                                 .depth = 3,
-                                                 .write = write_routez,
-                                                 .detail = true,
-                                                 .put_sid = route_put_sid};
+    static const struct remote_subs_options subs = {.kind = DELIVERY_ROUTE,
+                                                    .depth = 3,
+                                                    .write = write_routez},
+                                            detail = {.kind = DELIVERY_ROUTE,
+                                                      .depth = 3,
+                                                      .write = write_routez,
+                                                      .detail = true,
+                                                      .put_sid = route_put_sid};
     struct peers_options o = {.subs = false};
-    if (!ask_read(a, &routez, &o))
+    if (!view_read_options(a, &routez, &o))
         return;
-    ask_count(a, MONITOR_ROUTEZ);
+    view_count_request(a, MONITOR_ROUTEZ);
     if (o.subs || o.subs_detail) {
-        wanted_ask(a, o.subs_detail ? &detail : &subs);
+        remote_subs_serve(a, o.subs_detail ? &detail : &subs);
         return;
     }
     write_routez(a, NULL);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
 /* ---- leafz ---- */
@@ -151,7 +153,7 @@ static void read_leafz(struct query *q, void *into)
     o->account = query_string(q, "acc");
 }
 
-static const struct ask_options leafz = OPTIONS("server.LeafzEventOptions", leaf_rows, read_leafz);
+static const struct view_option_parser leafz = OPTIONS("server.LeafzEventOptions", leaf_rows, read_leafz);
 
 static void put_subjects(struct codec_json_writer *w, const struct leaf_view *v)
 {
@@ -197,7 +199,7 @@ static void put_leaf(struct codec_json_writer *w, const struct leaf_view *v)
 /* [job] A leaf node may want a million subjects. */
 static void write_leafz(void *ctx)
 {
-    struct ask *a = ctx;
+    struct view_request *a = ctx;
     const struct peers_options *o = a->view_options;
     struct codec_json_writer *w = &a->json;
     struct leaf_view *list;
@@ -213,17 +215,17 @@ static void write_leafz(void *ctx)
     codec_json_object_end(w);
 }
 
-void ask_leafz(struct ask *a)
+void view_leafz(struct view_request *a)
 {
     struct peers_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct peers_options));
     *o = (struct peers_options){.subs = false};
-    ask_count(a, MONITOR_LEAFZ);
-    if (!ask_read(a, &leafz, o))
+    view_count_request(a, MONITOR_LEAFZ);
+    if (!view_read_options(a, &leafz, o))
         return;
     if (a->account.len > 0)
         o->account = a->account;
     a->view_options = o;
     codec_json_object(&a->json);
-    ask_put_server(a);
-    ask_end_in_job(a, a->home, write_leafz, a);
+    view_put_server(a);
+    view_end_in_job(a, a->home, write_leafz, a);
 }

@@ -1,5 +1,5 @@
 /* The process: its command line and memory. */
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/heap.h"
 
 static void put_memory(struct codec_json_writer *w)
@@ -25,7 +25,7 @@ static void put_command(const struct monitor *m, struct codec_json_writer *w)
     codec_json_array_end(w);
 }
 
-void ask_expvarz(struct ask *a)
+void view_expvarz(struct view_request *a)
 {
     struct codec_json_writer *w = &a->json;
     w->indent = 0;
@@ -45,5 +45,5 @@ void ask_expvarz(struct ask *a)
         codec_out_put(w->out, SLICE_LIT("\n}\n"));
         a->type = "application/json; charset=utf-8";
     }
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }

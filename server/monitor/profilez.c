@@ -1,6 +1,6 @@
 /* Profiles of the running server: the request PROFILEZ, /debug/pprof/ of the profiling port, and /stacksz. */
 #include "base/container_of.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/heap.h"
 #include "server/monitor/profile.h"
 #include "server/monitor/stacks.h"
@@ -53,7 +53,7 @@ static const char no_stacks[] = "Call stacks are not available in an embedded se
 
 struct profilez {
     struct work work; /* first: the end of a recording */
-    struct ask *ask;
+    struct view_request *ask;
     const struct row *row;
     bool text;
     int64_t began; /* monotonic */
@@ -87,7 +87,8 @@ static void add_heap(struct profile *p)
     free(all);
 }
 
-static bool write_profile(const struct row *row, bool text, int64_t began, struct ask *a, struct text *to)
+static bool write_profile(const struct row *row, bool text, int64_t began, struct view_request *a,
+                          struct text *to)
 {
     struct env *env = a->monitor->config.host->env;
     struct profile *p = profile_new(&row->kind, text);
@@ -108,7 +109,7 @@ static bool write_profile(const struct row *row, bool text, int64_t began, struc
 
 /* ---- the answer ---- */
 
-static void put_answer(struct ask *a, slice profile, const char *error)
+static void put_answer(struct view_request *a, slice profile, const char *error)
 {
     codec_json_object(&a->json);
     codec_json_key(&a->json, SLICE_LIT("profile"));
@@ -130,7 +131,7 @@ static void put_answer(struct ask *a, slice profile, const char *error)
 static void write_answer(void *ctx)
 {
     struct profilez *z = ctx;
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     struct text profile;
     text_init(&profile);
     bool json = a->form == MONITOR_JSON;
@@ -146,22 +147,22 @@ static void write_answer(void *ctx)
 static bool end_recording(struct work *w, struct net_loop *l)
 {
     struct profilez *z = CONTAINER_OF(w, struct profilez, work);
-    ask_end_in_job(z->ask, l, write_answer, z);
+    view_end_in_job(z->ask, l, write_answer, z);
     return false;
 }
 
 /* What is wrong stands in the document, or is the whole answer over HTTP. */
-static void refuse(struct ask *a, int status, const char *why)
+static void refuse(struct view_request *a, int status, const char *why)
 {
     if (a->form == MONITOR_QUERY) {
-        ask_fail(a, a->home, status, "%s\n", why);
+        view_fail(a, a->home, status, "%s\n", why);
         return;
     }
     put_answer(a, SLICE_EMPTY, why);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
-static void begin(struct ask *a, const struct row *row, const struct profilez_options *o)
+static void begin(struct view_request *a, const struct row *row, const struct profilez_options *o)
 {
     struct net_loop *l = a->home;
     struct profilez *z = malloc(sizeof *z);
@@ -174,9 +175,9 @@ static void begin(struct ask *a, const struct row *row, const struct profilez_op
     if (a->form == MONITOR_QUERY)
         a->type = z->text ? "text/plain; charset=utf-8" : "application/octet-stream";
     if (row->source != SOURCE_CPU) {
-        ask_end_in_job(a, l, write_answer, z);
+        view_end_in_job(a, l, write_answer, z);
     } else if (stacks_record()) {
-        pieces_add_at(&a->monitor->pieces[l->slot], &z->work, l->now + o->duration);
+        stepper_add_at(&a->monitor->stepper[l->slot], &z->work, l->now + o->duration);
     } else {
         free(z);
         refuse(a, 500, "Failed to start CPU profile: cpu profiling already in use");
@@ -203,11 +204,11 @@ static void read_query(struct query *q, void *into)
     o->duration = seconds <= 0 ? HTTP_DEFAULT : seconds < HTTP_MAX / SECOND ? seconds * SECOND : HTTP_MAX;
 }
 
-void ask_profilez(struct ask *a)
+void view_profilez(struct view_request *a)
 {
     struct profilez_options o = {.debug = 0};
     char why[256], span[CODEC_DURATION_TEXT];
-    if (!ask_read(a, &(struct ask_options){.table = &table, .query = read_query}, &o))
+    if (!view_read_options(a, &(struct view_option_parser){.table = &table, .query = read_query}, &o))
         return;
     const struct row *row = NULL;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -239,17 +240,17 @@ void ask_profilez(struct ask *a)
 
 static void write_stacks(void *ctx)
 {
-    struct ask *a = ctx;
+    struct view_request *a = ctx;
     static const struct row threads = {
         "", SOURCE_THREADS, {{{"threads", "count"}}, 1, {"threads", "count"}, 1}};
     if (!write_profile(&threads, true, 0, a, &a->text))
         a->status = 500;
 }
 
-void ask_stacksz(struct ask *a)
+void view_stacksz(struct view_request *a)
 {
     if (stacks_available())
-        ask_end_in_job(a, a->home, write_stacks, a);
+        view_end_in_job(a, a->home, write_stacks, a);
     else
         refuse(a, 501, no_stacks);
 }

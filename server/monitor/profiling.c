@@ -1,6 +1,6 @@
 /* The port of `prof_port`, where `go tool pprof http://HOST:PORT/debug/pprof/profile` looks. */
 #include "server/monitor/heap.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
 
 #include "base/errtext.h"
@@ -10,10 +10,10 @@
 
 #define PROFILES "/debug/pprof/"
 
-static void on_answer(void *ctx, const struct monitor_answer *answer)
+static void on_answer(void *ctx, const struct monitor_result *answer)
 {
-    http_answer(ctx,
-                &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
+    http_respond(ctx,
+                 &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
 }
 
 static void answer_text(struct http_request *r, int status, const char *type, const char *text)
@@ -21,7 +21,7 @@ static void answer_text(struct http_request *r, int status, const char *type, co
     struct text t;
     text_init(&t);
     text_printf(&t, "%s", text);
-    http_answer(r, &(struct http_reply){.status = status, .type = type, .body = text_body(&t)});
+    http_respond(r, &(struct http_reply){.status = status, .type = type, .body = text_body(&t)});
     text_free(&t);
 }
 
@@ -38,9 +38,9 @@ static const char index_page[] =
 
 static void ask(struct monitor *m, struct http_request *r, enum monitor_view view, slice options)
 {
-    struct monitor_question q = {
+    struct monitor_query q = {
         .view = view, .form = MONITOR_QUERY, .options = options, .done = on_answer, .ctx = r};
-    monitor_ask(m, http_loop(r), &q);
+    monitor_run(m, http_loop(r), &q);
 }
 
 static void serve(struct monitor *m, struct http_request *r)

@@ -6,7 +6,7 @@
 #include "base/container_of.h"
 #include "jetstream/node/view.h"
 #include "net/mailbox.h"
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 #include "server/monitor/stall.h"
 
 struct options_of_queues {
@@ -16,7 +16,7 @@ struct options_of_queues {
 
 struct queues {
     struct net_task task; /* first */
-    struct ask *ask;
+    struct view_request *ask;
     struct js_node *node;
     struct options_of_queues options;
 };
@@ -56,7 +56,7 @@ static void put_system(struct queues *q, struct mailbox *requests)
 static void write_queues(struct net_task *task, struct net_loop *l)
 {
     struct queues *q = CONTAINER_OF(task, struct queues, task);
-    struct ask *a = q->ask;
+    struct view_request *a = q->ask;
     struct mailbox *requests = a->monitor->requests;
     codec_json_object(&a->json);
     if (q->node != NULL) {
@@ -67,10 +67,10 @@ static void write_queues(struct net_task *task, struct net_loop *l)
         put_system(q, requests);
     put_queue(q, "delayed API responses", 0, 0);
     codec_json_object_end(&a->json);
-    ask_end(a, l);
+    view_end(a, l);
 }
 
-static void begin(struct ask *a)
+static void begin(struct view_request *a)
 {
     struct queues *q = a->view_options;
     if (q->node != NULL)
@@ -79,7 +79,7 @@ static void begin(struct ask *a)
         write_queues(&q->task, a->home);
 }
 
-void ask_ipqueuesz(struct ask *a)
+void view_ipqueuesz(struct view_request *a)
 {
     static const struct codec_json_field rows[] = {
         CODEC_JSON_FIELD(struct options_of_queues, all, "all", CODEC_JSON_T_BOOL, 0),
@@ -88,7 +88,8 @@ void ask_ipqueuesz(struct ask *a)
         CODEC_JSON_TABLE("server.IpqueueszEventOptions", struct options_of_queues, rows);
     struct queues *q = codec_arena_take(&a->arena, sizeof *q, alignof(struct queues));
     *q = (struct queues){.task = {.fn = write_queues}, .ask = a, .node = a->monitor->jetstream};
-    if (!ask_read(a, &(struct ask_options){.table = &table, .query = read_query}, &q->options))
+    if (!view_read_options(a, &(struct view_option_parser){.table = &table, .query = read_query},
+                           &q->options))
         return;
     a->view_options = q;
     stall_check(a, STALL_API_LOOP, begin, stall_refuse);

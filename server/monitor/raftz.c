@@ -1,8 +1,8 @@
 /* The raft groups of one account that this server is a member of. Each loop writes its own, a stream at a
  * time. */
 #include "base/container_of.h"
-#include "server/monitor/ask.h"
-#include "server/monitor/pieces.h"
+#include "server/monitor/view_request.h"
+#include "server/monitor/stepper.h"
 
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
@@ -32,7 +32,7 @@ struct part {
 
 struct raftz {
     struct net_task task; /* first */
-    struct ask *ask;
+    struct view_request *ask;
     struct js_node *node;
     struct raftz_options options;
     atomic_uint left;
@@ -95,7 +95,7 @@ static void write_answer(struct raftz *z)
 
 static void end(struct raftz *z, struct net_loop *here)
 {
-    struct ask *a = z->ask;
+    struct view_request *a = z->ask;
     write_answer(z);
     for (unsigned i = 0; i < z->count; i++) {
         while (z->parts[i].groups != NULL) {
@@ -106,7 +106,7 @@ static void end(struct raftz *z, struct net_loop *here)
         }
     }
     free(z);
-    ask_end(a, here);
+    view_end(a, here);
 }
 
 /* ---- gathering ---- */
@@ -153,7 +153,7 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 {
     struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->z->node, l, &p->walk);
-    pieces_add(&p->z->ask->monitor->pieces[l->slot], &p->work);
+    stepper_add(&p->z->ask->monitor->stepper[l->slot], &p->work);
 }
 
 /* On the loop that knows the meta group, which is the system account's. */
@@ -169,12 +169,12 @@ static void on_home(struct net_task *task, struct net_loop *l)
         net_post(&loops->loops[i], &z->parts[i].task);
 }
 
-static void begin(struct ask *a)
+static void begin(struct view_request *a)
 {
     unsigned count = net_workers(a->home->group)->count;
     struct raftz *z = calloc(1, sizeof *z + count * sizeof z->parts[0]);
     if (z == NULL) {
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return;
     }
     z->task.fn = on_home;
@@ -188,13 +188,13 @@ static void begin(struct ask *a)
     net_post(js_view_api_loop(z->node), &z->task);
 }
 
-static void begin_heavy(struct ask *a)
+static void begin_heavy(struct view_request *a)
 {
-    ask_heavy(a, begin);
+    view_begin_heavy(a, begin);
 }
 
 /* A reload may take the account away meanwhile. */
-static slice keep(struct ask *a, slice name)
+static slice keep(struct view_request *a, slice name)
 {
     uint8_t *copy = codec_arena_take(&a->arena, name.len, 1);
     if (copy != NULL)
@@ -202,21 +202,21 @@ static slice keep(struct ask *a, slice name)
     return copy == NULL ? SLICE_EMPTY : slice_make(copy, name.len);
 }
 
-void ask_raftz(struct ask *a)
+void view_raftz(struct view_request *a)
 {
-    static const struct ask_options how = {.table = &table, .query = read_query};
+    static const struct view_option_parser how = {.table = &table, .query = read_query};
     struct raftz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct raftz_options));
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     *o = (struct raftz_options){.account = SLICE_EMPTY};
-    if (!ask_read(a, &how, o))
+    if (!view_read_options(a, &how, o))
         return;
     a->view_options = o;
     if (o->account.len == 0 && system != NULL)
         o->account = keep(a, system->name);
     if (a->monitor->jetstream == NULL || js_node_cluster(a->monitor->jetstream) == NULL)
-        ask_fail(a, a->home, 404, "No Raft nodes registered");
+        view_fail(a, a->home, 404, "No Raft nodes registered");
     else if (o->account.len == 0)
-        ask_fail(a, a->home, 404, "No Raft nodes returned, check supplied filters");
+        view_fail(a, a->home, 404, "No Raft nodes returned, check supplied filters");
     else
         stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
 }

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 struct check {
-    struct ask *ask;
-    void (*running)(struct ask *a);
-    void (*stalled)(struct ask *a);
+    struct view_request *ask;
+    void (*running)(struct view_request *a);
+    void (*stalled)(struct view_request *a);
 };
 
 static void on_checked(void *ctx, bool stalled)
@@ -18,8 +18,8 @@ static void on_checked(void *ctx, bool stalled)
     (stalled ? c.stalled : c.running)(c.ask);
 }
 
-void stall_check(struct ask *a, enum stall_scope scope, void (*running)(struct ask *a),
-                 void (*stalled)(struct ask *a))
+void stall_check(struct view_request *a, enum stall_scope scope, void (*running)(struct view_request *a),
+                 void (*stalled)(struct view_request *a))
 {
     const struct js_node *node = a->monitor->jetstream;
     struct check *c = node == NULL ? NULL : malloc(sizeof *c);
@@ -35,7 +35,7 @@ void stall_check(struct ask *a, enum stall_scope scope, void (*running)(struct a
         net_await(a->home, api->group->loops, api->group->count, on_checked, c);
 }
 
-void stall_refuse(struct ask *a)
+void stall_refuse(struct view_request *a)
 {
-    ask_fail(a, a->home, 503, STALL_TEXT);
+    view_fail(a, a->home, 503, STALL_TEXT);
 }

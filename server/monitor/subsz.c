@@ -18,7 +18,7 @@ struct subsz_options {
 
 struct subsz {
     struct work work; /* first */
-    struct ask *ask;
+    struct view_request *ask;
     struct subsz_options options;
     int64_t now;
     struct sublist_stats stats;
@@ -52,7 +52,7 @@ static void read_query(struct query *q, void *into)
     o->account = query_string(q, "acc");
 }
 
-static const struct ask_options options = {.table = &table, .query = read_query};
+static const struct view_option_parser options = {.table = &table, .query = read_query};
 
 /* ---- statistics ---- */
 
@@ -114,7 +114,7 @@ uint64_t subsz_cached(const struct client_host *h)
 
 static void write_answer(struct subsz *s)
 {
-    struct ask *a = s->ask;
+    struct view_request *a = s->ask;
     struct codec_json_writer *w = &a->json;
     bool all = s->options.account.len == 0;
     codec_json_object(w);
@@ -134,11 +134,11 @@ static void write_answer(struct subsz *s)
 
 static void end(struct subsz *s, struct net_loop *here)
 {
-    struct ask *a = s->ask;
+    struct view_request *a = s->ask;
     write_answer(s);
     text_free(&s->list);
     free(s);
-    ask_end(a, here);
+    view_end(a, here);
 }
 
 /* ---- scanning ---- */
@@ -205,11 +205,11 @@ static bool on_step(struct work *work, struct net_loop *l)
     return true;
 }
 
-static void begin(struct ask *a)
+static void begin(struct view_request *a)
 {
     struct subsz *s = calloc(1, sizeof *s);
     if (s == NULL) {
-        ask_fail(a, a->home, 500, "out of memory");
+        view_fail(a, a->home, 500, "out of memory");
         return;
     }
     s->work.step = on_step;
@@ -222,15 +222,15 @@ static void begin(struct ask *a)
     s->json.depth = 1;
     s->json.value = true;
     codec_json_array(&s->json);
-    pieces_add(&a->monitor->pieces[a->home->slot], &s->work);
+    stepper_add(&a->monitor->stepper[a->home->slot], &s->work);
 }
 
-void ask_subsz(struct ask *a)
+void view_subsz(struct view_request *a)
 {
     struct subsz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct subsz_options));
     *o = (struct subsz_options){.subs = a->account.len > 0}; /* of one account the list is always shown */
-    ask_count(a, MONITOR_SUBSZ);
-    if (!ask_read(a, &options, o))
+    view_count_request(a, MONITOR_SUBSZ);
+    if (!view_read_options(a, &options, o))
         return;
     if (a->account.len > 0) {
         o->account = a->account;
@@ -239,10 +239,10 @@ void ask_subsz(struct ask *a)
     o->offset = o->offset < 0 ? 0 : o->offset;
     o->limit = o->limit <= 0 ? 1024 : o->limit;
     if (o->test.len > 0 && !codec_subject_is_literal(o->test)) {
-        ask_fail(a, a->home, 400, "invalid test subject, must be valid publish subject: %.*s",
-                 LOG_SLICE(o->test));
+        view_fail(a, a->home, 400, "invalid test subject, must be valid publish subject: %.*s",
+                  LOG_SLICE(o->test));
         return;
     }
     a->view_options = o;
-    ask_heavy(a, begin);
+    view_begin_heavy(a, begin);
 }

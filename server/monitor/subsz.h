@@ -3,7 +3,7 @@
 #ifndef SERVER_MONITOR_SUBSZ_H
 #define SERVER_MONITOR_SUBSZ_H
 
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 /* Writes the eight members from num_subscriptions to avg_fanout into an open object. `cached` becomes
  * num_cache. */

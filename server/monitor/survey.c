@@ -178,7 +178,7 @@ static void end_querying(void *ctx)
     net_disarm(s->loop, &s->deadline);
     s->phase = MERGING;
     s->merged = false;
-    pieces_add(&s->monitor->pieces[s->loop->slot], &s->work);
+    stepper_add(&s->monitor->stepper[s->loop->slot], &s->work);
 }
 
 /* ---- requests and replies ---- */
@@ -198,7 +198,7 @@ static void take_reply(struct surveyor *s, uint64_t round, size_t server, enum s
         end_querying(s);
 }
 
-static void on_local_reply(void *ctx, const struct monitor_answer *answer)
+static void on_local_reply(void *ctx, const struct monitor_result *answer)
 {
     struct local_request *r = ctx;
     struct body *b = answer->text;
@@ -244,9 +244,9 @@ static void send_request(struct surveyor *s, size_t server, enum survey_request 
     if (r == NULL)
         return; /* it counts as a timeout */
     *r = (struct local_request){s, s->round, what};
-    monitor_ask(
+    monitor_run(
         s->monitor, s->loop,
-        &(struct monitor_question){
+        &(struct monitor_query){
             .view = views[what], .form = MONITOR_JSON, .options = options, .done = on_local_reply, .ctx = r});
 }
 

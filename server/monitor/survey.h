@@ -14,7 +14,7 @@
 #ifndef SERVER_MONITOR_SURVEY_H
 #define SERVER_MONITOR_SURVEY_H
 
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 #define SURVEY_TIMEOUT_NS INT64_C(4000000000)
 

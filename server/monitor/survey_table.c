@@ -94,7 +94,7 @@ static bool on_step(struct work *w, struct net_loop *l)
 static void on_api_loop(struct net_task *task, struct net_loop *l)
 {
     struct copying *c = CONTAINER_OF(task, struct copying, task);
-    pieces_add(&c->monitor->pieces[l->slot], &c->work);
+    stepper_add(&c->monitor->stepper[l->slot], &c->work);
 }
 
 bool survey_copy_table(struct monitor *m, bool assignments, void (*done)(void *ctx, struct survey_table *t),

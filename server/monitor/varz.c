@@ -96,7 +96,7 @@ static void put_places(struct codec_json_writer *w, const char *name, const stru
     codec_json_array_end(w);
 }
 
-static void put_identity(struct ask *a, const struct options *o)
+static void put_identity(struct view_request *a, const struct options *o)
 {
     struct codec_info cluster = {0};
     struct codec_json_writer *w = &a->json;
@@ -137,7 +137,7 @@ static void put_urls(struct codec_json_writer *w, const struct opt_cluster *c)
     codec_json_array_end(w);
 }
 
-static void put_cluster(struct ask *a, const struct options *o)
+static void put_cluster(struct view_request *a, const struct options *o)
 {
     struct codec_json_writer *w = &a->json;
     const struct opt_cluster *c = &o->cluster;
@@ -166,7 +166,7 @@ static void put_cluster(struct ask *a, const struct options *o)
     codec_json_object_end(w);
 }
 
-static void put_limits(struct ask *a, const struct options *o)
+static void put_limits(struct view_request *a, const struct options *o)
 {
     struct codec_json_writer *w = &a->json;
     codec_json_put_int(w, "max_connections", o->max_connections_given);
@@ -190,7 +190,7 @@ static void put_limits(struct ask *a, const struct options *o)
 }
 
 /* `js`: NULL without JetStream. */
-static void put_jetstream(struct ask *a, const struct options *o, const struct jsz_stats *js)
+static void put_jetstream(struct view_request *a, const struct options *o, const struct jsz_stats *js)
 {
     struct codec_json_writer *w = &a->json;
     put_object(w, "jetstream");
@@ -214,7 +214,7 @@ static void put_writing(struct codec_json_writer *w, const struct options *o)
                               o->write_timeout == OPT_WRITE_CLOSE ? SLICE_LIT("close") : SLICE_LIT("retry"));
 }
 
-static void put_process(struct ask *a, const struct varz *v)
+static void put_process(struct view_request *a, const struct varz *v)
 {
     struct codec_json_writer *w = &a->json;
     put_time(w, "start", a->monitor->start);
@@ -259,7 +259,7 @@ static void put_kinds(struct codec_json_writer *w, const char *key, uint64_t cli
     codec_json_object_end(w);
 }
 
-static void put_config(struct ask *a, const struct options *o)
+static void put_config(struct view_request *a, const struct options *o)
 {
     struct codec_json_writer *w = &a->json;
     put_object(w, "http_req_stats");
@@ -312,9 +312,9 @@ static void put_ocsp(struct codec_json_writer *w, struct ocsp *ocsp)
     codec_json_object_end(w);
 }
 
-static void write_varz(struct ask *a, const struct jsz_stats *js)
+static void write_varz(struct view_request *a, const struct jsz_stats *js)
 {
-    const struct options *o = ask_server_options(a);
+    const struct options *o = view_server_options(a);
     struct codec_json_writer *w = &a->json;
     struct varz v;
     varz_gather(a->monitor, &v);
@@ -338,11 +338,11 @@ static void write_varz(struct ask *a, const struct jsz_stats *js)
     put_proxies(w, &o->proxies);
     put_expiry(w, client_settings(a->monitor->config.host)->tls);
     codec_json_object_end(w);
-    ask_end(a, a->home);
+    view_end(a, a->home);
 }
 
-void ask_varz(struct ask *a)
+void view_varz(struct view_request *a)
 {
-    ask_count(a, MONITOR_VARZ);
+    view_count_request(a, MONITOR_VARZ);
     jsz_sum(a, write_varz);
 }

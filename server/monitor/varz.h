@@ -2,7 +2,7 @@
 #ifndef SERVER_MONITOR_VARZ_H
 #define SERVER_MONITOR_VARZ_H
 
-#include "server/monitor/ask.h"
+#include "server/monitor/view_request.h"
 
 struct varz {
     int64_t now, uptime; /* ns */

@@ -42,7 +42,7 @@ static bool url_of(const char *url, slice question, char to[HTTP_URL_MAX])
 
 enum { TIMEOUT_MAX_S = 86400 };
 
-static uint8_t *ask_one(struct ocsp *o, const struct ocsp_ask *ask, const char *url, slice question,
+static uint8_t *ask_one(struct ocsp *o, const struct ocsp_query *ask, const char *url, slice question,
                         size_t *len, char why[HTTP_ERROR_MAX])
 {
     char with[HTTP_URL_MAX], base[HTTP_URL_MAX];
@@ -52,7 +52,7 @@ static uint8_t *ask_one(struct ocsp *o, const struct ocsp_ask *ask, const char *
                              .url = base,
                              .proxies = http_proxies_from_environment(),
                              .timeout_ns = (int64_t)(fmin(ask->timeout_s, TIMEOUT_MAX_S) * 1e9),
-                             .max_body = OCSP_ANSWER_MAX};
+                             .max_body = OCSP_RESPONSE_MAX};
     uint8_t *answer = NULL;
     log_dbg(o->log, "Trying OCSP responder url [%s]", url);
     if (ask->post) {
@@ -68,9 +68,9 @@ static uint8_t *ask_one(struct ocsp *o, const struct ocsp_ask *ask, const char *
     return answer;
 }
 
-slice ocsp_ask(struct ocsp *o, const struct ocsp_ask *ask, char *err, size_t err_size)
+slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t err_size)
 {
-    slice question = ocsp_question(ask->cert, ask->issuer);
+    slice question = ocsp_request_der(ask->cert, ask->issuer);
     char why[HTTP_ERROR_MAX] = "out of memory";
     uint8_t *answer = NULL;
     size_t len = 0;
@@ -97,7 +97,7 @@ static char *copy_of(slice s)
     return s.len == 0 ? NULL : strndup((const char *)s.ptr, s.len);
 }
 
-void ocsp_take(struct ocsp *o, const struct options *options)
+void ocsp_configure(struct ocsp *o, const struct options *options)
 {
     free(o->url);
     free(o->store_dir);
@@ -109,8 +109,8 @@ void ocsp_take(struct ocsp *o, const struct options *options)
     pthread_mutex_unlock(&o->lock);
 }
 
-bool ocsp_equip(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t,
-                struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size)
+bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t,
+                    struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size)
 {
     struct net_staple *staple = NULL;
     bool leafs = purpose == TLS_OF_LEAFS || purpose == TLS_OF_HUBS;
@@ -123,9 +123,9 @@ bool ocsp_equip(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
         log_wrn(o->log, "Can't restart OCSP features: %s", err); /* a running server goes on */
     }
     config->staple = staple; /* the caller's reference */
-    bool asks = !peers && purpose != TLS_OF_WATCHERS && t->ocsp_peer.verify;
+    bool asks = !peers && purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
     if ((peers && staple != NULL) || asks) {
-        if (!peers_judge_new(o, purpose, &t->ocsp_peer, peers, judge)) {
+        if (!peer_verifier_new(o, purpose, &t->ocsp_peer, peers, judge)) {
             snprintf(err, err_size, "out of memory");
             return false;
         }
@@ -180,9 +180,9 @@ static bool asks_anybody(const struct options *o)
     return yes;
 }
 
-void ocsp_settle(struct ocsp *o, const struct options *in_force)
+void ocsp_commit(struct ocsp *o, const struct options *in_force)
 {
-    staples_settle(o, in_force != NULL);
+    staples_commit(o, in_force != NULL);
     if (in_force == NULL)
         return;
     bool on = asks_anybody(in_force);

@@ -2,11 +2,11 @@
  *
  * With stapling, the server attaches the responder's signed status to its own certificate, and renews it
  * after half of its remaining validity. With peer verification, a background job queries the responder about
- * a peer's certificate during the handshake. Both are built into a TLS context by ocsp_equip. OpenSSL lets no
- * TLS client send a staple, so the server queries the responder about an inbound route or gateway.
+ * a peer's certificate during the handshake. Both are built into a TLS context by ocsp_setup_tls. OpenSSL
+ * lets no TLS client send a staple, so the server queries the responder about an inbound route or gateway.
  *
  * Threads: the control thread, which creates and reloads the server, calls the functions that are not marked.
- * A reload calls ocsp_take, creates its TLS contexts, and then calls ocsp_settle. */
+ * A reload calls ocsp_configure, creates its TLS contexts, and then calls ocsp_commit. */
 #ifndef SERVER_OCSP_H
 #define SERVER_OCSP_H
 
@@ -18,7 +18,7 @@ struct ocsp;
 /* The connections that a TLS context is for. */
 enum tls_purpose {
     TLS_OF_CLIENTS,
-    TLS_OF_WATCHERS, /* monitoring */
+    TLS_OF_MONITORING, /* monitoring */
     TLS_OF_ROUTES,
     TLS_OF_GATEWAYS,
     TLS_OF_LEAFS,
@@ -38,12 +38,12 @@ struct ocsp *ocsp_new(const struct ocsp_config *config);
 /* Saves the cache and frees `o`, after all its TLS contexts are gone. NULL is allowed. */
 void ocsp_free(struct ocsp *o);
 
-/* Copies the settings with which ocsp_equip builds contexts from now on. */
-void ocsp_take(struct ocsp *o, const struct options *options);
+/* Copies the settings with which ocsp_setup_tls builds contexts from now on. */
+void ocsp_configure(struct ocsp *o, const struct options *options);
 /* Ends a start or reload. With the options now in force, it stops renewing the staples of the previous client
  * contexts and configures the cache, which may block. With NULL, the reload has failed, and it drops the new
  * staples. */
-void ocsp_settle(struct ocsp *o, const struct options *in_force);
+void ocsp_commit(struct ocsp *o, const struct options *in_force);
 
 /* Stops renewing the previous staples of this purpose, after a reload has replaced all its contexts. */
 void ocsp_replaced(struct ocsp *o, enum tls_purpose purpose);
@@ -54,8 +54,8 @@ const char *ocsp_kind(enum tls_purpose p);
  * reference in config->staple, and `judge` is storage that must live as long as `config`. It may block for a
  * responder. Returns false with a message in `err` on allocation failure, or if a required staple is
  * unavailable at startup. Does nothing if `o` is NULL. */
-bool ocsp_equip(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t,
-                struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size);
+bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t,
+                    struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size);
 
 /* [first loop] Start and stop the timers that renew staples and save the cache. */
 void ocsp_start(struct ocsp *o, struct net_loop *loop);

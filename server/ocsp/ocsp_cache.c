@@ -118,7 +118,7 @@ slice ocsp_cache_get(struct ocsp_cache *c, const char *key)
     return slice_make(copy, len);
 }
 
-void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, const struct ocsp_answer *a,
+void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, const struct ocsp_response *a,
                     slice der)
 {
     if (!ocsp_cache_is_on(c))
@@ -196,7 +196,7 @@ static void take_item(struct ocsp_cache *c, const char *key, const struct item *
     snprintf(e.key, sizeof e.key, "%.*s", OCSP_KEY_CHARS, key);
     snprintf(e.cached_at, sizeof e.cached_at, "%.*s", LOG_SLICE(it->cached_at));
     snprintf(e.expires, sizeof e.expires, "%.*s", LOG_SLICE(it->resp_expires));
-    if (s2_stream_decode(it->resp, OCSP_ANSWER_MAX, &e.der, &e.len) != S2_OK)
+    if (s2_stream_decode(it->resp, OCSP_RESPONSE_MAX, &e.der, &e.len) != S2_OK)
         return;
     e.subject = strndup((const char *)slice_ptr(it->subject), it->subject.len);
     if (e.subject == NULL)

@@ -36,7 +36,7 @@ bool ocsp_cache_is_on(struct ocsp_cache *c);
 slice ocsp_cache_get(struct ocsp_cache *c, const char *key);
 /* Stores a copy of the verified response `der`. Does nothing if the cache is off, or on allocation
  * failure. */
-void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, const struct ocsp_answer *a,
+void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, const struct ocsp_response *a,
                     slice der);
 /* Removes a response that was invalid or has expired, and counts its hit as a miss. A "revoked" response
  * stays if the configuration preserves those. */

@@ -97,12 +97,12 @@ static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const
     net_post(o->loop, &n->task);
 }
 
-void ocsp_tell_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason)
+void ocsp_advise_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason)
 {
     tell(o, kind, peer, NULL, reason);
 }
 
-void ocsp_tell_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason)
+void ocsp_advise_invalid_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason)
 {
     tell(o, NULL, peer, link, reason);
 }

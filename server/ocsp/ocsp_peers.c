@@ -33,7 +33,7 @@ struct chain_link {
 
 /* ---- is an answer still fresh? ---- */
 
-static bool is_current(const struct peers *p, const struct ocsp_answer *a)
+static bool is_current(const struct peers *p, const struct ocsp_response *a)
 {
     int64_t seconds = env_wall_ns(p->ocsp->env) / NS_PER_S;
     double now = (double)seconds, skew = p->rules.skew_s;
@@ -44,7 +44,8 @@ static bool is_current(const struct peers *p, const struct ocsp_answer *a)
 /* ---- one link ---- */
 
 /* An answer that was kept and still serves. *revoked: it did not hold any more, but said so. */
-static bool look_up(const struct peers *p, const struct chain_link *l, struct ocsp_answer *out, bool *revoked)
+static bool look_up(const struct peers *p, const struct chain_link *l, struct ocsp_response *out,
+                    bool *revoked)
 {
     struct ocsp *o = p->ocsp;
     char err[OCSP_ERROR_MAX];
@@ -89,13 +90,13 @@ enum ask_rc { ASK_ANSWERED, ASK_PASSES, ASK_REFUSED };
 
 /* Asks the authority. ANSWERED: *out is fresh; REFUSED: why. */
 static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool revoked,
-                       struct ocsp_answer *out, char *why, size_t size)
+                       struct ocsp_response *out, char *why, size_t size)
 {
     struct ocsp *o = p->ocsp;
     char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX];
-    const struct ocsp_ask q = {l->cert, l->issuer, p->url, p->rules.timeout_s > 0 ? p->rules.timeout_s : 2,
-                               false};
-    slice der = ocsp_ask(o, &q, err, sizeof err);
+    const struct ocsp_query q = {l->cert, l->issuer, p->url, p->rules.timeout_s > 0 ? p->rules.timeout_s : 2,
+                                 false};
+    slice der = ocsp_query(o, &q, err, sizeof err);
     if (der.ptr == NULL) {
         snprintf(why, size, "Failed OCSP response fetch");
         return unreachable(p, l, err, revoked) ? ASK_PASSES : ASK_REFUSED;
@@ -134,7 +135,7 @@ static bool judge_status(const struct peers *p, const struct chain_link *l, enum
 static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *why, size_t size)
 {
     struct chain_link l = {.cert = cert, .issuer = issuer, .name = ocsp_subject(cert)};
-    struct ocsp_answer answer;
+    struct ocsp_response answer;
     bool revoked = false, good;
     if (l.name == NULL) {
         snprintf(why, size, "out of memory");
@@ -170,8 +171,8 @@ static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, sl
             continue;
         log_dbg(p->ocsp->log, "%s", why);
         snprintf(err, err_size, "%s not OCSP valid", called ? "server" : "client");
-        ocsp_tell_link(p->ocsp, sk_X509_value(chain, 0), cert, why);
-        ocsp_tell_reject(p->ocsp, ocsp_kind(p->purpose), sk_X509_value(chain, 0), err);
+        ocsp_advise_invalid_link(p->ocsp, sk_X509_value(chain, 0), cert, why);
+        ocsp_advise_reject(p->ocsp, ocsp_kind(p->purpose), sk_X509_value(chain, 0), err);
         return false;
     }
     return count > 0;
@@ -183,7 +184,7 @@ static bool judge_staple(const struct peers *p, X509 *cert, X509 *issuer, slice 
                          size_t size)
 {
     const char *kind = ocsp_kind(p->purpose);
-    struct ocsp_answer a;
+    struct ocsp_response a;
     char why[OCSP_ERROR_MAX];
     enum ocsp_rc rc = staple.len == 0 ? OCSP_OK : ocsp_read(staple, cert, issuer, &a, why);
     if (staple.len == 0)
@@ -221,8 +222,8 @@ static void free_peers(void *ctx)
     free(p);
 }
 
-bool peers_judge_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
-                     bool staples, struct net_tls_judge *out)
+bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
+                       bool staples, struct net_tls_judge *out)
 {
     struct peers *p = calloc(1, sizeof *p);
     if (p == NULL)

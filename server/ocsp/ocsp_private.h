@@ -21,7 +21,7 @@ struct ocsp {
     char *store_dir; /* NULL: staples are not saved */
 
     struct staple_watch *watches; /* the stapled certificates; under the lock */
-    /* Counts the calls of ocsp_take, to tell old staples from new ones. */
+    /* Counts the calls of ocsp_configure, to tell old staples from new ones. */
     uint64_t generation;
     struct net_loop *loop; /* NULL: not started */
     struct net_timer staple_timer, save_timer;
@@ -35,7 +35,7 @@ char *ocsp_subject(X509 *cert);
 
 /* A query about `cert`. It goes to `url` or, if that is NULL, to each responder that the certificate names.
  * With `post`, HTTP POST is tried before GET. */
-struct ocsp_ask {
+struct ocsp_query {
     X509 *cert, *issuer;
     const char *url;
     double timeout_s;
@@ -43,7 +43,7 @@ struct ocsp_ask {
 };
 /* [job or control thread] Blocks until a responder replies. Returns the unverified DER response, which the
  * caller frees, or a slice with a NULL pointer and a message in `err`. */
-slice ocsp_ask(struct ocsp *o, const struct ocsp_ask *ask, char *err, size_t err_size);
+slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t err_size);
 
 /* ocsp_staple.c: obtains the status of the first certificate of `t`, and schedules its renewal. *out gets a
  * reference to the staple, or NULL if none is needed. Returns false with a message in `err` on failure. */
@@ -51,7 +51,7 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
                 char *err, size_t err_size);
 /* Stops renewing the previous client staples if the new options are `in_force`, and otherwise the new
  * staples. */
-void staples_settle(struct ocsp *o, bool in_force);
+void staples_commit(struct ocsp *o, bool in_force);
 /* Stops renewing all staples. */
 void staples_free(struct ocsp *o);
 /* [first loop] Sets the timer for the next renewal. */
@@ -60,13 +60,13 @@ void staples_arm(struct ocsp *o);
 /* ocsp_peers.c: fills `out` with a verifier of peer certificates, which the TLS context frees. With
  * `staples`, for routes and gateways, a dialled peer must send a staple and `rules` is ignored. Returns false
  * on allocation failure. */
-bool peers_judge_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
-                     bool staples, struct net_tls_judge *out);
+bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
+                       bool staples, struct net_tls_judge *out);
 
 /* ocsp_events.c: [any thread] these make the first loop publish an advisory about a rejected peer, and about
  * the invalid certificate `link` of its chain. `kind` must be static; `reason` is copied. */
-void ocsp_tell_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason);
-void ocsp_tell_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason);
+void ocsp_advise_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason);
+void ocsp_advise_invalid_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason);
 /* Writes the certificate's fingerprint, which is its key in the cache. */
 void ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1]);
 

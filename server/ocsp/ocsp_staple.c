@@ -33,7 +33,7 @@ struct staple_watch {
     bool ends;   /* the server, when the certificate is revoked */
     int64_t due; /* monotonic ns; 0: never again */
     bool busy, over;
-    struct ocsp_answer answer;
+    struct ocsp_response answer;
     bool failed;
     char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX + 64];
 };
@@ -133,7 +133,7 @@ static void take_path(struct staple_watch *w, const char *store_dir)
 }
 
 /* Does it hold now? `now` in Unix seconds. */
-static bool is_current(const struct ocsp_answer *a, int64_t now)
+static bool is_current(const struct ocsp_response *a, int64_t now)
 {
     return (a->until == 0 || a->until >= now) && a->since <= now;
 }
@@ -145,9 +145,9 @@ static int64_t unix_now(const struct staple_watch *w)
 
 static bool read_kept(struct staple_watch *w)
 {
-    uint8_t *der = malloc(OCSP_ANSWER_MAX);
+    uint8_t *der = malloc(OCSP_RESPONSE_MAX);
     int fd = w->path[0] == '\0' || der == NULL ? -1 : open(w->path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? 0 : read(fd, der, OCSP_ANSWER_MAX);
+    ssize_t n = fd < 0 ? 0 : read(fd, der, OCSP_RESPONSE_MAX);
     slice answer = slice_make(der, n > 0 ? (size_t)n : 0);
     bool ok = n > 0 && ocsp_read(answer, w->cert, w->issuer, &w->answer, w->err) == OCSP_OK &&
               is_current(&w->answer, unix_now(w)) && net_staple_set(w->staple, answer);
@@ -184,12 +184,12 @@ static bool keep(struct staple_watch *w, slice answer)
 static bool fetch(struct staple_watch *w)
 {
     char why[OCSP_ERROR_MAX];
-    const struct ocsp_ask ask = {w->cert, w->issuer, w->url, TIMEOUT_S, true};
-    slice answer = ocsp_ask(w->owner, &ask, w->err, sizeof w->err);
+    const struct ocsp_query ask = {w->cert, w->issuer, w->url, TIMEOUT_S, true};
+    slice answer = ocsp_query(w->owner, &ask, w->err, sizeof w->err);
     if (answer.ptr == NULL)
         return false;
     bool ok = false;
-    struct ocsp_answer a;
+    struct ocsp_response a;
     if (ocsp_read(answer, w->cert, w->issuer, &a, why) != OCSP_OK) {
         snprintf(w->err, sizeof w->err, "failed to get remote status: %s", why);
     } else if (!is_current(&a, unix_now(w))) {
@@ -361,7 +361,7 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
     w->file = strndup((const char *)t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
     w->url = o->url == NULL ? NULL : strdup(o->url);
     bool ok = w->file != NULL && read_certificates(w, t, err, err_size);
-    if (ok && purpose == TLS_OF_WATCHERS) {
+    if (ok && purpose == TLS_OF_MONITORING) {
         *out = find_same(o, w->cert);
     } else if (ok && is_wanted(o, w)) {
         ok = begin(w, err, err_size);
@@ -436,7 +436,7 @@ static bool is_any(const struct ocsp *o, const struct staple_watch *w, enum tls_
     return true;
 }
 
-void staples_settle(struct ocsp *o, bool in_force)
+void staples_commit(struct ocsp *o, bool in_force)
 {
     drop(o, TLS_OF_CLIENTS, in_force ? is_replaced : is_new);
     arm_soon(o);

@@ -98,14 +98,14 @@ static void fetch_exporters(const struct claims_call *call)
         accounts_lookup(&call->claims->host->accounts, account);
 }
 
-static void done(struct tenant_task *task)
+static void done(struct jwt_account_task *task)
 {
     struct claims_call *call = (struct claims_call *)task;
     if (call->wish != NULL) {
         fetch_exporters(call);
-        tenants_grant(call->claims->tenants, call->wish);
+        jwt_accounts_finish_load(call->claims->jwt_accounts, call->wish);
     }
-    if (call->tag != CLAIMS_ANSWER)
+    if (call->tag != CLAIMS_REPLY)
         answer(call);
     free(call->texts.ptr);
     free(call);
@@ -152,19 +152,19 @@ static slice token_at(slice subject, unsigned n)
     return slice_make(subject.ptr + at, end - at);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct claims *c = (struct claims *)box;
     bool old = slice_starts(l->subject, SLICE_LIT("$SYS.ACCOUNT."));
     bool named = l->tag == CLAIMS_UPDATE || l->tag == CLAIMS_LOOKUP;
-    if (l->tag == CLAIMS_ANSWER) {
-        claims_answered(c, l);
+    if (l->tag == CLAIMS_REPLY) {
+        claims_on_reply(c, l);
         return true;
     }
     struct claims_call *call =
         claims_call_new(c, (enum claims_tag)l->tag, named ? token_at(l->subject, old ? 2 : 3) : SLICE_EMPTY,
                         l->data, l->reply);
-    if (call == NULL || !tenants_ask(c->tenants, &call->task)) {
+    if (call == NULL || !jwt_accounts_submit(c->jwt_accounts, &call->task)) {
         log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("claims"),
                         "Too many requests about accounts at once");
         free(call);
@@ -174,14 +174,14 @@ static bool read_letter(struct letterbox *box, const struct letter *l)
 
 /* ---- what happens by itself ---- */
 
-static void run_expiry(struct tenant_task *task, struct tenant_work *w)
+static void run_expiry(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     (void)task;
     if (w->resolver != NULL)
         resolver_expire(w->resolver, w->now);
 }
 
-static void free_task(struct tenant_task *task)
+static void free_task(struct jwt_account_task *task)
 {
     free(task);
 }
@@ -190,11 +190,11 @@ static void on_expiry(void *ctx)
 {
     struct claims *c = ctx;
     int64_t wait = EXPIRY_S * SECOND, ttl = c->resolver.ttl_ns / 2;
-    struct tenant_task *task = calloc(1, sizeof *task);
+    struct jwt_account_task *task = calloc(1, sizeof *task);
     if (task != NULL) {
         task->run = run_expiry;
         task->done = free_task;
-        if (!tenants_ask(c->tenants, task))
+        if (!jwt_accounts_submit(c->jwt_accounts, task))
             free(task);
     }
     wait = ttl > 0 && ttl < wait ? ttl : wait;
@@ -202,13 +202,13 @@ static void on_expiry(void *ctx)
 }
 
 struct sync {
-    struct tenant_task task; /* first */
+    struct jwt_account_task task; /* first */
     struct claims *claims;
-    uint8_t hash[TOKEN_HASH];
+    uint8_t hash[JWT_HASH];
     bool ready;
 };
 
-static void run_sync(struct tenant_task *task, struct tenant_work *w)
+static void run_sync(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct sync *s = (struct sync *)task;
     s->ready = w->resolver != NULL;
@@ -217,7 +217,7 @@ static void run_sync(struct tenant_task *task, struct tenant_work *w)
 }
 
 /* Whoever has other tokens sends them. */
-static void send_sync(struct tenant_task *task)
+static void send_sync(struct jwt_account_task *task)
 {
     struct sync *s = (struct sync *)task;
     struct claims *c = s->claims;
@@ -236,7 +236,7 @@ static void on_sync(void *ctx)
     int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND;
     if (s != NULL) {
         *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
-        if (!tenants_ask(c->tenants, &s->task))
+        if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
             free(s);
     }
     net_arm(c->loop, &c->sync, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_sync, c);
@@ -244,7 +244,8 @@ static void on_sync(void *ctx)
 
 /* ---- life ---- */
 
-struct claims *claims_new(struct client_host *host, struct server_info *info, struct tenants *tenants)
+struct claims *claims_new(struct client_host *host, struct server_info *info,
+                          struct jwt_accounts *jwt_accounts)
 {
     struct claims *c = aligned_alloc(alignof(struct claims), sizeof *c);
     if (c == NULL)
@@ -252,7 +253,7 @@ struct claims *claims_new(struct client_host *host, struct server_info *info, st
     memset(c, 0, sizeof *c);
     c->host = host;
     c->info = info;
-    c->tenants = tenants;
+    c->jwt_accounts = jwt_accounts;
     return c;
 }
 
@@ -272,7 +273,7 @@ static bool subscribe(struct claims *c)
         {"$SYS.REQ.CLAIMS.UPDATE", "", CLAIMS_UPDATE_ANY, FOLDER},
         {"$SYS.REQ.CLAIMS.LIST", "", CLAIMS_LIST, FOLDER},
         {"$SYS.REQ.CLAIMS.DELETE", "", CLAIMS_DELETE, FOLDER},
-        {inbox, "", CLAIMS_ANSWER, FOLDER},
+        {inbox, "", CLAIMS_REPLY, FOLDER},
         {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", "", CLAIMS_LOOKUP, FULL},
         {"$SYS.REQ.CLAIMS.PACK", "responder", CLAIMS_PACK, FULL},
     };
@@ -283,11 +284,11 @@ static bool subscribe(struct claims *c)
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
         bool needed = (wanted[i].who & mine) != 0;
         if (needed && c->subs[i] == NULL) {
-            c->subs[i] = letterbox_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
-                                             slice_str(wanted[i].queue), wanted[i].tag);
+            c->subs[i] = internal_sub_subscribe(&c->box, c->account, slice_str(wanted[i].subject),
+                                                slice_str(wanted[i].queue), wanted[i].tag);
             ok = ok && c->subs[i] != NULL;
         } else if (!needed && c->subs[i] != NULL) {
-            letterbox_unsubscribe(&c->box, c->account, c->subs[i]);
+            internal_sub_unsubscribe(&c->box, c->account, c->subs[i]);
             c->subs[i] = NULL;
         }
     }
@@ -306,8 +307,8 @@ static void apply_resolver(struct claims *c)
         .kind = o->kind, .ttl_ns = o->ttl_ns, .interval_ns = o->interval_ns, .timeout_ns = o->timeout_ns};
     if (new_kind)
         claims_drop_lookups(c);
-    c->source.look = url ? claims_fetch : claims_look;
-    tenants_set_source(c->tenants, url || (has_dir && c->account != NULL) ? &c->source : NULL);
+    c->source.look = url ? claims_fetch : claims_look_up;
+    jwt_accounts_set_source(c->jwt_accounts, url || (has_dir && c->account != NULL) ? &c->source : NULL);
     if (c->account == NULL)
         return;
     if (!subscribe(c))
@@ -342,7 +343,7 @@ void claims_start(struct claims *c)
         snprintf(c->inbox, sizeof c->inbox, "$SYS._INBOX.%8s.", "");
         for (int i = 0; i < 8; i++)
             c->inbox[12 + i] = digits[random[i] % 62];
-        letterbox_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+        internal_sub_init(&c->box, c->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_internal_msg);
     }
     c->running = true;
     apply_resolver(c);
@@ -365,7 +366,7 @@ void claims_reloaded(struct claims *c)
     net_post(&c->host->loops->loops[0], &c->reload);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the loops are gone */
 }
@@ -375,7 +376,7 @@ void claims_stop(struct claims *c)
     if (!c->running)
         return;
     c->running = false;
-    tenants_set_source(c->tenants, NULL);
+    jwt_accounts_set_source(c->jwt_accounts, NULL);
     claims_drop_lookups(c);
     if (c->account == NULL)
         return;
@@ -383,9 +384,9 @@ void claims_stop(struct claims *c)
     net_disarm(c->loop, &c->expiry);
     for (size_t i = 0; i <= CLAIMS_SUBS; i++) {
         if (c->subs[i] != NULL)
-            letterbox_unsubscribe(&c->box, c->account, c->subs[i]);
+            internal_sub_unsubscribe(&c->box, c->account, c->subs[i]);
     }
-    letterbox_close(&c->box, box_gone);
+    internal_sub_close(&c->box, box_gone);
     account_unref(c->account, &c->loop->reader);
     c->account = NULL;
 }

@@ -2,19 +2,20 @@
  * (docs/spec/accounts-auth.md, 14.4, 14.6 and 15). It also fetches unknown accounts from other servers or an
  * account server, and keeps full resolvers in sync.
  *
- * The module runs on the first loop, and uses the resolver only in tasks of tenants.h. A lookup without a
- * reply ends after the resolver's timeout. At most 4,096 requests or 64 MiB are queued. */
+ * The module runs on the first loop, and uses the resolver only in tasks of jwt_accounts.h. A lookup without
+ * a reply ends after the resolver's timeout. At most 4,096 requests or 64 MiB are queued. */
 #ifndef SERVER_CLAIMS_H
 #define SERVER_CLAIMS_H
 
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "server/system/server_info.h"
-#include "server/operator/tenants.h"
+#include "server/operator/jwt_accounts.h"
 
 struct claims;
 
 /* [control thread] Returns NULL on allocation failure. The arguments must outlive the result. */
-struct claims *claims_new(struct client_host *host, struct server_info *info, struct tenants *tenants);
+struct claims *claims_new(struct client_host *host, struct server_info *info,
+                          struct jwt_accounts *jwt_accounts);
 /* [first loop] Starts serving. It subscribes only in operator mode with a system account. */
 void claims_start(struct claims *c);
 /* [any thread] Applies the resolver of the current settings on the first loop. If its kind has changed, the

@@ -10,7 +10,7 @@
 struct claims_lookup {
     struct claims_lookup *next;
     struct claims *claims;
-    struct account_wish *wish;
+    struct account_load_request *wish;
     struct net_timer timer;
     char id[24];    /* the last token of its reply subject */
     uint32_t asked; /* servers that may still answer */
@@ -27,11 +27,11 @@ static void unlink_lookup(struct claims_lookup *l)
 
 static void give_up(struct claims_lookup *l)
 {
-    struct tenants *tenants = l->claims->tenants;
-    struct account_wish *wish = l->wish;
+    struct jwt_accounts *jwt_accounts = l->claims->jwt_accounts;
+    struct account_load_request *wish = l->wish;
     unlink_lookup(l);
     free(l);
-    tenants_grant(tenants, wish);
+    jwt_accounts_finish_load(jwt_accounts, wish);
 }
 
 static void on_timeout(void *ctx)
@@ -41,14 +41,14 @@ static void on_timeout(void *ctx)
     give_up(l);
 }
 
-void claims_look(struct tenant_source *s, struct account_wish *w)
+void claims_look_up(struct jwt_account_source *s, struct account_load_request *w)
 {
     struct claims *c = (struct claims *)(void *)((uint8_t *)s - offsetof(struct claims, source));
     struct claims_lookup *l = calloc(1, sizeof *l);
     char subject[128], reply[CLAIMS_INBOX_MAX + 24];
     if (l == NULL || !codec_nkey_is(slice_str(w->account), CODEC_NKEY_ACCOUNT)) {
         free(l);
-        tenants_grant(c->tenants, w);
+        jwt_accounts_finish_load(c->jwt_accounts, w);
         return;
     }
     *l = (struct claims_lookup){.next = c->lookups, .claims = c, .wish = w};
@@ -71,7 +71,7 @@ static struct claims_lookup *find(struct claims *c, slice id)
 }
 
 /* To a lookup, or what a full server sends since its tokens are others. */
-void claims_answered(struct claims *c, const struct letter *letter)
+void claims_on_reply(struct claims *c, const struct internal_msg *letter)
 {
     slice id = slice_from(letter->subject, strlen(c->inbox));
     struct claims_lookup *l = find(c, id);
@@ -85,20 +85,20 @@ void claims_answered(struct claims *c, const struct letter *letter)
     }
     if ((l == NULL && !pack) || letter->data.len == 0)
         return;
-    struct account_wish *wish = l == NULL ? NULL : l->wish;
+    struct account_load_request *wish = l == NULL ? NULL : l->wish;
     struct claims_call *call = claims_call_new(
-        c, CLAIMS_ANSWER, wish == NULL ? SLICE_EMPTY : slice_str(wish->account), letter->data, SLICE_EMPTY);
+        c, CLAIMS_REPLY, wish == NULL ? SLICE_EMPTY : slice_str(wish->account), letter->data, SLICE_EMPTY);
     if (l != NULL) {
         unlink_lookup(l);
         free(l);
     }
     if (call != NULL)
         call->wish = wish;
-    if (call != NULL && tenants_ask(c->tenants, &call->task))
+    if (call != NULL && jwt_accounts_submit(c->jwt_accounts, &call->task))
         return;
     free(call);
     if (wish != NULL)
-        tenants_grant(c->tenants, wish);
+        jwt_accounts_finish_load(c->jwt_accounts, wish);
 }
 
 /* ---- an account server: a few requests at a time, each a job ---- */
@@ -107,11 +107,11 @@ enum { FETCHES_MAX = 2 }; /* of each queue: background loads never hold up a log
 
 struct claims_fetch {
     struct claims *claims;
-    struct account_wish *wish;
+    struct account_load_request *wish;
     struct url_resolver *resolver;
     uint8_t *text;
     size_t len;
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
 };
 
 static void next_fetch(struct claims *c, struct claims_queue *q);
@@ -128,19 +128,18 @@ static void fetched(void *ctx)
     struct claims *c = f->claims;
     struct claims_queue *q = &c->queues[f->wish->background];
     q->fetching--;
-    struct claims_call *call = f->text == NULL
-                                   ? NULL
-                                   : claims_call_new(c, CLAIMS_ANSWER, slice_str(f->wish->account),
-                                                     slice_make(f->text, f->len), SLICE_EMPTY);
+    struct claims_call *call = f->text == NULL ? NULL
+                                               : claims_call_new(c, CLAIMS_REPLY, slice_str(f->wish->account),
+                                                                 slice_make(f->text, f->len), SLICE_EMPTY);
     if (f->text == NULL)
         log_wrn(c->host->log, "Account fetch failed: %s", f->err);
     if (call != NULL) {
         call->wish = f->wish;
         call->resolver = OPT_RESOLVER_URL;
     }
-    if (call == NULL || !tenants_ask(c->tenants, &call->task)) {
+    if (call == NULL || !jwt_accounts_submit(c->jwt_accounts, &call->task)) {
         free(call);
-        tenants_grant(c->tenants, f->wish);
+        jwt_accounts_finish_load(c->jwt_accounts, f->wish);
     }
     url_resolver_drop(f->resolver);
     free(f->text);
@@ -151,8 +150,8 @@ static void fetched(void *ctx)
 static void next_fetch(struct claims *c, struct claims_queue *q)
 {
     while (q->first != NULL && q->fetching < FETCHES_MAX) {
-        struct account_wish *w = q->first;
-        struct url_resolver *resolver = c->loop->stopping ? NULL : tenants_url_resolver(c->tenants);
+        struct account_load_request *w = q->first;
+        struct url_resolver *resolver = c->loop->stopping ? NULL : jwt_accounts_url_resolver(c->jwt_accounts);
         struct claims_fetch *f = resolver == NULL ? NULL : calloc(1, sizeof *f);
         struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
         q->first = w->next;
@@ -164,15 +163,15 @@ static void next_fetch(struct claims *c, struct claims_queue *q)
         }
         url_resolver_drop(resolver);
         free(f);
-        tenants_grant(c->tenants, w);
+        jwt_accounts_finish_load(c->jwt_accounts, w);
     }
 }
 
-void claims_fetch(struct tenant_source *s, struct account_wish *w)
+void claims_fetch(struct jwt_account_source *s, struct account_load_request *w)
 {
     struct claims *c = (struct claims *)(void *)((uint8_t *)s - offsetof(struct claims, source));
     if (!codec_nkey_is(slice_str(w->account), CODEC_NKEY_ACCOUNT)) {
-        tenants_grant(c->tenants, w);
+        jwt_accounts_finish_load(c->jwt_accounts, w);
         return;
     }
     w->next = NULL;
@@ -186,9 +185,9 @@ void claims_drop_lookups(struct claims *c)
 {
     for (struct claims_queue *q = c->queues; q < c->queues + 2; q++) {
         while (q->first != NULL) {
-            struct account_wish *w = q->first;
+            struct account_load_request *w = q->first;
             q->first = w->next;
-            tenants_grant(c->tenants, w);
+            jwt_accounts_finish_load(c->jwt_accounts, w);
         }
     }
     for (struct claims_lookup *l = c->lookups, *next; l != NULL; l = next) {

@@ -7,7 +7,7 @@
 #define SERVER_CLAIMS_PRIVATE_H
 
 #include "server/operator/claims.h"
-#include "server/operator/tenant_set.h"
+#include "server/operator/jwt_account_set_private.h"
 
 /* The kind of a message, and the tag of the subscription that receives it. */
 enum claims_tag {
@@ -17,17 +17,17 @@ enum claims_tag {
     CLAIMS_LIST,
     CLAIMS_LOOKUP,
     CLAIMS_PACK,
-    CLAIMS_ANSWER, /* a reply to a request of this server */
+    CLAIMS_REPLY, /* a reply to a request of this server */
     CLAIMS_SUBS,
 };
 enum { CLAIMS_INBOX_MAX = 48 };
 
 struct claims {
-    struct letterbox box; /* first */
-    struct tenant_source source;
+    struct internal_sub box; /* first */
+    struct jwt_account_source source;
     struct client_host *host;
     struct server_info *info;
-    struct tenants *tenants;
+    struct jwt_accounts *jwt_accounts;
     struct net_loop *loop;
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: not started */
@@ -38,10 +38,11 @@ struct claims {
     _Atomic bool reload_posted;
     struct net_timer sync, expiry;
     struct claims_lookup *lookups;
-    /* Requests to an account server, by account_wish.background: how many are in flight, and which wait. */
+    /* Requests to an account server, by account_load_request.background: how many are in flight, and which
+     * wait. */
     struct claims_queue {
         unsigned fetching;
-        struct account_wish *first, **last;
+        struct account_load_request *first, **last;
     } queues[2];
     uint64_t next_lookup;
     char inbox[CLAIMS_INBOX_MAX]; /* "$SYS._INBOX.XXXXXXXX." */
@@ -49,7 +50,7 @@ struct claims {
 
 /* A request that a job executes. It frees itself after the first loop has sent the reply. */
 struct claims_call {
-    struct tenant_task task; /* first */
+    struct jwt_account_task task; /* first */
     struct claims *claims;
     enum claims_tag tag;
     enum opt_resolver_kind resolver; /* the kind for which the JWT was requested */
@@ -57,31 +58,31 @@ struct claims_call {
     /* The result is either a status, if this flag is set, with an error if the request failed ... */
     bool told;
     char about[CODEC_NKEY_PUBLIC + 1];
-    char message[256], error[TOKEN_ERROR_MAX];
+    char message[256], error[JWT_ERROR_MAX];
     /* ... or a list of texts, each preceded by its length. */
     struct codec_out texts;
-    struct account_wish *wish; /* the load request that waits for this JWT, or NULL */
+    struct account_load_request *wish; /* the load request that waits for this JWT, or NULL */
     uint8_t bytes[];
 };
 
-/* Returns a call with copies of the slices, for tenants_ask, or NULL on allocation failure. If it is not
- * accepted there, the caller frees it. */
+/* Returns a call with copies of the slices, for jwt_accounts_submit, or NULL on allocation failure. If it is
+ * not accepted there, the caller frees it. */
 struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice account, slice data,
                                     slice reply);
 /* [job] Executes the claims_call that begins with `task`. */
-void claims_run(struct tenant_task *task, struct tenant_work *w);
+void claims_run(struct jwt_account_task *task, struct jwt_account_work *w);
 /* [job] Appends a text to the result. */
 void claims_put_text(struct claims_call *call, slice text);
 
 /* [first loop, like the rest] Publishes in the system account. *taken, unless NULL, gets the number of
  * receivers. */
 void claims_send(struct claims *c, slice subject, slice reply, slice data, uint32_t *taken);
-/* The tenant_source callback that requests an account's JWT from other servers. */
-void claims_look(struct tenant_source *s, struct account_wish *w);
-/* The tenant_source callback that fetches it from an account server. */
-void claims_fetch(struct tenant_source *s, struct account_wish *w);
+/* The jwt_account_source callback that requests an account's JWT from other servers. */
+void claims_look_up(struct jwt_account_source *s, struct account_load_request *w);
+/* The jwt_account_source callback that fetches it from an account server. */
+void claims_fetch(struct jwt_account_source *s, struct account_load_request *w);
 /* Handles the reply to a lookup, or the JWTs that another full resolver sends to synchronize. */
-void claims_answered(struct claims *c, const struct letter *l);
+void claims_on_reply(struct claims *c, const struct internal_msg *l);
 /* Fails all lookups, and the fetches that have not started. */
 void claims_drop_lookups(struct claims *c);
 

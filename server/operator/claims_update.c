@@ -3,7 +3,7 @@
 
 #include "account/claimed.h"
 #include "identity/check.h"
-#include "server/operator/tenant_demands.h"
+#include "server/operator/jwt_account_demands_private.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -31,18 +31,18 @@ void claims_put_text(struct claims_call *c, slice text)
 /* ---- taking a token in ---- */
 
 /* Into the set, if the account is in use, or wanted by one that is. NULL, or why it has no effect. */
-static const char *take_in(struct tenant_work *w, struct token *t, bool wanted)
+static const char *take_in(struct jwt_account_work *w, struct jwt *t, bool wanted)
 {
-    struct token *old = tenant_set_find(w->set, t->subject);
+    struct jwt *old = jwt_account_set_find(w->set, t->subject);
     if (old != NULL && memcmp(old->hash, t->hash, sizeof old->hash) == 0)
         return NULL;
-    if (old == NULL && !wanted && !tenant_demands_has(w->demands, t->subject) &&
-        !tenant_set_wants(w->set, t->subject))
+    if (old == NULL && !wanted && !jwt_account_demands_has(w->demands, t->subject) &&
+        !jwt_account_set_wants(w->set, t->subject))
         return NULL;
-    const char *why = tenant_set_put(w->set, t, w->now);
+    const char *why = jwt_account_set_put(w->set, t, w->now);
     if (why != NULL)
         return why;
-    tenant_set_complete(w->set, w->resolver, t->subject, w->now);
+    jwt_account_set_complete(w->set, w->resolver, t->subject, w->now);
     w->changed = true;
     return NULL;
 }
@@ -63,59 +63,59 @@ static const struct words *words_of(enum opt_resolver_kind kind)
     return kind == OPT_RESOLVER_FULL ? &full : kind == OPT_RESOLVER_CACHE ? &cache : &other;
 }
 
-static bool is_folder(const struct tenant_work *w)
+static bool is_dir_resolver(const struct jwt_account_work *w)
 {
     return resolver_kind(w->resolver) == OPT_RESOLVER_FULL ||
            resolver_kind(w->resolver) == OPT_RESOLVER_CACHE;
 }
 
 /* A strict operator's accounts are signed by its signing keys, which its own key is not among. */
-static bool is_by_identity(const struct claims *c, const struct token *t)
+static bool is_by_identity(const struct claims *c, const struct jwt *t)
 {
     const struct opt_operator *o = &settings_options(client_settings(c->host))->operator;
     return o->operator_count > 0 && o->operators[0]->operator.strict &&
                                     slice_eq(o->operators[0]->subject, t->issuer);
 }
 
-static void update(struct claims_call *c, struct tenant_work *w, struct token *t)
+static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt *t)
 {
     const struct words *say = words_of(resolver_kind(w->resolver));
     struct check check = {0};
     char mapping[MAPPING_ERROR_MAX];
-    check_token(&check, t);
+    check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
         tell(c, c->account, say->error, "subject does not match jwt content");
     } else if (is_by_identity(c->claims, t)) {
         tell(c, t->subject, say->error, "operator requires issuer to be a signing key");
-    } else if (say->skipped != NULL && tenant_set_find(w->set, t->subject) == NULL) {
+    } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL) {
         tell(c, t->subject, say->skipped, NULL);
-    } else if (check.blocking > 0 && is_folder(w)) {
+    } else if (check.blocking > 0 && is_dir_resolver(w)) {
         tell(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
-    } else if (is_folder(w) && !claimed_mappings_check(t, mapping)) {
+    } else if (is_dir_resolver(w) && !claimed_mappings_check(t, mapping)) {
         tell(c, t->subject, say->invalid, "%s", mapping);
     } else {
         /* A folder keeps what it may not use: its operator may be trusted later. Memory does not. */
-        const char *why = is_folder(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
+        const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? take_in(w, t, false) : NULL;
         if (unused != NULL)
             log_err(c->claims->host->log, "Account [%.*s] is not updated: %s", LOG_SLICE(t->subject), unused);
-        if (unused == NULL && why == NULL && !is_folder(w))
+        if (unused == NULL && why == NULL && !is_dir_resolver(w))
             why = resolver_save(w->resolver, c->data, t, false, w->now);
-        if (unused != NULL && !is_folder(w))
+        if (unused != NULL && !is_dir_resolver(w))
             why = "account validation failed";
         tell(c, t->subject, why == NULL ? say->done : say->error, why == NULL ? NULL : "%s", why);
     }
 }
 
-static void run_update(struct claims_call *c, struct tenant_work *w)
+static void run_update(struct claims_call *c, struct jwt_account_work *w)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     const struct words *say = words_of(resolver_kind(w->resolver));
-    if (c->data.len == 0 && !is_folder(w)) {
+    if (c->data.len == 0 && !is_dir_resolver(w)) {
         tell(c, c->account, "jwt update error", "request body is empty");
         return;
     }
-    struct token *t = token_read_kind(c->data, TOKEN_ACCOUNT, err);
+    struct jwt *t = jwt_read_kind(c->data, JWT_ACCOUNT, err);
     if (t == NULL)
         tell(c,
              resolver_kind(w->resolver) == OPT_RESOLVER_FULL || c->account.len == 0 ? SLICE_LIT("n/a")
@@ -123,7 +123,7 @@ static void run_update(struct claims_call *c, struct tenant_work *w)
              say->error, "%s", err);
     else
         update(c, w, t);
-    token_unref(t);
+    jwt_unref(t);
 }
 
 /* ---- deleting ---- */
@@ -143,7 +143,7 @@ static bool names_accounts(slice json)
            slice_starts(request.accounts, SLICE_LIT("["));
 }
 
-static const char *delete_fault(const struct claims *c, const struct token *t,
+static const char *delete_fault(const struct claims *c, const struct jwt *t,
                                 struct codec_json_strings *accounts)
 {
     const struct options *o = settings_options(client_settings(c->host));
@@ -175,11 +175,11 @@ static bool read_accounts(slice json, struct codec_json_strings *accounts, struc
     return codec_json_read(&table, accounts, json, &options, &error);
 }
 
-static void run_delete(struct claims_call *c, struct tenant_work *w)
+static void run_delete(struct claims_call *c, struct jwt_account_work *w)
 {
-    char err[TOKEN_ERROR_MAX], message[160];
+    char err[JWT_ERROR_MAX], message[160];
     struct codec_json_strings accounts = {NULL, 0};
-    struct token *t = token_read_generic(c->data, err);
+    struct jwt *t = jwt_read_generic(c->data, err);
     size_t room = 8 * c->data.len + 64, done = 0;
     void *memory = malloc(room);
     struct codec_arena arena = codec_arena_on(memory, memory == NULL ? 0 : room);
@@ -194,7 +194,7 @@ static void run_delete(struct claims_call *c, struct tenant_work *w)
     }
     for (size_t i = 0; why == NULL && i < accounts.count; i++) {
         done += resolver_remove(w->resolver, accounts.items[i]);
-        w->changed = tenant_set_remove(w->set, accounts.items[i]) || w->changed;
+        w->changed = jwt_account_set_remove(w->set, accounts.items[i]) || w->changed;
     }
     if (why == NULL) {
         snprintf(message, sizeof message,
@@ -203,12 +203,12 @@ static void run_delete(struct claims_call *c, struct tenant_work *w)
         tell(c, SLICE_EMPTY, message, done == accounts.count ? NULL : "their files could not be removed");
     }
     free(memory);
-    token_unref(t);
+    jwt_unref(t);
 }
 
 /* ---- telling what there is ---- */
 
-static void run_lookup(struct claims_call *c, struct tenant_work *w)
+static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
 {
     size_t len = 0;
     if (!codec_nkey_is(c->account, CODEC_NKEY_ACCOUNT))
@@ -218,9 +218,9 @@ static void run_lookup(struct claims_call *c, struct tenant_work *w)
     free(text);
 }
 
-static void run_pack(struct claims_call *c, struct tenant_work *w)
+static void run_pack(struct claims_call *c, struct jwt_account_work *w)
 {
-    uint8_t hash[TOKEN_HASH];
+    uint8_t hash[JWT_HASH];
     resolver_hash(w->resolver, hash);
     bool same = c->data.len == sizeof hash && memcmp(c->data.ptr, hash, sizeof hash) == 0;
     for (size_t i = 0; !same && i < resolver_count(w->resolver); i++) {
@@ -239,7 +239,7 @@ static void run_pack(struct claims_call *c, struct tenant_work *w)
     claims_put_text(c, SLICE_EMPTY);
 }
 
-static void run_list(struct claims_call *c, struct tenant_work *w)
+static void run_list(struct claims_call *c, struct jwt_account_work *w)
 {
     for (size_t i = 0; i < resolver_count(w->resolver); i++)
         claims_put_text(c, resolver_at(w->resolver, i));
@@ -248,36 +248,36 @@ static void run_list(struct claims_call *c, struct tenant_work *w)
 /* ---- what others have ---- */
 
 /* From whom an account imports that is not here, for who can ask others. */
-static void name_exporters(struct claims_call *c, const struct tenant_set *s, const struct token *t)
+static void name_exporters(struct claims_call *c, const struct jwt_account_set *s, const struct jwt *t)
 {
     const struct claim_import *im = t->account.imports.items;
     for (size_t i = 0; i < t->account.imports.count; i++) {
-        if (im[i].account.len == CODEC_NKEY_PUBLIC && tenant_set_find(s, im[i].account) == NULL)
+        if (im[i].account.len == CODEC_NKEY_PUBLIC && jwt_account_set_find(s, im[i].account) == NULL)
             claims_put_text(c, im[i].account);
     }
 }
 
 /* Keeps a token that another server has, unless there is a newer one, and gives back the one that counts: of
  * an older one nothing may take effect. NULL: err says why. */
-static struct token *keep_newest(const struct tenant_work *w, slice text, struct token *t,
-                                 char err[TOKEN_ERROR_MAX])
+static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
+                               char err[JWT_ERROR_MAX])
 {
     const char *why = resolver_save(w->resolver, text, t, true, w->now);
-    struct token *newest = NULL;
+    struct jwt *newest = NULL;
     if (why != NULL)
-        snprintf(err, TOKEN_ERROR_MAX, "%s", why);
+        snprintf(err, JWT_ERROR_MAX, "%s", why);
     else if (resolver_keeps(w->resolver, t))
         return t;
     else
         newest = resolver_load(w->resolver, t->subject, w->now, err);
-    token_unref(t);
+    jwt_unref(t);
     return newest;
 }
 
 /* A token, or lines of KEY|TOKEN. */
-static void run_answer(struct claims_call *c, struct tenant_work *w)
+static void run_answer(struct claims_call *c, struct jwt_account_work *w)
 {
-    char err[TOKEN_ERROR_MAX] = "";
+    char err[JWT_ERROR_MAX] = "";
     struct log *log = c->claims->host->log;
     /* A late answer must not add an account from a resolver that a reload has replaced. */
     slice rest = c->resolver == resolver_kind(w->resolver) ? c->data : SLICE_EMPTY;
@@ -290,9 +290,9 @@ static void run_answer(struct claims_call *c, struct tenant_work *w)
         slice account = bar == NULL ? c->account : slice_first(line, (size_t)(bar - line.ptr));
         if (line.len == 0)
             continue;
-        struct token *t = token_read_kind(text, TOKEN_ACCOUNT, err);
+        struct jwt *t = jwt_read_kind(text, JWT_ACCOUNT, err);
         bool foreign = t != NULL && !slice_eq(t->subject, account);
-        if (t != NULL && !foreign && is_folder(w)) /* otherwise an account server keeps it */
+        if (t != NULL && !foreign && is_dir_resolver(w)) /* otherwise an account server keeps it */
             t = keep_newest(w, text, t, err);
         const char *why = t == NULL ? err
                           : foreign ? "account validation failed"
@@ -301,19 +301,19 @@ static void run_answer(struct claims_call *c, struct tenant_work *w)
             name_exporters(c, w->set, t);
         if (why != NULL)
             log_wrn(log, "Account [%.*s] of another server cannot be used: %s", LOG_SLICE(account), why);
-        token_unref(t);
+        jwt_unref(t);
     }
     if (c->wish != NULL)
-        c->wish->found = tenant_set_find(w->set, c->account) != NULL;
+        c->wish->found = jwt_account_set_find(w->set, c->account) != NULL;
 }
 
-void claims_run(struct tenant_task *task, struct tenant_work *w)
+void claims_run(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct claims_call *c = (struct claims_call *)task;
-    static void (*const run[])(struct claims_call *, struct tenant_work *) = {
+    static void (*const run[])(struct claims_call *, struct jwt_account_work *) = {
         [CLAIMS_UPDATE] = run_update, [CLAIMS_UPDATE_ANY] = run_update, [CLAIMS_DELETE] = run_delete,
         [CLAIMS_LIST] = run_list,     [CLAIMS_LOOKUP] = run_lookup,     [CLAIMS_PACK] = run_pack,
-        [CLAIMS_ANSWER] = run_answer,
+        [CLAIMS_REPLY] = run_answer,
     };
     if (w->resolver != NULL)
         run[c->tag](c, w);

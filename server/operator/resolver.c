@@ -2,7 +2,7 @@
 #include "server/operator/resolver.h"
 
 #include "base/errtext.h"
-#include "server/process/spread.h"
+#include "server/process/parallel_for.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,10 +11,10 @@ enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80 };
 
 struct kept {
     char account[CODEC_NKEY_PUBLIC];
-    uint8_t hash[TOKEN_HASH];
+    uint8_t hash[JWT_HASH];
     int64_t expires; /* of the token; 0: never */
     int64_t issued, used;
-    struct token_text *text; /* in memory only */
+    struct jwt_text *text; /* in memory only */
 };
 
 struct resolver {
@@ -25,7 +25,7 @@ struct resolver {
     size_t count, room;
 };
 
-static bool is_folder(const struct resolver *r)
+static bool is_dir_resolver(const struct resolver *r)
 {
     return r->o.kind == OPT_RESOLVER_FULL || r->o.kind == OPT_RESOLVER_CACHE;
 }
@@ -87,12 +87,12 @@ static struct kept *add(struct resolver *r, slice account)
 static void forget(struct resolver *r, struct kept *k)
 {
     size_t at = (size_t)(k - r->list);
-    token_text_unref(k->text);
+    jwt_text_unref(k->text);
     memmove(k, k + 1, (r->count - at - 1) * sizeof *k);
     r->count--;
 }
 
-static void describe(struct kept *k, const struct token *t)
+static void describe(struct kept *k, const struct jwt *t)
 {
     memcpy(k->hash, t->hash, sizeof k->hash);
     k->expires = t->expires;
@@ -100,14 +100,14 @@ static void describe(struct kept *k, const struct token *t)
 }
 
 /* Takes the reference to the text; NULL: it is in a file. */
-static bool note(struct resolver *r, const struct token *t, struct token_text *text, int64_t now)
+static bool note(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
 {
     struct kept *k = add(r, t->subject);
     if (k == NULL) {
-        token_text_unref(text);
+        jwt_text_unref(text);
         return false;
     }
-    token_text_unref(k->text);
+    jwt_text_unref(k->text);
     k->text = text;
     describe(k, t);
     k->used = now;
@@ -127,7 +127,7 @@ static uint8_t *read_file(struct disk *disk, const char *path, size_t *len)
     struct disk_stat st;
     if (disk_open(disk, path, DISK_READ, &f) < 0)
         return NULL;
-    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= TOKEN_MAX ? malloc((size_t)st.size + 1) : NULL;
+    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= JWT_MAX ? malloc((size_t)st.size + 1) : NULL;
     ssize_t n = text == NULL ? -1 : disk_pread(f, text, (size_t)st.size, 0);
     disk_close(f);
     if (n < 0) {
@@ -178,19 +178,19 @@ static bool has_room(struct resolver *r)
 }
 
 /* Of two tokens of one second all servers must choose the same. */
-static bool is_newer(const struct kept *k, const struct token *t)
+static bool is_newer(const struct kept *k, const struct jwt *t)
 {
     return k->issued != t->issued ? k->issued > t->issued : memcmp(k->hash, t->hash, sizeof k->hash) > 0;
 }
 
-bool resolver_keeps(const struct resolver *r, const struct token *t)
+bool resolver_keeps(const struct resolver *r, const struct jwt *t)
 {
     const struct kept *k = find(r, t->subject);
     return k != NULL && memcmp(k->hash, t->hash, sizeof k->hash) == 0;
 }
 
 /* `kept` is the text where somebody has it already; or NULL. */
-static const char *save(struct resolver *r, slice text, struct token_text *kept, const struct token *t,
+static const char *save(struct resolver *r, slice text, struct jwt_text *kept, const struct jwt *t,
                         bool merge, int64_t now)
 {
     if (t->subject.len != CODEC_NKEY_PUBLIC || !codec_nkey_is(t->subject, CODEC_NKEY_ACCOUNT))
@@ -200,15 +200,15 @@ static const char *save(struct resolver *r, slice text, struct token_text *kept,
         return NULL;
     if (k == NULL && !has_room(r))
         return "jwt store is full";
-    if (is_folder(r) && write_file(r, t->subject, text) < 0)
+    if (is_dir_resolver(r) && write_file(r, t->subject, text) < 0)
         return "the file could not be written";
-    if (is_folder(r))
+    if (is_dir_resolver(r))
         return note(r, t, NULL, now) ? NULL : "out of memory";
-    kept = kept != NULL ? token_text_ref(kept) : token_text_new(text);
+    kept = kept != NULL ? jwt_text_ref(kept) : jwt_text_new(text);
     return kept != NULL && note(r, t, kept, now) ? NULL : "out of memory";
 }
 
-const char *resolver_save(struct resolver *r, slice text, const struct token *t, bool merge, int64_t now)
+const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now)
 {
     return save(r, text, NULL, t, merge, now);
 }
@@ -220,7 +220,7 @@ bool resolver_remove(struct resolver *r, slice account)
     int rc = 0;
     if (k == NULL)
         return true;
-    if (is_folder(r)) {
+    if (is_dir_resolver(r)) {
         path_of(r, account, ".jwt", path);
         path_of(r, account, ".jwt.deleted", kept);
         bool hard = r->o.kind == OPT_RESOLVER_CACHE || r->o.hard_delete;
@@ -266,16 +266,16 @@ static void look_into(void *ctx, size_t i)
     struct resolver *r = ctx;
     struct kept *k = &r->list[i];
     slice account = slice_make(k->account, CODEC_NKEY_PUBLIC);
-    char path[DISK_PATH_MAX], err[TOKEN_ERROR_MAX];
+    char path[DISK_PATH_MAX], err[JWT_ERROR_MAX];
     size_t len = 0;
     path_of(r, account, ".jwt", path);
     uint8_t *text = read_file(r->disk, path, &len);
-    struct token *t = text == NULL ? NULL : token_read_generic(slice_make(text, len), err);
+    struct jwt *t = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
     if (t != NULL && slice_eq(t->subject, account))
         describe(k, t);
     else
         k->account[0] = '\0';
-    token_unref(t);
+    jwt_unref(t);
     free(text);
 }
 
@@ -286,7 +286,7 @@ static int read_folder(struct resolver *r, int64_t now)
     size_t all = r->count;
     if (rc < 0 || s.is_short)
         return rc < 0 ? rc : -ENOMEM;
-    spread(all, look_into, r);
+    parallel_for(all, look_into, r);
     r->count = 0;
     for (size_t i = 0; i < all; i++) {
         if (r->list[i].account[0] == '\0')
@@ -317,11 +317,10 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
 
 static const char *save_preload(struct resolver *r, const struct opt_preload *p, int64_t now)
 {
-    struct token t = {
-        .subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
+    struct jwt t = {.subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
     memcpy(t.hash, p->hash, sizeof t.hash);
-    return p->is_its_own ? save(r, slice_make(p->text->bytes, p->text->len), p->text, &t, true, now)
-                         : "jwt subject nkey and provided nkey do not match";
+    return p->is_for_account ? save(r, slice_make(p->text->bytes, p->text->len), p->text, &t, true, now)
+                             : "jwt subject nkey and provided nkey do not match";
 }
 
 struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
@@ -335,7 +334,7 @@ struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, 
     r->o = o->resolver;
     r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
     r->disk = disk;
-    bool ok = !is_folder(r) || open_folder(r, now, err);
+    bool ok = !is_dir_resolver(r) || open_folder(r, now, err);
     if (ok)
         reserve(r, r->count + o->preload_count); /* without it they find out themselves */
     for (size_t i = 0; ok && i < o->preload_count; i++) {
@@ -355,7 +354,7 @@ void resolver_close(struct resolver *r)
     if (r == NULL)
         return;
     for (size_t i = 0; i < r->count; i++)
-        token_text_unref(r->list[i].text);
+        jwt_text_unref(r->list[i].text);
     free(r->list);
     free(r);
 }
@@ -370,27 +369,28 @@ enum opt_resolver_kind resolver_kind(const struct resolver *r)
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
 {
     char path[DISK_PATH_MAX];
-    if (!is_folder(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || account.len != CODEC_NKEY_PUBLIC)
+    if (!is_dir_resolver(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
+        account.len != CODEC_NKEY_PUBLIC)
         return NULL;
     path_of(r, account, ".jwt", path);
     return read_file(r->disk, path, len);
 }
 
-struct token *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
+struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
 {
     struct kept *k = find(r, account);
     size_t len = 0;
     snprintf(err, RESOLVER_ERROR_MAX, "account missing");
     if (k != NULL)
         k->used = now;
-    if (!is_folder(r)) {
-        struct token *t = k == NULL ? NULL : token_text_read(k->text);
+    if (!is_dir_resolver(r)) {
+        struct jwt *t = k == NULL ? NULL : jwt_text_read(k->text);
         if (k != NULL && t == NULL)
             snprintf(err, RESOLVER_ERROR_MAX, "out of memory");
         return t;
     }
     uint8_t *text = resolver_text(r, account, &len); /* it may have been put there by hand */
-    struct token *t = text == NULL ? NULL : token_read_kind(slice_make(text, len), TOKEN_ACCOUNT, err);
+    struct jwt *t = text == NULL ? NULL : jwt_read_kind(slice_make(text, len), JWT_ACCOUNT, err);
     free(text);
     return t;
 }
@@ -407,7 +407,7 @@ static bool has_expired(const struct resolver *r, const struct kept *k, int64_t 
 void resolver_expire(struct resolver *r, int64_t now)
 {
     char path[DISK_PATH_MAX];
-    for (size_t i = r->count; is_folder(r) && i-- > 0;) {
+    for (size_t i = r->count; is_dir_resolver(r) && i-- > 0;) {
         struct kept *k = &r->list[i];
         if (!has_expired(r, k, now))
             continue;
@@ -427,11 +427,11 @@ slice resolver_at(const struct resolver *r, size_t i)
     return slice_make(r->list[i].account, CODEC_NKEY_PUBLIC);
 }
 
-void resolver_hash(const struct resolver *r, uint8_t hash[TOKEN_HASH])
+void resolver_hash(const struct resolver *r, uint8_t hash[JWT_HASH])
 {
-    memset(hash, 0, TOKEN_HASH);
+    memset(hash, 0, JWT_HASH);
     for (size_t i = 0; i < r->count; i++) {
-        for (size_t b = 0; b < TOKEN_HASH; b++)
+        for (size_t b = 0; b < JWT_HASH; b++)
             hash[b] ^= r->list[i].hash[b];
     }
 }

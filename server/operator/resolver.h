@@ -4,8 +4,8 @@
  * A stored JWT is only known to be signed by the key that it names. The caller decides whether that key is
  * trusted. `account` is always a public key, and `now` is in Unix seconds.
  *
- * Threads: one caller at a time, which tenants.c ensures, and never a connection loop, because a directory
- * blocks. Limits: TOKEN_MAX bytes for a JWT, and the configured `limit` of accounts. See
+ * Threads: one caller at a time, which jwt_accounts.c ensures, and never a connection loop, because a
+ * directory blocks. Limits: JWT_MAX bytes for a JWT, and the configured `limit` of accounts. See
  * docs/spec/accounts-auth.md, 14.2 and 14.5. */
 #ifndef SERVER_RESOLVER_H
 #define SERVER_RESOLVER_H
@@ -13,7 +13,7 @@
 #include "base/disk.h"
 #include "server/config/options_operator.h"
 
-enum { RESOLVER_ERROR_MAX = TOKEN_ERROR_MAX };
+enum { RESOLVER_ERROR_MAX = JWT_ERROR_MAX };
 
 struct resolver;
 
@@ -28,7 +28,7 @@ enum opt_resolver_kind resolver_kind(const struct resolver *r);
 
 /* Returns a reference to the account's parsed JWT, or NULL with a message in `err` if it is missing or
  * unreadable. */
-struct token *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX]);
+struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX]);
 /* Returns the contents of the account's file, which the caller frees. Returns NULL if there is none, or if
  * the resolver has no directory. */
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
@@ -36,9 +36,9 @@ uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
 /* Stores `text`, whose parsed form is `t`; a file is fsynced. With `merge` it keeps a stored JWT that is
  * newer, or of the same second with a greater hash. A full cache evicts its least recently used account.
  * Returns NULL or a static error text. */
-const char *resolver_save(struct resolver *r, slice text, const struct token *t, bool merge, int64_t now);
+const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now);
 /* Returns whether `t` is the JWT that is stored for its account. */
-bool resolver_keeps(const struct resolver *r, const struct token *t);
+bool resolver_keeps(const struct resolver *r, const struct jwt *t);
 /* Removes the account's JWT, if there is one. Returns false if its file could not be removed. */
 bool resolver_remove(struct resolver *r, slice account);
 /* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */
@@ -49,6 +49,6 @@ size_t resolver_count(const struct resolver *r);
 /* Returns the i-th account in key order. The slice is valid until the next change. */
 slice resolver_at(const struct resolver *r, size_t i);
 /* Writes the XOR of the hashes of all stored JWTs, by which servers compare their resolvers. */
-void resolver_hash(const struct resolver *r, uint8_t hash[TOKEN_HASH]);
+void resolver_hash(const struct resolver *r, uint8_t hash[JWT_HASH]);
 
 #endif

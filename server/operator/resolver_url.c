@@ -60,22 +60,22 @@ static void remove_credentials(char *url)
 }
 
 uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
-                          char err[TOKEN_ERROR_MAX])
+                          char err[JWT_ERROR_MAX])
 {
     char *url, reason[HTTP_ERROR_MAX];
     if (asprintf(&url, "%s%s", r->url, account) < 0) {
-        snprintf(err, TOKEN_ERROR_MAX, "out of memory");
+        snprintf(err, JWT_ERROR_MAX, "out of memory");
         return NULL;
     }
     const struct http_request request = {
-        .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = TOKEN_MAX};
+        .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = JWT_MAX};
     uint8_t *body = http_fetch(&request, len, reason);
     if (body == NULL) {
         uint8_t quoted[4 * SHOWN_MAX + 3];
         struct codec_out out = codec_out_on(quoted, sizeof quoted);
         remove_credentials(url);
         codec_quote(&out, slice_first(slice_str(url), SHOWN_MAX));
-        snprintf(err, TOKEN_ERROR_MAX, "could not fetch <%.*s>: %s", (int)out.len, (const char *)quoted,
+        snprintf(err, JWT_ERROR_MAX, "could not fetch <%.*s>: %s", (int)out.len, (const char *)quoted,
                  reason);
     }
     free(url);

@@ -20,9 +20,9 @@ struct url_resolver *url_resolver_ref(struct url_resolver *r);
 void url_resolver_drop(struct url_resolver *r);
 
 /* Returns the body at the resolver's URL followed by `account`, which may be empty. The body has at most
- * TOKEN_MAX bytes, and the caller frees it. Returns NULL with the Go server's error text, which leaves out
+ * JWT_MAX bytes, and the caller frees it. Returns NULL with the Go server's error text, which leaves out
  * the URL's credentials. */
 uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
-                          char err[TOKEN_ERROR_MAX]);
+                          char err[JWT_ERROR_MAX]);
 
 #endif

@@ -91,7 +91,7 @@ static void report(void *ctx, struct delivery *d, const struct client_report *r)
     if (system == NULL)
         return;
     if (r->news != CLIENT_REFUSED && r->joined)
-        system_tell_connections(s, d, r->account);
+        system_publish_connections(s, d, r->account);
     switch (r->news) {
     case CLIENT_CAME:
         tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);

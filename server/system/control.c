@@ -23,7 +23,7 @@ static const struct codec_json_table to_ldm = CODEC_JSON_TABLE("server.LDMClient
 /* ---- KICK and LDM: a client on any loop ---- */
 
 struct search {
-    struct pending_answer *answer; /* first loop's */
+    struct pending_response *answer; /* first loop's */
     struct net_task back;
     uint64_t cid;
     bool kick;
@@ -55,15 +55,16 @@ static void end_search(struct net_task *task, struct net_loop *l)
     int found = atomic_load(&s->found);
     (void)l;
     if (found == 1)
-        system_answer_plain(s->answer);
+        system_respond_plain(s->answer);
     else if (found == 2)
-        system_answer_error(s->answer, 500,
-                            SLICE_LIT("client does not support Lame Duck Mode or is not ready to receive the "
-                                      "notification"));
+        system_respond_error(
+            s->answer, 500,
+            SLICE_LIT("client does not support Lame Duck Mode or is not ready to receive the "
+                      "notification"));
     else
-        system_answer_error(s->answer, 500,
-                            s->kick ? SLICE_LIT("no such client or leafnode id")
-                                    : SLICE_LIT("no such client id"));
+        system_respond_error(s->answer, 500,
+                             s->kick ? SLICE_LIT("no such client or leafnode id")
+                                     : SLICE_LIT("no such client id"));
     free(s);
 }
 
@@ -74,7 +75,7 @@ static void searched(void *ctx)
     net_post(s->answer->system->loop, &s->back);
 }
 
-static void find_client(struct system *s, const struct letter *l, bool kick)
+static void find_client(struct system *s, const struct internal_msg *l, bool kick)
 {
     struct codec_json_options how = {.borrow = true};
     struct codec_json_error why;
@@ -85,10 +86,10 @@ static void find_client(struct system *s, const struct letter *l, bool kick)
         log_err(s->config.host->log, "Error unmarshalling kick client request: %s", text);
         return;
     }
-    if (!system_is_asked(s, FILTERS, l->data, text))
+    if (!system_filter_matches(s, FILTERS, l->data, text))
         return;
     struct search *f = calloc(1, sizeof *f);
-    struct pending_answer *p = f == NULL ? NULL : pending_new(s, l);
+    struct pending_response *p = f == NULL ? NULL : pending_new(s, l);
     if (p == NULL) {
         free(f);
         return;
@@ -97,7 +98,7 @@ static void find_client(struct system *s, const struct letter *l, bool kick)
     f->cid = t.cid;
     f->kick = kick;
     if (net_gather(s->config.host->loops, search_loop, searched, f) < 0) {
-        system_answer_error(p, 500, SLICE_LIT("out of memory"));
+        system_respond_error(p, 500, SLICE_LIT("out of memory"));
         free(f);
     }
 }
@@ -106,7 +107,7 @@ static void find_client(struct system *s, const struct letter *l, bool kick)
 
 struct reloading {
     struct net_task back; /* first */
-    struct pending_answer *answer;
+    struct pending_response *answer;
     char *error; /* NULL: it has worked */
 };
 
@@ -115,9 +116,9 @@ static void end_reload(struct net_task *task, struct net_loop *l)
     struct reloading *r = CONTAINER_OF(task, struct reloading, back);
     (void)l;
     if (r->error == NULL)
-        system_answer_plain(r->answer);
+        system_respond_plain(r->answer);
     else
-        system_answer_error(r->answer, 500, slice_str(r->error));
+        system_respond_error(r->answer, 500, slice_str(r->error));
     free(r->error);
     free(r);
 }
@@ -131,10 +132,10 @@ static void reloaded(void *arg, const char *error)
     net_post(r->answer->system->loop, &r->back);
 }
 
-static void reload(struct system *s, const struct letter *l)
+static void reload(struct system *s, const struct internal_msg *l)
 {
     struct reloading *r = calloc(1, sizeof *r);
-    struct pending_answer *p = r == NULL ? NULL : pending_new(s, l);
+    struct pending_response *p = r == NULL ? NULL : pending_new(s, l);
     if (p == NULL) {
         free(r);
         return;
@@ -151,12 +152,12 @@ bool system_is_control(slice name)
     return slice_eq_str(name, "KICK") || slice_eq_str(name, "LDM") || slice_eq_str(name, "RELOAD");
 }
 
-bool system_control(struct system *s, const struct letter *l, slice name)
+bool system_control(struct system *s, const struct internal_msg *l, slice name)
 {
     char error[CODEC_JSON_ERROR_MAX];
     if (slice_eq_str(name, "KICK") || slice_eq_str(name, "LDM"))
         find_client(s, l, slice_eq_str(name, "KICK"));
-    else if (slice_eq_str(name, "RELOAD") && system_is_asked(s, FILTERS, l->data, error))
+    else if (slice_eq_str(name, "RELOAD") && system_filter_matches(s, FILTERS, l->data, error))
         reload(s, l);
     else
         return false;
@@ -197,7 +198,7 @@ static uint64_t count_matches(struct delivery *d, struct account *a, slice subje
 }
 
 /* Of the account that asks: through an import its name stands in the request. */
-static struct account *asking_account(struct system *s, const struct letter *l)
+static struct account *asking_account(struct system *s, const struct internal_msg *l)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
@@ -208,7 +209,7 @@ static struct account *asking_account(struct system *s, const struct letter *l)
     return accounts_find(accounts_now(&s->config.host->accounts), name);
 }
 
-void system_count_subscribers(struct system *s, const struct letter *l)
+void system_count_subscribers(struct system *s, const struct internal_msg *l)
 {
     struct account *a = asking_account(s, l);
     slice subject = l->data, queue = SLICE_EMPTY;

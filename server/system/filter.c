@@ -41,7 +41,7 @@ static bool has_tag(const struct options *o, slice tag)
     return false;
 }
 
-bool system_is_asked(struct system *s, const char *type, slice body, char error[CODEC_JSON_ERROR_MAX])
+bool system_filter_matches(struct system *s, const char *type, slice body, char error[CODEC_JSON_ERROR_MAX])
 {
     enum { ROOM = 16384 };
     uint8_t room[ROOM];

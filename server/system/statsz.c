@@ -213,7 +213,7 @@ struct telling {
     char to[]; /* a subject */
 };
 
-static void on_varz(void *ctx, const struct monitor_answer *a)
+static void on_varz(void *ctx, const struct monitor_result *a)
 {
     struct telling *t = ctx;
     struct shared shared = {.jetstream = {.on = false}};
@@ -233,8 +233,8 @@ static void send_statsz(struct system *s, slice to)
         return;
     *t = (struct telling){s, to.len};
     memcpy(t->to, to.ptr, to.len);
-    const struct monitor_question q = {.view = MONITOR_VARZ, .form = MONITOR_JSON, .done = on_varz, .ctx = t};
-    monitor_ask(s->config.monitor, s->loop, &q);
+    const struct monitor_query q = {.view = MONITOR_VARZ, .form = MONITOR_JSON, .done = on_varz, .ctx = t};
+    monitor_run(s->config.monitor, s->loop, &q);
 }
 
 /* Its own subject, when somebody listens. */
@@ -261,13 +261,13 @@ void statsz_begin(struct system *s)
     net_arm(s->loop, &s->statsz, s->loop->now + s->statsz_wait, on_timer, s);
 }
 
-void statsz_request(struct system *s, const struct letter *l)
+void statsz_request(struct system *s, const struct internal_msg *l)
 {
     char error[CODEC_JSON_ERROR_MAX];
-    if (!system_is_asked(s, "server.StatszEventOptions", l->data, error)) {
-        struct pending_answer *p = error[0] == '\0' ? NULL : pending_new(s, l);
+    if (!system_filter_matches(s, "server.StatszEventOptions", l->data, error)) {
+        struct pending_response *p = error[0] == '\0' ? NULL : pending_new(s, l);
         if (p != NULL)
-            system_answer_error(p, 400, slice_str(error));
+            system_respond_error(p, 400, slice_str(error));
         return;
     }
     if (l->reply.len > 0)

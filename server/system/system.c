@@ -39,38 +39,38 @@ static slice token(slice subject, unsigned n)
 }
 
 /* $SYS.REQ.SERVER.<id or PING>.<what> */
-static void on_server_request(struct system *s, const struct letter *l)
+static void on_server_request(struct system *s, const struct internal_msg *l)
 {
     slice name = token(l->subject, 4);
     if (name.len == 0 || slice_eq_str(name, "STATSZ"))
         statsz_request(s, l);
-    else if (!system_question(s, l, name, SLICE_EMPTY) && l->tag == TAG_SERVER)
+    else if (!system_monitor_request(s, l, name, SLICE_EMPTY) && l->tag == TAG_SERVER)
         system_control(s, l, name);
 }
 
 /* $SYS.REQ.ACCOUNT.<account or PING>.<what> */
-static void on_account_request(struct system *s, const struct letter *l)
+static void on_account_request(struct system *s, const struct internal_msg *l)
 {
     slice account = token(l->subject, 3), name = token(l->subject, 4);
     if (slice_eq_str(name, "CONNS"))
         system_connections(s, l, account);
     else
-        system_question(s, l, name, account);
+        system_monitor_request(s, l, name, account);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct system *s = CONTAINER_OF(box, struct system, box);
     if (l->tag == TAG_CONNECTIONS)
-        elsewhere_told(s, l);
+        remote_connections_update(s, l);
     else if (l->tag == TAG_LEFT)
-        elsewhere_left(s, l);
+        remote_connections_forget(s, l);
     else if (l->tag == TAG_MONITOR)
         monitor_peer_replied(s->config.monitor, token(l->subject, 3), l->data, l->body);
     else if (l->tag == TAG_SUBSCRIBERS)
         system_count_subscribers(s, l);
     else if (l->tag == TAG_LATENCY)
-        latency_remote_told(s->delivery, l->data);
+        latency_remote_add_remote(s->delivery, l->data);
     else if (l->tag == TAG_ACCOUNT)
         on_account_request(s, l);
     else
@@ -85,20 +85,20 @@ static bool is_known(const struct message *m)
     if (name.len == 0 || !slice_starts(m->subject, SLICE_LIT("$SYS.REQ.")))
         return true;
     if (slice_starts(m->subject, SLICE_LIT("$SYS.REQ.ACCOUNT.")))
-        return slice_eq_str(name, "CONNS") || system_is_question(name, true);
-    return slice_eq_str(name, "STATSZ") || system_is_question(name, false) ||
+        return slice_eq_str(name, "CONNS") || system_is_monitor_request(name, true);
+    return slice_eq_str(name, "STATSZ") || system_is_monitor_request(name, false) ||
            (!slice_eq_str(whom, "PING") && system_is_control(name));
 }
 
 /* ---- answers ---- */
 
-struct pending_answer *pending_new(struct system *s, const struct letter *l)
+struct pending_response *pending_new(struct system *s, const struct internal_msg *l)
 {
-    struct pending_answer *p = l->reply.len == 0 ? NULL : malloc(sizeof *p + l->reply.len);
+    struct pending_response *p = l->reply.len == 0 ? NULL : malloc(sizeof *p + l->reply.len);
     slice accepted = SLICE_EMPTY;
     if (p == NULL)
         return NULL;
-    *p = (struct pending_answer){
+    *p = (struct pending_response){
         .system = s, .text = {.grow = delivery_text_grow}, .reply = slice_make(p->bytes, l->reply.len)};
     memcpy(p->bytes, l->reply.ptr, l->reply.len);
     if (codec_headers_get(l->hdr, SLICE_LIT("Accept-Encoding"), &accepted))
@@ -106,7 +106,7 @@ struct pending_answer *pending_new(struct system *s, const struct letter *l)
     return p;
 }
 
-void pending_free(struct pending_answer *p)
+void pending_free(struct pending_response *p)
 {
     free(p->text.ptr);
     free(p);
@@ -130,7 +130,7 @@ bool system_interest(const struct system *s, struct delivery *d, const struct ac
 
 static void send_pending(void *ctx)
 {
-    struct pending_answer *p = ctx;
+    struct pending_response *p = ctx;
     struct system *s = p->system;
     net_enter(s->loop);
     if (codec_out_ok(&p->text) && s->account != NULL)
@@ -141,13 +141,13 @@ static void send_pending(void *ctx)
 /* [job] */
 static void pack(void *ctx)
 {
-    struct pending_answer *p = ctx;
-    p->headers = encoding_pack(p->encoding, &p->text);
+    struct pending_response *p = ctx;
+    p->headers = encoding_compress(p->encoding, &p->text);
     p->encoding = ENCODING_NONE;
 }
 
 /* A long text is packed beside the loop; when there is no room for that, it goes as it is. */
-static void send_packed(struct pending_answer *p)
+static void send_packed(struct pending_response *p)
 {
     struct env_job job = {.work = pack, .done = send_pending, .ctx = p};
     if (p->text.len > PACKED_AT_ONCE) {
@@ -160,8 +160,8 @@ static void send_packed(struct pending_answer *p)
 }
 
 /* `{"server":{...}` with what comes behind it, sent; then the request is done with. */
-static void send_enveloped(struct pending_answer *p, void (*write)(struct codec_json_writer *, const void *),
-                           const void *what)
+static void send_enveloped(struct pending_response *p,
+                           void (*write)(struct codec_json_writer *, const void *), const void *what)
 {
     struct codec_json_writer w = codec_json_writer_on(&p->text);
     codec_json_object(&w);
@@ -207,28 +207,28 @@ static void write_nothing(struct codec_json_writer *w, const void *what)
     (void)what;
 }
 
-void system_answer(struct pending_answer *p, slice data)
+void system_respond(struct pending_response *p, slice data)
 {
     send_enveloped(p, write_data, &data);
 }
 
-static void answer_fault(struct pending_answer *p, const struct fault *f)
+static void answer_fault(struct pending_response *p, const struct fault *f)
 {
     p->encoding = ENCODING_NONE; /* errors never are packed */
     send_enveloped(p, write_error, f);
 }
 
-void system_answer_error(struct pending_answer *p, int code, slice text)
+void system_respond_error(struct pending_response *p, int code, slice text)
 {
     answer_fault(p, &(struct fault){code, text, false});
 }
 
-void system_answer_error_null(struct pending_answer *p, int code, slice text)
+void system_respond_error_null(struct pending_response *p, int code, slice text)
 {
     answer_fault(p, &(struct fault){code, text, true});
 }
 
-void system_answer_plain(struct pending_answer *p)
+void system_respond_plain(struct pending_response *p)
 {
     send_enveloped(p, write_nothing, NULL);
 }
@@ -257,7 +257,7 @@ static bool serve_monitor(struct system *s)
     if (monitor_port(s->config.monitor) == 0 || !(s->config.others || o->leafnodes.remote_count > 0))
         return true;
     snprintf(replies, sizeof replies, "$SYS._INBOX_.%s.*", s->config.info->identity->id);
-    s->replies = letterbox_subscribe(&s->box, s->account, slice_str(replies), SLICE_EMPTY, TAG_MONITOR);
+    s->replies = internal_sub_subscribe(&s->box, s->account, slice_str(replies), SLICE_EMPTY, TAG_MONITOR);
     if (s->replies != NULL)
         monitor_peer_requests(s->config.monitor, send_monitor_request, s);
     return s->replies != NULL;
@@ -297,8 +297,8 @@ static bool subscribe(struct system *s)
         {"$SYS.SERVER.*.SHUTDOWN", TAG_LEFT},
     };
     for (int i = 0; i < SYSTEM_SUBS && wanted[i].subject != NULL; i++) {
-        s->subs[i] = letterbox_subscribe(&s->box, s->account, slice_str(wanted[i].subject), SLICE_EMPTY,
-                                         wanted[i].tag);
+        s->subs[i] = internal_sub_subscribe(&s->box, s->account, slice_str(wanted[i].subject), SLICE_EMPTY,
+                                            wanted[i].tag);
         if (s->subs[i] == NULL)
             return false;
     }
@@ -314,7 +314,7 @@ void system_start(struct system *s)
     s->account = a == NULL ? NULL : account_ref(a);
     if (s->account == NULL)
         return;
-    letterbox_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+    internal_sub_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_internal_msg);
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
     if (!subscribe(s) || !serve_monitor(s))
@@ -323,7 +323,7 @@ void system_start(struct system *s)
     connections_begin(s);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the loops are gone */
 }
@@ -337,12 +337,12 @@ void system_stop(struct system *s)
     net_disarm(s->loop, &s->grace);
     for (int i = 0; i < SYSTEM_SUBS; i++) {
         if (s->subs[i] != NULL)
-            letterbox_unsubscribe(&s->box, s->account, s->subs[i]);
+            internal_sub_unsubscribe(&s->box, s->account, s->subs[i]);
     }
     monitor_peer_requests(s->config.monitor, NULL, NULL);
     if (s->replies != NULL)
-        letterbox_unsubscribe(&s->box, s->account, s->replies);
-    letterbox_close(&s->box, box_gone);
+        internal_sub_unsubscribe(&s->box, s->account, s->replies);
+    internal_sub_close(&s->box, box_gone);
     account_unref(s->account, &s->loop->reader);
     s->account = NULL;
 }

@@ -7,7 +7,7 @@
 #ifndef SERVER_SYSTEM_SYSTEM_H
 #define SERVER_SYSTEM_SYSTEM_H
 
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "server/monitor/monitor.h"
 #include "server/system/server_info.h"
 
@@ -34,12 +34,12 @@ void system_stop(struct system *);
 void system_free(struct system *);
 
 /* [any loop] Publishes the account's connection counts after they have changed. Does nothing for $G. */
-void system_tell_connections(struct server_info *, struct delivery *, struct account *);
+void system_publish_connections(struct server_info *, struct delivery *, struct account *);
 /* [first loop] Requests the other servers' connection counts for newly loaded accounts that have a limit, so
  * that the first login here is already checked against the total. */
 void system_accounts_changed(struct system *);
 /* [first loop] Publish `$SYS.SERVER.<id>.LAMEDUCK` and `.SHUTDOWN`. */
-void system_tell_lame_duck(struct system *);
-void system_tell_shutdown(struct system *);
+void system_publish_lame_duck(struct system *);
+void system_publish_shutdown(struct system *);
 
 #endif

@@ -2,11 +2,11 @@
  * they are marked "[any]", and keep no pointer into the request that they are given.
  *
  *    system.c              lifecycle, subscriptions, dispatch and responses
- *    question.c    requests that monitoring views serve
+ *    monitor_requests.c    requests that monitoring views serve
  *    control.c             RELOAD, KICK, LDM and DEBUG.SUBSCRIBERS
- *    news.c              events about accounts and the server
+ *    events.c              events about accounts and the server
  *    statsz.c              STATSZ, periodic and on request
- *    elsewhere.c  the connection counts of other servers
+ *    remote_connections.c  the connection counts of other servers
  *    filter.c              decides whether a request is meant for this server */
 #ifndef SERVER_SYSTEM_SYSTEM_PRIVATE_H
 #define SERVER_SYSTEM_SYSTEM_PRIVATE_H
@@ -17,7 +17,7 @@
 enum { SYSTEM_SUBS = 9, SYSTEM_SUBJECT_MAX = 512 };
 
 struct system {
-    struct letterbox box; /* first; receives the requests */
+    struct internal_sub box; /* first; receives the requests */
     struct system_config config;
     struct net_loop *loop;
     struct delivery *delivery;
@@ -32,7 +32,7 @@ struct system {
 };
 
 /* The response to a request, which may be completed later. */
-struct pending_answer {
+struct pending_response {
     struct system *system;
     enum monitor_view view; /* the view that was requested */
     bool empty_too;         /* reply even if the list of accounts is empty */
@@ -44,8 +44,8 @@ struct pending_answer {
 };
 /* Returns a response for the request, or NULL if that has no reply subject or on allocation failure. The
  * caller either sends it with one of the functions below or frees it. */
-struct pending_answer *pending_new(struct system *, const struct letter *);
-void pending_free(struct pending_answer *);
+struct pending_response *pending_new(struct system *, const struct internal_msg *);
+void pending_free(struct pending_response *);
 
 /* Publishes a message in the account, without echo. */
 void system_send(struct system *, struct delivery *, struct account *, slice subject, slice hdr, slice data);
@@ -54,48 +54,48 @@ bool system_interest(const struct system *, struct delivery *, const struct acco
 
 /* Sends `{"server":...,"data":...}` with the JSON `data`, compressed if the requester accepts that, and frees
  * the response. */
-void system_answer(struct pending_answer *, slice data);
-/* Like system_answer, with an `error` object instead. The second one also writes `"data":null`. */
-void system_answer_error(struct pending_answer *, int code, slice text);
-void system_answer_error_null(struct pending_answer *, int code, slice text);
-/* Like system_answer, with neither data nor an error. */
-void system_answer_plain(struct pending_answer *);
+void system_respond(struct pending_response *, slice data);
+/* Like system_respond, with an `error` object instead. The second one also writes `"data":null`. */
+void system_respond_error(struct pending_response *, int code, slice text);
+void system_respond_error_null(struct pending_response *, int code, slice text);
+/* Like system_respond, with neither data nor an error. */
+void system_respond_plain(struct pending_response *);
 
 /* filter.c: returns whether the filter in a request's body, if any, selects this server. If the body is
  * malformed, it returns false with the Go server's text in `error`, which names `type` as the expected type.
  * Otherwise `error` is empty. */
-bool system_is_asked(struct system *, const char *type, slice body, char error[CODEC_JSON_ERROR_MAX]);
+bool system_filter_matches(struct system *, const char *type, slice body, char error[CODEC_JSON_ERROR_MAX]);
 
-/* question.c: serves the monitoring request `name`, such as "VARZ". `account` is empty for a request about
- * the server. Returns false if the name is unknown. */
-bool system_question(struct system *, const struct letter *, slice name, slice account);
-/* [any] Returns whether system_question knows the name. */
-bool system_is_question(slice name, bool about_account);
+/* monitor_requests.c: serves the monitoring request `name`, such as "VARZ". `account` is empty for a request
+ * about the server. Returns false if the name is unknown. */
+bool system_monitor_request(struct system *, const struct internal_msg *, slice name, slice account);
+/* [any] Returns whether system_monitor_request knows the name. */
+bool system_is_monitor_request(slice name, bool about_account);
 
 /* control.c: serves KICK, LDM or RELOAD. Returns false for another name, or a RELOAD that is not for this
  * server. */
-bool system_control(struct system *, const struct letter *, slice name);
+bool system_control(struct system *, const struct internal_msg *, slice name);
 /* [any] Returns whether the name is one of those three. */
 bool system_is_control(slice name);
 /* Serves $SYS.DEBUG.SUBSCRIBERS: replies with the number of matching client subscriptions on this server. */
-void system_count_subscribers(struct system *, const struct letter *);
+void system_count_subscribers(struct system *, const struct internal_msg *);
 
-/* news.c: starts to publish the counts of each account that has connections, every 30 seconds. */
+/* events.c: starts to publish the counts of each account that has connections, every 30 seconds. */
 void connections_begin(struct system *);
 /* Serves $SYS.REQ.ACCOUNT.<account>.CONNS. Sends no reply if the account has no connections here. */
-void system_connections(struct system *, const struct letter *, slice account);
+void system_connections(struct system *, const struct internal_msg *, slice account);
 
-/* elsewhere.c: records another server's connection counts, and evicts clients that exceed the account's
- * limits. */
-void elsewhere_told(struct system *, const struct letter *);
+/* remote_connections.c: records another server's connection counts, and evicts clients that exceed the
+ * account's limits. */
+void remote_connections_update(struct system *, const struct internal_msg *);
 /* Forgets the counts of a server that has announced its shutdown. */
-void elsewhere_left(struct system *, const struct letter *);
+void remote_connections_forget(struct system *, const struct internal_msg *);
 /* Forgets the account's counts of servers that have sent none for 75 seconds. */
-void elsewhere_tidy(struct system *, struct account *);
+void remote_connections_expire(struct system *, struct account *);
 
 /* statsz.c: starts the STATSZ events, at intervals that grow to ten seconds. */
 void statsz_begin(struct system *);
 /* Serves a STATSZ request. Without a reply subject, it publishes the event instead. */
-void statsz_request(struct system *, const struct letter *);
+void statsz_request(struct system *, const struct internal_msg *);
 
 #endif

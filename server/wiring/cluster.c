@@ -143,7 +143,8 @@ static struct codec_json_strings subjects_of(const struct permission_list *l, st
 }
 
 /* NULL: all subjects. */
-static const struct codec_permission *rights_of(const struct permission_rules *from, struct arena *a)
+static const struct codec_permission *route_permissions_of(const struct permission_rules *from,
+                                                           struct arena *a)
 {
     struct codec_permission *p = arena_array(a, 1, sizeof *p);
     if (p == NULL || from->allow.count + from->deny.count == 0)
@@ -176,16 +177,16 @@ static unsigned pool_size(const struct opt_cluster *c)
 /* `tls`: a new context, or NULL when there is one already. */
 static bool turn_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
-    struct link_terms terms = {.tls = tls, .auth_timeout = peer_auth_timeout(c->auth_timeout_s, c->tls)};
+    struct link_params params = {.tls = tls, .auth_timeout = peer_auth_timeout(c->auth_timeout_s, c->tls)};
     if (c->tls == NULL) { /* the next reload was faster */
         net_tls_context_drop(tls);
-        terms.tls = tls = NULL;
+        params.tls = tls = NULL;
     }
     if (tls == NULL && (c->tls != NULL || fabric_tls(f) == NULL))
         return true;
     if (tls != NULL)
-        terms.tls_name = first_name(c);
-    return fabric_set_tls(f, &terms);
+        params.tls_name = first_name(c);
+    return fabric_set_tls(f, &params);
 }
 
 /* Where other servers find this one: what `advertise` says takes the place of the address that it listens on.
@@ -221,9 +222,9 @@ void server_cluster_reload(struct fabric *f, const struct options *o, struct net
     struct compression packs = {0};
     const struct peer_login login = login_of(o, a);
     bool ok = a != NULL && opt_route_compression(&c->compression, &packs, a) == NULL;
-    const struct codec_permission *import = ok && p != NULL ? rights_of(&p->publish, a) : NULL;
-    const struct codec_permission *export = ok && p != NULL ? rights_of(&p->subscribe, a) : NULL;
-    ok = ok && !arena_failed(a) && fabric_set_rights(f, import, export) && fabric_set_login(f, &login) &&
+    const struct codec_permission *import = ok && p != NULL ? route_permissions_of(&p->publish, a) : NULL;
+    const struct codec_permission *export = ok && p != NULL ? route_permissions_of(&p->subscribe, a) : NULL;
+    ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export) && fabric_set_login(f, &login) &&
          move(f, o, a);
     if (ok)
         fabric_set_compression(f, &packs);
@@ -247,7 +248,7 @@ static bool advertise(const struct options *o, struct fabric_options *fo, char e
     const char *wrong = find_address(o, o->arena, &fo->info.host, &fo->info.port);
     fo->advertised = o->cluster.advertise.len > 0;
     if (wrong != NULL)
-        log_ftl(fo->terms.log, "Error setting route INFO with Cluster.Advertise value of %.*s, err=%s",
+        log_ftl(fo->params.log, "Error setting route INFO with Cluster.Advertise value of %.*s, err=%s",
                 LOG_SLICE(o->cluster.advertise), wrong);
     err[0] = '\0'; /* it has been said */
     return wrong == NULL;
@@ -267,7 +268,7 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
     const struct opt_cluster *c = &o->cluster;
     const struct client_settings *settings = client_settings(h);
     struct fabric_options fo = {
-        .terms = peer_terms(h, PEER_ROUTES, peer_auth_timeout(c->auth_timeout_s, c->tls)),
+        .params = peer_terms(h, PEER_ROUTES, peer_auth_timeout(c->auth_timeout_s, c->tls)),
         .host = c->port != 0 ? (const char *)c->host.ptr : NULL,
         .port = c->port < 0 ? 0 : (uint16_t)c->port,
         .urls = c->routes,
@@ -298,21 +299,21 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
                  .ln = true},
     };
     if (c->permissions != NULL) {
-        fo.import = rights_of(&c->permissions->publish, o->arena);
-        fo.export = rights_of(&c->permissions->subscribe, o->arena);
+        fo.import = route_permissions_of(&c->permissions->publish, o->arena);
+        fo.export = route_permissions_of(&c->permissions->subscribe, o->arena);
     }
     if (!advertise(o, &fo, err))
         return NULL;
-    const char *wrong = opt_route_compression(&c->compression, &fo.terms.compression, o->arena);
+    const char *wrong = opt_route_compression(&c->compression, &fo.params.compression, o->arena);
     if (wrong != NULL) {
         snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
         return NULL;
     }
     if (c->tls != NULL) {
-        fo.terms.tls = settings_tls(h->ocsp, TLS_OF_ROUTES, c->tls, err);
-        if (fo.terms.tls == NULL)
+        fo.params.tls = settings_tls(h->ocsp, TLS_OF_ROUTES, c->tls, err);
+        if (fo.params.tls == NULL)
             return NULL;
-        fo.terms.tls_name = first_name(c);
+        fo.params.tls_name = first_name(c);
     }
     struct fabric *f = fabric_new(&fo);
     if (f == NULL)

@@ -16,14 +16,14 @@ static bool set_address(const struct options *o, struct gateways_options *go, ch
         int port = b->port < 0 ? 0 : b->port;
         const char *wrong = options_advertise(&as, port, &go->info.host, &go->info.port);
         if (wrong != NULL)
-            log_ftl(go->terms.log, "Error setting gateway INFO with Gateway.Advertise value of %.*s, err=%s",
+            log_ftl(go->params.log, "Error setting gateway INFO with Gateway.Advertise value of %.*s, err=%s",
                     LOG_SLICE(b->advertise), wrong);
         err[0] = '\0'; /* it has been said */
         return wrong == NULL;
     }
     slice reachable = server_reachable_host(b->host, o->arena);
     if (reachable.len == 0)
-        log_err(go->terms.log,
+        log_err(go->params.log,
                 "Could not find any non-local IP for gateway \"%.*s\" with listen specification \"%.*s\"",
                 LOG_SLICE(b->name), LOG_SLICE(b->host));
     else
@@ -58,10 +58,10 @@ static bool take_tls(const struct opt_gateway *b, struct ocsp *ocsp, struct gate
     }
     if (!ok || b->tls == NULL)
         return ok;
-    go->terms.tls = settings_tls(ocsp, TLS_OF_GATEWAYS, b->tls, err);
+    go->params.tls = settings_tls(ocsp, TLS_OF_GATEWAYS, b->tls, err);
     go->login.check_hosts = b->tls->known_urls;
     go->login.map_user = b->tls->verify_and_map;
-    return go->terms.tls != NULL;
+    return go->params.tls != NULL;
 }
 
 struct gateways *server_gateways_open(const struct options *o, struct client_host *h,
@@ -71,7 +71,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
     const struct opt_gateway *b = &o->gateway;
     const struct client_settings *settings = client_settings(h);
     struct gateways_options go = {
-        .terms = peer_terms(h, PEER_GATEWAYS, peer_auth_timeout(b->auth_timeout_s, b->tls)),
+        .params = peer_terms(h, PEER_GATEWAYS, peer_auth_timeout(b->auth_timeout_s, b->tls)),
         .host = (const char *)b->host.ptr,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .name = b->name,

@@ -142,7 +142,7 @@ bool jetstream_has_hub(const struct options *o)
     return false;
 }
 
-bool jetstream_is_shared(const struct options *o)
+bool jetstream_is_clustered(const struct options *o)
 {
     return o->cluster.port != 0 || o->gateway.port != 0 ||
            (o->jetstream.enabled && slice_eq_str(o->jetstream.extension_hint, "will_extend") &&
@@ -153,7 +153,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                                void *ctx, char err[JETSTREAM_ERROR_MAX])
 {
     const struct opt_jetstream *js = &o->jetstream;
-    bool hub = jetstream_has_hub(o), shared = jetstream_is_shared(o);
+    bool hub = jetstream_has_hub(o), shared = jetstream_is_clustered(o);
     if (shared && o->cluster.route_count == 0 && !hub) {
         snprintf(err, JETSTREAM_ERROR_MAX,
                  "Can't start JetStream: JetStream cluster requires configured routes or solicited leafnode "

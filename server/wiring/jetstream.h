@@ -21,7 +21,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
  * extend its hub's JetStream cluster. */
 bool jetstream_has_hub(const struct options *o);
 /* Returns whether JetStream is clustered, so that an account's streams may be on other servers. */
-bool jetstream_is_shared(const struct options *o);
+bool jetstream_is_clustered(const struct options *o);
 
 /* Applies the reloaded limits, and turns JetStream on or off. Logs what it cannot apply. */
 void jetstream_reload(struct js_node *n, const struct options *o, struct log *log);

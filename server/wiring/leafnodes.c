@@ -25,7 +25,7 @@ static bool advertise(const struct options *o, struct leaf_options *lo, char err
         b->advertise.len == 0 ? NULL : options_advertise(&as, b->port, &lo->info.host, &lo->info.port);
     lo->advertised = b->advertise.len > 0;
     if (wrong != NULL)
-        log_ftl(lo->terms.log, "Error setting leafnode INFO with LeafNode.Advertise value of %.*s, err=%s",
+        log_ftl(lo->params.log, "Error setting leafnode INFO with LeafNode.Advertise value of %.*s, err=%s",
                 LOG_SLICE(b->advertise), wrong);
     err[0] = '\0'; /* it has been said */
     return wrong == NULL;
@@ -47,7 +47,7 @@ static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena 
     static const struct opt_tls any = {.min_version = 0x0303};
     bool https = slice_eq_str(r->proxy.scheme, "https");
     const char *wrong =
-        opt_leaf_compression(r->compression != NULL ? r->compression : &usual, &r->packing, a);
+        opt_leaf_compression(r->compression != NULL ? r->compression : &usual, &r->effective_compression, a);
     r->tls = r->proxy_tls = NULL;
     if (wrong != NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
@@ -76,23 +76,24 @@ static bool ready_remotes(const struct opt_leafnodes *b, struct ocsp *ocsp, stru
     return true;
 }
 
-bool server_leafnodes_ready(const struct options *o, struct ocsp *ocsp, struct leaf_door *door,
-                            char err[SETTINGS_ERROR_MAX])
+bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct leaf_inbound *inbound,
+                              char err[SETTINGS_ERROR_MAX])
 {
     const struct opt_leafnodes *b = &o->leafnodes;
-    *door = (struct leaf_door){.tls = NULL};
-    const char *wrong = opt_leaf_compression(&b->compression, &door->compression, o->arena);
+    *inbound = (struct leaf_inbound){.tls = NULL};
+    const char *wrong = opt_leaf_compression(&b->compression, &inbound->compression, o->arena);
     if (wrong != NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
-    if (wrong != NULL || !make_tls(ocsp, TLS_OF_LEAFS, b->tls, &door->tls, err))
+    if (wrong != NULL || !make_tls(ocsp, TLS_OF_LEAFS, b->tls, &inbound->tls, err))
         return false;
-    door->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
-    door->tls_timeout = b->tls == NULL ? 0 : (int64_t)(b->tls->timeout_s * 1e9);
-    door->tls_map = b->tls != NULL && b->tls->verify_and_map;
-    door->tls_wait = door->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
+    inbound->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
+    inbound->tls_timeout = b->tls == NULL ? 0 : (int64_t)(b->tls->timeout_s * 1e9);
+    inbound->tls_map = b->tls != NULL && b->tls->verify_and_map;
+    inbound->tls_wait =
+        inbound->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
     if (ready_remotes(b, ocsp, o->arena, err))
         return true;
-    net_tls_context_drop(door->tls);
+    net_tls_context_drop(inbound->tls);
     return false;
 }
 
@@ -101,7 +102,7 @@ static bool take_tls(const struct opt_leafnodes *b, struct ocsp *ocsp, struct le
 {
     static const struct opt_tls any = {.min_version = 0x0303};
     if (b->tls != NULL && b->auth_timeout_s <= 0)
-        lo->terms.auth_timeout = (int64_t)((b->tls->timeout_s > 0 ? b->tls->timeout_s : 2) * 1e9) + SECOND;
+        lo->params.auth_timeout = (int64_t)((b->tls->timeout_s > 0 ? b->tls->timeout_s : 2) * 1e9) + SECOND;
     return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
 }
 
@@ -134,7 +135,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     const struct opt_leafnodes *b = &o->leafnodes;
     const struct client_settings *settings = client_settings(h);
     struct leaf_options lo = {
-        .terms = peer_terms(h, PEER_LEAFS, peer_auth_timeout(b->auth_timeout_s, NULL)),
+        .params = peer_terms(h, PEER_LEAFS, peer_auth_timeout(b->auth_timeout_s, NULL)),
         .host = b->port != 0 ? (const char *)b->host.ptr : NULL,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .remotes = b->remotes,
@@ -162,18 +163,18 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
-    lo.terms.max_payload = o->max_payload;
+    lo.params.max_payload = o->max_payload;
     take_open_accounts(o, &lo);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.joins = js == NULL ? NULL : joins;
     lo.reached = js == NULL ? NULL : reached;
     lo.joins_ctx = lo.reached_ctx = js;
-    if (!advertise(o, &lo, err) || !server_leafnodes_ready(o, h->ocsp, &lo.door, err))
+    if (!advertise(o, &lo, err) || !server_leafnodes_prepare(o, h->ocsp, &lo.inbound, err))
         return NULL;
     if (!take_tls(b, h->ocsp, &lo, err)) {
         drop_remotes(b, b->remote_count);
-        net_tls_context_drop(lo.door.tls);
+        net_tls_context_drop(lo.inbound.tls);
         return NULL;
     }
     struct leaf_nodes *n = leaf_nodes_new(&lo, fabric);

@@ -18,10 +18,10 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                                          const struct server_identity *id, struct fabric *fabric,
                                          struct js_node *js, char err[SETTINGS_ERROR_MAX]);
 
-/* Prepares a reload: fills the third argument for leaf_nodes_set_door, and stores TLS contexts and
+/* Prepares a reload: fills the third argument for leaf_nodes_set_inbound, and stores TLS contexts and
  * compression settings in the remotes of `o` for leaf_nodes_set. Those two take over the contexts. Returns
  * false with a message in `err`, and keeps no context, on failure. */
-bool server_leafnodes_ready(const struct options *o, struct ocsp *ocsp, struct leaf_door *door,
-                            char err[SETTINGS_ERROR_MAX]);
+bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct leaf_inbound *inbound,
+                              char err[SETTINGS_ERROR_MAX]);
 
 #endif

@@ -122,7 +122,7 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
     return net_addr_port(&bound);
 }
 
-void mqtt_server_rest(struct mqtt_server *s)
+void mqtt_server_pause(struct mqtt_server *s)
 {
     if (s != NULL && s->listener != NULL)
         net_listener_rest(s->listener);

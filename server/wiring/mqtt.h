@@ -14,7 +14,7 @@ struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options 
 int mqtt_server_listen(struct mqtt_server *s, const struct options *o);
 /* [first loop] Stops accepting for lame duck mode. The port stays open, so a new client gets no reply. `s`
  * may be NULL, here and in the next three. */
-void mqtt_server_rest(struct mqtt_server *s);
+void mqtt_server_pause(struct mqtt_server *s);
 /* [first loop] Closes the listener. Open connections stay. */
 void mqtt_server_close(struct mqtt_server *s);
 /* Applies reloaded options, which must stay valid until the next reload. */

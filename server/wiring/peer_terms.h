@@ -13,6 +13,6 @@ int64_t peer_auth_timeout(double seconds, const struct opt_tls *tls);
 
 /* Returns the terms of a kind of link (PEER_ROUTES, PEER_GATEWAYS or PEER_LEAFS), without TLS, compression or
  * a payload limit. They point into the host. */
-struct link_terms peer_terms(struct client_host *h, unsigned kind, int64_t auth_timeout);
+struct link_params peer_terms(struct client_host *h, unsigned kind, int64_t auth_timeout);
 
 #endif

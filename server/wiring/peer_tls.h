@@ -1,5 +1,5 @@
 /* peer_tls.h: renews the TLS certificates of routes and gateways in a reload. Open connections stay, and new
- * ones use the new certificates. For leaf nodes see leaf_nodes_set_door. */
+ * ones use the new certificates. For leaf nodes see leaf_nodes_set_inbound. */
 #ifndef SERVER_PEER_TLS_H
 #define SERVER_PEER_TLS_H
 

@@ -4,7 +4,7 @@
 
 #include "base/arena.h"
 #include "server/wiring/jetstream.h"
-#include "server/operator/tenants.h"
+#include "server/operator/jwt_accounts.h"
 #include "base/size.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,7 +68,7 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .curves = text(t->curves),
     };
     struct net_tls_context *tls = NULL;
-    if (ocsp_equip(ocsp, purpose, t, &config, &judge, err, SETTINGS_ERROR_MAX))
+    if (ocsp_setup_tls(ocsp, purpose, t, &config, &judge, err, SETTINGS_ERROR_MAX))
         tls = net_tls_context_new(&config, err, SETTINGS_ERROR_MAX);
     net_staple_drop(config.staple);
     free(pairs);
@@ -144,10 +144,10 @@ static bool take_websocket(struct client_settings *s, const struct options *o,
         l->tls == NULL ? NULL : settings_tls(ctx->ocsp, TLS_OF_CLIENTS, l->tls, err);
     if (l->tls != NULL && tls == NULL)
         return false;
-    s->door = websocket_config_new(o, tls);
-    bool ok = s->door != NULL && take_listener(&s->websocket, l, ctx->websocket_port);
+    s->upgrade = websocket_config_new(o, tls);
+    bool ok = s->upgrade != NULL && take_listener(&s->websocket, l, ctx->websocket_port);
     s->websocket.ping_interval = o->websocket.ping_interval_ns;
-    if (s->door == NULL)
+    if (s->upgrade == NULL)
         net_tls_context_drop(tls);
     if (!ok)
         snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
@@ -239,7 +239,7 @@ void settings_free(struct client_settings *s)
     if (s == NULL)
         return;
     net_tls_context_drop(s->tls);
-    websocket_config_free(s->door);
+    websocket_config_free(s->upgrade);
     free(s->websocket.tls_pins);
     net_tls_context_drop(s->mqtt.tls_context);
     free(s->mqtt.tls_pins);
@@ -293,7 +293,7 @@ static unsigned mapped_types(const struct options *o)
 
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
-                                   struct tenant_set *tenants, char err[SETTINGS_ERROR_MAX])
+                                   struct jwt_account_set *jwt_accounts, char err[SETTINGS_ERROR_MAX])
 {
     struct accounts_config config = {
         .accounts = o->accounts,
@@ -311,7 +311,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
         .no_auth_user = o->no_auth_user,
         .system_account = o->system_account,
         .cluster = o->cluster.name,
-        .jetstream_elsewhere = jetstream_is_shared(o),
+        .jetstream_elsewhere = jetstream_is_clustered(o),
         .no_system_account = o->no_system_account,
         .authorization_block = o->authorization,
         .callout = o->callout,
@@ -324,8 +324,8 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
     struct arena *arena = arena_new(0);
     struct accounts *t = NULL;
     if (arena != NULL &&
-        (tenants == NULL ||
-         tenant_set_describe(tenants, env_wall_ns(h->env) / INT64_C(1000000000), arena, &config)) &&
+        (jwt_accounts == NULL ||
+         jwt_account_set_describe(jwt_accounts, env_wall_ns(h->env) / INT64_C(1000000000), arena, &config)) &&
         jetstream_map_domain(o, &config, arena))
         t = accounts_new(&config, old, r, err, SETTINGS_ERROR_MAX);
     else

@@ -37,10 +37,11 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
 /* Why a server would not start with these options, or NULL; the text may be err. */
 const char *settings_check(const struct options *o, char err[SETTINGS_ERROR_MAX]);
 
-struct tenant_set;
-/* The table of accounts and users; `old` as in accounts_new, `tenants` the accounts of operators, or NULL. */
+struct jwt_account_set;
+/* The table of accounts and users; `old` as in accounts_new, `jwt_accounts` the accounts of operators, or
+ * NULL. */
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
-                                   struct tenant_set *tenants, char err[SETTINGS_ERROR_MAX]);
+                                   struct jwt_account_set *jwt_accounts, char err[SETTINGS_ERROR_MAX]);
 
 #endif

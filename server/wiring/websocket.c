@@ -7,7 +7,7 @@
 #include "net/addr.h"
 #include "mqtt/mqtt.h"
 #include "net/listener.h"
-#include "websocket/door.h"
+#include "websocket/upgrade.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ struct websocket_server {
     struct client_host *clients;
     struct mqtt_host *mqtt;
     _Atomic(struct leaf_nodes *) leafs; /* NULL: none may come */
-    struct websocket_door_host door;
+    struct websocket_upgrade_host upgrade;
     struct net_listener *listener; /* NULL: it does not listen */
     struct websocket_loop *loops[NET_LOOPS_MAX];
 };
@@ -35,10 +35,10 @@ static slice header_lines(const struct options *o)
     return text;
 }
 
-struct websocket_door_config *websocket_config_new(const struct options *o, struct net_tls_context *tls)
+struct websocket_upgrade_config *websocket_config_new(const struct options *o, struct net_tls_context *tls)
 {
     const struct opt_websocket *w = &o->websocket;
-    struct websocket_door_config *c = calloc(1, sizeof *c);
+    struct websocket_upgrade_config *c = calloc(1, sizeof *c);
     struct websocket_origin *origins = calloc(w->origins.count + 1, sizeof *origins);
     if (c == NULL || origins == NULL) {
         free(c);
@@ -65,7 +65,7 @@ struct websocket_door_config *websocket_config_new(const struct options *o, stru
     return c;
 }
 
-void websocket_config_free(struct websocket_door_config *c)
+void websocket_config_free(struct websocket_upgrade_config *c)
 {
     if (c == NULL)
         return;
@@ -74,15 +74,15 @@ void websocket_config_free(struct websocket_door_config *c)
     free(c);
 }
 
-static const struct websocket_door_config *config_now(void *ctx)
+static const struct websocket_upgrade_config *config_now(void *ctx)
 {
     const struct websocket_server *s = ctx;
-    return client_settings(s->clients)->door;
+    return client_settings(s->clients)->upgrade;
 }
 
 /* ---- connections ---- */
 
-static void on_open(void *ctx, struct websocket_door *d, const struct websocket_request *r)
+static void on_open(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r)
 {
     struct websocket_server *s = ctx;
     if (r->path == WEBSOCKET_CLIENT)
@@ -95,7 +95,7 @@ static void on_open(void *ctx, struct websocket_door *d, const struct websocket_
 
 static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
 {
-    websocket_accept(&((struct websocket_server *)ctx)->door, l, pipe);
+    websocket_accept(&((struct websocket_server *)ctx)->upgrade, l, pipe);
 }
 
 static void on_trouble(int err, int sleep_ms, void *ctx)
@@ -129,7 +129,7 @@ struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt
         return NULL;
     s->clients = h;
     s->mqtt = mqtt;
-    s->door = (struct websocket_door_host){
+    s->upgrade = (struct websocket_upgrade_host){
         .log = h->log, .config = config_now, .open = on_open, .ctx = s, .loops = s->loops};
     return s;
 }

@@ -26,8 +26,8 @@ void websocket_server_free(struct websocket_server *s);
 
 /* Builds the configuration of the upgrade, which borrows strings from `o`, and takes over the reference to
  * `tls` (NULL: no TLS). Returns NULL on allocation failure; the caller then keeps that reference. */
-struct websocket_door_config *websocket_config_new(const struct options *o, struct net_tls_context *tls);
+struct websocket_upgrade_config *websocket_config_new(const struct options *o, struct net_tls_context *tls);
 /* Frees the configuration and drops its TLS context. NULL is allowed. */
-void websocket_config_free(struct websocket_door_config *c);
+void websocket_config_free(struct websocket_upgrade_config *c);
 
 #endif

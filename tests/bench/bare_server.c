@@ -162,7 +162,7 @@ pid_t bare_start(struct net *net, const struct bare_shape *shape, struct link **
         close(servers[i]);
     check(recv(clients[0], buffer, 1, 0) == 1, "the bare server did not start");
     for (unsigned i = 0; i < n; i++)
-        links[i] = link_watch(net, clients[i]);
+        links[i] = link_settings(net, clients[i]);
     free(clients);
     return pid;
 }

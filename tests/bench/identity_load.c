@@ -8,7 +8,7 @@
 #include "nats_load.h"
 
 #include "identity/nkey.h"
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 #include <errno.h>
 #include <ftw.h>
@@ -66,8 +66,8 @@ static slice token(char text[TOKEN], enum codec_nkey_kind kind, const struct key
                    const struct key *subject, const char *claims)
 {
     struct codec_out out = codec_out_on(text, TOKEN);
-    const struct token_head head = {.subject = slice_str(subject->text), .issued = 1700000000};
-    if (!token_write(&out, &head, slice_str(claims), kind, by->seed) || !codec_out_ok(&out))
+    const struct jwt_head head = {.subject = slice_str(subject->text), .issued = 1700000000};
+    if (!jwt_write(&out, &head, slice_str(claims), kind, by->seed) || !codec_out_ok(&out))
         fail("no token");
     return codec_out_slice(&out);
 }

@@ -114,7 +114,7 @@ static void play_redis(struct run *run, const struct yardstick *y, const char *p
                        "appendonly yes\nappendfsync always\nsave \"\"\n"
                        "auto-aof-rewrite-percentage 0\n");
     net_open(&run->net, run->subject.port, NULL);
-    struct link *link = link_watch(&run->net, link_socket(&run->net));
+    struct link *link = link_settings(&run->net, link_socket(&run->net));
     link->out_frame = (size_t)snprintf(
         frame, sizeof frame, "*5\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n*\r\n$1\r\nd\r\n$128\r\n%0128d\r\n", 0);
     while (block.len < BLOCK)

@@ -71,7 +71,7 @@ static struct link *open_client(struct net *net, unsigned number, bool subscribe
             fail("send: %s", strerror(errno));
         expect(fd, 5);
     }
-    return link_watch(net, fd);
+    return link_settings(net, fd);
 }
 
 /* PUBLISH packets with ids from 1 on, if QoS 1. */
@@ -213,7 +213,7 @@ static void play_storm(struct run *run, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         int fd = link_socket(&run->net);
         send_connect(fd, i);
-        links[i] = link_watch(&run->net, fd);
+        links[i] = link_settings(&run->net, fd);
         links[i]->in_frame = 4; /* CONNACK */
     }
     while (least_received(links, count) == 0) {
@@ -297,7 +297,7 @@ static void play_retained(struct run *run, unsigned count)
     clock = start_clock(run);
     send_subscribe(fd, "site/#", 0);
     expect(fd, 5);
-    struct link *link = link_watch(&run->net, fd);
+    struct link *link = link_settings(&run->net, fd);
     link->in_frame = frame;
     while (link_received(link) < count) {
         net_turn(&run->net, 10);

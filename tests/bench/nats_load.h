@@ -57,7 +57,7 @@ struct link *link_open(struct net *net);
 int link_socket(struct net *net);
 
 /* Makes a link of a connected socket, without a handshake. */
-struct link *link_watch(struct net *net, int fd);
+struct link *link_settings(struct net *net, int fd);
 
 /* Raises the limit on open files, which servers that are started later inherit. */
 void allow_descriptors(unsigned n);

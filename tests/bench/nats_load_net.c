@@ -117,7 +117,7 @@ static void start_tls(struct net *net, struct link *link)
         fail("TLS: the handshake failed");
 }
 
-struct link *link_watch(struct net *net, int fd)
+struct link *link_settings(struct net *net, int fd)
 {
     struct link *link = calloc(1, sizeof *link);
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = link};
@@ -148,7 +148,7 @@ struct link *link_open(struct net *net)
     int len =
         snprintf(text, sizeof text,
                  "CONNECT {\"verbose\":false,\"pedantic\":false,%s,\"lang\":\"load\"}\r\nPING\r\n", login);
-    struct link *link = link_watch(net, link_socket(net));
+    struct link *link = link_settings(net, link_socket(net));
     set_blocking(link, true);
     read_until(net, link, "INFO ");
     if (net->ca != NULL)

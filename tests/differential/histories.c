@@ -124,7 +124,7 @@ int main(int argc, char **argv)
     uint64_t last = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? first : USUAL_SEEDS;
     unsigned failures = 0;
     for (uint64_t seed = first; seed <= last; seed++) {
-        const char *failure = history_play(&target, seed, first == last ? stdout : NULL);
+        const char *failure = history_run(&target, seed, first == last ? stdout : NULL);
         if (failure == NULL)
             continue;
         failures++;

@@ -1,6 +1,6 @@
 /* The client of M. Each step is idempotent and is repeated until it is confirmed; then the model takes it,
  * too. Subjects are m.0 to m.2. A transform may store them as m.3 to m.5. */
-#include "sim/apply_game_i.h"
+#include "sim/apply_sim_private.h"
 #include "sim/replica_watch.h"
 
 #include <inttypes.h>
@@ -8,15 +8,15 @@
 
 enum { PUBLISHED_SUBJECTS = 3 };
 
-static void confirm(struct apply_game *g, const char *subject, const char *body, const char *harmless)
+static void confirm(struct apply_sim *g, const char *subject, const char *body, const char *harmless)
 {
-    const char *answer = game_request(g, subject, body);
+    const char *answer = apply_request(g, subject, body);
     if (strstr(answer, "\"error\"") != NULL && (harmless == NULL || strstr(answer, harmless) == NULL))
         world_violation(&g->w, "%s: %.300s", subject, answer);
 }
 
 /* Returns 0, or the first sequence in which the stream and the model differ. */
-static unsigned first_difference(const struct apply_game *g)
+static unsigned first_difference(const struct apply_sim *g)
 {
     uint64_t last = 0;
     for (unsigned seq = 1; seq <= g->model.last + 1; seq++) {
@@ -26,27 +26,27 @@ static unsigned first_difference(const struct apply_game *g)
     return last == g->model.last ? 0 : g->model.last + 1;
 }
 
-void modelled_check(struct apply_game *g)
+void modelled_check(struct apply_sim *g)
 {
     char what[128];
-    for (int64_t since = sched_now(g->w.sched);; game_pass_time(g, 200 * MS)) {
+    for (int64_t since = sched_now(g->w.sched);; apply_pass_time(g, 200 * MS)) {
         unsigned seq = first_difference(g);
         snprintf(what, sizeof what, "the model %s sequence %u of M, whose last is %u",
                  g->model.msgs[seq].stored ? "has" : "lacks", seq, g->model.last);
-        if (seq == 0 || !game_keep_waiting(g, since, what))
+        if (seq == 0 || !apply_keep_waiting(g, since, what))
             return;
     }
 }
 
-static void configure(struct apply_game *g, const char *subject)
+static void configure(struct apply_sim *g, const char *subject)
 {
     char body[512];
-    struct model_stream_config c = {.retention = game_below(g, 3) == 0 ? MODEL_INTEREST : MODEL_LIMITS};
-    c.max_msgs = game_below(g, 2) == 0 ? 0 : 2 + game_below(g, 8);
-    c.max_per_subject = game_below(g, 2) == 0 ? 0 : 1 + game_below(g, 3);
-    if (g->model.last > 0 && game_below(g, 2) == 0)
+    struct model_stream_config c = {.retention = apply_below(g, 3) == 0 ? MODEL_INTEREST : MODEL_LIMITS};
+    c.max_msgs = apply_below(g, 2) == 0 ? 0 : 2 + apply_below(g, 8);
+    c.max_per_subject = apply_below(g, 2) == 0 ? 0 : 1 + apply_below(g, 3);
+    if (g->model.last > 0 && apply_below(g, 2) == 0)
         c.retention = g->model.config.retention;
-    g->model_transforms = game_below(g, 4) == 0;
+    g->model_transforms = apply_below(g, 4) == 0;
     snprintf(body, sizeof body,
              "{\"name\":\"M\",\"subjects\":[\"m.*\"],\"num_replicas\":3,\"duplicate_window\":86400000000000,"
              "\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,\"retention\":\"%s\",\"max_msgs\":%u,"
@@ -60,29 +60,29 @@ static void configure(struct apply_game *g, const char *subject)
     model_update(&g->model, c);
 }
 
-void modelled_create(struct apply_game *g)
+void modelled_create(struct apply_sim *g)
 {
     configure(g, "$JS.API.STREAM.CREATE.M");
 }
 
 /* Repeats a message until a PubAck names its sequence. */
-static void publish_until_acked(struct apply_game *g, unsigned number, unsigned subject, const char *headers)
+static void publish_until_acked(struct apply_sim *g, unsigned number, unsigned subject, const char *headers)
 {
     char name[16];
     snprintf(name, sizeof name, "m.%u", subject);
     for (int64_t since = sched_now(g->w.sched);
-         g->messages[number].seq == 0 && game_keep_waiting(g, since, "a PubAck of M");) {
-        game_publish(g, NULL, number, name, headers);
+         g->messages[number].seq == 0 && apply_keep_waiting(g, since, "a PubAck of M");) {
+        apply_publish(g, NULL, number, name, headers);
         for (unsigned i = 0; i < 5 && g->messages[number].seq == 0; i++)
-            game_pass_time(g, i == 0 ? 20 * MS : 200 * MS);
+            apply_pass_time(g, i == 0 ? 20 * MS : 200 * MS);
     }
 }
 
-static void publish(struct apply_game *g)
+static void publish(struct apply_sim *g)
 {
     char headers[128];
-    unsigned number = game_new_message(g, STREAM_M), subject = game_below(g, PUBLISHED_SUBJECTS), seq;
-    unsigned before = g->owners[STREAM_M][g->model.last], kind = game_below(g, 10);
+    unsigned number = apply_new_message(g, STREAM_M), subject = apply_below(g, PUBLISHED_SUBJECTS), seq;
+    unsigned before = g->owners[STREAM_M][g->model.last], kind = apply_below(g, 10);
     struct model_msg m = {.subject = subject == 0 && g->model_transforms ? PUBLISHED_SUBJECTS : subject,
                           .payload = number,
                           .ttl = kind < 3,
@@ -91,7 +91,7 @@ static void publish(struct apply_game *g)
                        m.ttl > 0   ? "Nats-TTL: 1\r\n"
                        : kind == 3 ? "Nats-Rollup: sub\r\n"
                                    : "");
-    if (before != 0 && game_below(g, 2) == 0)
+    if (before != 0 && apply_below(g, 2) == 0)
         snprintf(headers + len, sizeof headers - (size_t)len, "Nats-Expected-Last-Msg-Id: %u\r\n", before);
     publish_until_acked(g, number, subject, headers);
     model_publish(&g->model, m, &seq);
@@ -102,18 +102,18 @@ static void publish(struct apply_game *g)
 }
 
 /* The stream must not take it again, whether or not it still has it. */
-static void repeat_old_message(struct apply_game *g)
+static void repeat_old_message(struct apply_sim *g)
 {
-    unsigned number = g->owners[STREAM_M][game_below(g, g->model.last + 1)];
+    unsigned number = g->owners[STREAM_M][apply_below(g, g->model.last + 1)];
     if (number != 0)
-        game_publish(g, NULL, number, "m.1", "");
-    game_pass_time(g, 200 * MS);
+        apply_publish(g, NULL, number, "m.1", "");
+    apply_pass_time(g, 200 * MS);
 }
 
-static void toggle_consumer(struct apply_game *g)
+static void toggle_consumer(struct apply_sim *g)
 {
     char subject[64], body[256];
-    unsigned n = game_below(g, MODEL_CONSUMERS);
+    unsigned n = apply_below(g, MODEL_CONSUMERS);
     struct model_consumer *c = &g->model.consumers[n];
     snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.M.c%u", c->exists ? "DELETE" : "CREATE", n);
     snprintf(body, sizeof body,
@@ -129,18 +129,18 @@ static void toggle_consumer(struct apply_game *g)
     }
 }
 
-static void purge(struct apply_game *g)
+static void purge(struct apply_sim *g)
 {
     char body[64];
-    unsigned subject = game_below(g, PUBLISHED_SUBJECTS), keep = game_below(g, 3);
+    unsigned subject = apply_below(g, PUBLISHED_SUBJECTS), keep = apply_below(g, 3);
     snprintf(body, sizeof body, "{\"filter\":\"m.%u\",\"keep\":%u}", subject, keep);
     confirm(g, "$JS.API.STREAM.PURGE.M", body, NULL);
     model_purge(&g->model, 1u << subject, 0, keep);
 }
 
-void modelled_step(struct apply_game *g)
+void modelled_step(struct apply_sim *g)
 {
-    unsigned what = game_below(g, 20);
+    unsigned what = apply_below(g, 20);
     if (what < 3)
         configure(g, "$JS.API.STREAM.UPDATE.M");
     else if (what < 6)
@@ -152,6 +152,6 @@ void modelled_step(struct apply_game *g)
     else
         publish(g);
     modelled_check(g);
-    if (game_below(g, 4) == 0)
-        game_pass_time(g, sched_between(g->w.sched, 0, 3 * SECOND));
+    if (apply_below(g, 4) == 0)
+        apply_pass_time(g, sched_between(g->w.sched, 0, 3 * SECOND));
 }

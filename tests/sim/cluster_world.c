@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-void world_say(struct cluster_world *w, const char *fmt, ...)
+void cluster_trace(struct cluster_world *w, const char *fmt, ...)
 {
     va_list args;
     if (w->log == NULL)
@@ -28,7 +28,7 @@ void world_violation(struct cluster_world *w, const char *fmt, ...)
     vsnprintf(w->violation, sizeof w->violation, fmt, args);
     va_end(args);
     w->failed = true;
-    world_say(w, "VIOLATION %s", w->violation);
+    cluster_trace(w, "VIOLATION %s", w->violation);
 }
 
 unsigned world_index_of(const struct cluster_world *w, const struct sim_client *c)
@@ -78,7 +78,7 @@ static void poll_health(struct cluster_world *w)
         return;
     const char *text = sim_client_text(w->admin);
     if (strstr(text, "\"status\":\"ok\"") != NULL) {
-        world_say(w, "server %u is healthy again", w->wiped);
+        cluster_trace(w, "server %u is healthy again", w->wiped);
         w->wiped = 0;
         close_admin(w);
         return;
@@ -100,7 +100,7 @@ static void open_admin(struct cluster_world *w, unsigned server)
 static void wipe(struct cluster_world *w, unsigned server)
 {
     struct sim_disk *d = sim_server_disk(w->servers[server]);
-    world_say(w, "server %u loses its disk", server + 1);
+    cluster_trace(w, "server %u loses its disk", server + 1);
     if (sim_disk_is_off(d))
         sim_disk_start(d);
     if (files_remove_tree(sim_disk_base(d), "/data/jetstream") != STORE_OK ||
@@ -133,7 +133,7 @@ static void begin_life(struct cluster_world *w, unsigned server)
 {
     if (!w->down[server])
         return;
-    world_say(w, "server %u comes again", server + 1);
+    cluster_trace(w, "server %u comes again", server + 1);
     sim_server_again(w->servers[server], w->configs[server]);
     w->down[server] = false;
     meet(w, server);
@@ -145,7 +145,7 @@ static void end_life(struct cluster_world *w, unsigned server)
 {
     static const char *const names[] = {"stops", "dies", "loses power"};
     enum sim_end how = (enum sim_end)sched_below(w->sched, 3);
-    world_say(w, "server %u %s", server + 1, names[how]);
+    cluster_trace(w, "server %u %s", server + 1, names[how]);
     sim_server_end(w->servers[server], how);
     listen_to_all(w); /* what had left before */
     sim_client_close(w->clients[server]);
@@ -166,7 +166,7 @@ static struct sim_host *host(struct cluster_world *w, unsigned server)
     return sim_server_host(w->servers[server]);
 }
 
-void world_disturb(struct cluster_world *w)
+void world_inject_fault(struct cluster_world *w)
 {
     unsigned a = (unsigned)sched_below(w->sched, w->size),
              b = (a + 1 + (unsigned)sched_below(w->sched, w->size - 1)) % w->size;
@@ -174,21 +174,22 @@ void world_disturb(struct cluster_world *w)
     switch (sched_below(w->sched, 7)) {
     case 0:
     case 1:
-        world_say(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1, both ? " and back" : "");
+        cluster_trace(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1,
+                      both ? " and back" : "");
         sim_cut(host(w, a), host(w, b), cut);
         if (both)
             sim_cut(host(w, b), host(w, a), cut);
         w->faults.cuts += cut;
         break;
     case 2:
-        world_say(w, "connections of %u and %u break", a + 1, b + 1);
+        cluster_trace(w, "connections of %u and %u break", a + 1, b + 1);
         sim_reset(host(w, a), host(w, b));
         w->faults.resets++;
         break;
     case 3:
         if (w->down[a])
             break;
-        world_say(w, "the clock of %u jumps", a + 1);
+        cluster_trace(w, "the clock of %u jumps", a + 1);
         sim_env_skew(sim_server_env(w->servers[a]), sched_between(w->sched, -60 * SECOND, 60 * SECOND));
         w->faults.jumps++;
         break;
@@ -202,7 +203,7 @@ void world_disturb(struct cluster_world *w)
 
 void world_restore(struct cluster_world *w)
 {
-    world_say(w, "calm");
+    cluster_trace(w, "calm");
     for (unsigned a = 0; a < w->size; a++) {
         for (unsigned b = 0; b < w->size; b++)
             sim_cut(host(w, a), host(w, b), false);

@@ -46,7 +46,7 @@ void world_open(struct cluster_world *, uint64_t seed);
 void world_stop(struct cluster_world *);
 
 /* Writes a line to the log, if there is one. */
-__attribute__((format(printf, 2, 3))) void world_say(struct cluster_world *, const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void cluster_trace(struct cluster_world *, const char *fmt, ...);
 /* Records a violation and sets `failed`. Only the first one is kept. */
 __attribute__((format(printf, 2, 3))) void world_violation(struct cluster_world *, const char *fmt, ...);
 
@@ -59,7 +59,7 @@ struct sim_client *world_any_client(struct cluster_world *);
 
 /* Injects or ends one random fault: it cuts, resets or restores a link, makes a clock jump, ends a server,
  * perhaps with the loss of its disk, or starts one. */
-void world_disturb(struct cluster_world *);
+void world_inject_fault(struct cluster_world *);
 /* Restores all links and starts all servers. */
 void world_restore(struct cluster_world *);
 

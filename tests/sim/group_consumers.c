@@ -14,12 +14,12 @@ static int64_t now_of(const struct group_consumer *c)
 
 static void hear(void *ctx, slice subject, bool on)
 {
-    group_ear_on(&((struct group_consumer *)ctx)->ear, subject, on);
+    group_set_subscribed(&((struct group_consumer *)ctx)->ear, subject, on);
 }
 
 static void send(void *ctx, slice subject, slice reply, slice body)
 {
-    group_tell_others(((struct group_consumer *)ctx)->server, subject, reply, body);
+    group_broadcast(((struct group_consumer *)ctx)->server, subject, reply, body);
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -182,7 +182,7 @@ static bool lead(void *ctx, struct consumer_store *state)
                                  .state = state,
                                  .name = config->durable_name,
                                  .created = SIM_EPOCH_NS};
-    group_say(w, c->server, "%s consumer %u", state != NULL ? "leads" : "no longer leads", c->number);
+    group_trace(w, c->server, "%s consumer %u", state != NULL ? "leads" : "no longer leads", c->number);
     if (state == NULL) {
         consumer_free(c->engine);
         c->engine = NULL;

@@ -83,7 +83,7 @@ static void reader_turn(void *ctx)
 
 /* ---- what they are told ---- */
 
-void group_readers_told(struct group_readers *a, unsigned consumer, const struct consumer_message *m)
+void group_readers_delivered(struct group_readers *a, unsigned consumer, const struct consumer_message *m)
 {
     uint64_t count, seq, number;
     char ack[100], to[16];
@@ -94,8 +94,8 @@ void group_readers_told(struct group_readers *a, unsigned consumer, const struct
         abort();
     if (seq >= SEQUENCES || number >= DELIVERIES)
         return;
-    group_say(a->w, NULL, "consumer %u delivers %" PRIu64 " as %" PRIu64 ", time %" PRIu64, consumer, seq,
-              number, count);
+    group_trace(a->w, NULL, "consumer %u delivers %" PRIu64 " as %" PRIu64 ", time %" PRIu64, consumer, seq,
+                number, count);
     if (a->numbers[consumer][number] != 0)
         group_violation(a->w, "delivery %" PRIu64 " of consumer %u was message %u and is %" PRIu64, number,
                         consumer, a->numbers[consumer][number], seq);
@@ -116,7 +116,7 @@ void group_readers_acked(struct group_readers *a, slice reply)
     snprintf(to, sizeof to, "%.*s", (int)reply.len, (const char *)reply.ptr);
     struct reader *r = &a->list[strtoul(to + 1, &dot, 10)];
     uint64_t seq = strtoull(dot + 1, NULL, 10);
-    group_say(a->w, NULL, "consumer %u: message %" PRIu64 " is acknowledged", r->consumer, seq);
+    group_trace(a->w, NULL, "consumer %u: message %" PRIu64 " is acknowledged", r->consumer, seq);
     a->done[seq] |= (uint8_t)(1u << r->consumer);
     for (unsigned i = r->count; i-- > 0;) {
         if (r->hands[i].seq == seq)
@@ -136,7 +136,7 @@ bool group_readers_done(const struct group_readers *a, uint64_t seq)
     return has_all(a, a->done, seq);
 }
 
-bool group_readers_asked(const struct group_readers *a, uint64_t seq)
+bool group_readers_ack_sent(const struct group_readers *a, uint64_t seq)
 {
     return has_all(a, a->asked, seq);
 }
@@ -152,7 +152,7 @@ bool group_readers_idle(const struct group_readers *a)
 
 /* ---- life ---- */
 
-void group_readers_calm(struct group_readers *a)
+void group_readers_stop(struct group_readers *a)
 {
     a->calm = true;
 }

@@ -19,7 +19,7 @@ int64_t group_clock(const struct group_server *s)
     return sched_now(s->w->s) + (int64_t)(s->number + 1) * 1000 * SECOND;
 }
 
-void group_say(struct group_world *w, const struct group_server *s, const char *format, ...)
+void group_trace(struct group_world *w, const struct group_server *s, const char *format, ...)
 {
     va_list ap;
     if (w->trace == NULL)
@@ -40,7 +40,7 @@ void group_violation(struct group_world *w, const char *format, ...)
     vsnprintf(w->result->violation, sizeof w->result->violation, format, ap);
     va_end(ap);
     w->result->failed = true;
-    group_say(w, NULL, "VIOLATION: %s", w->result->violation);
+    group_trace(w, NULL, "VIOLATION: %s", w->result->violation);
 }
 
 bool group_leads(const struct group_server *s)
@@ -67,7 +67,7 @@ struct packet {
     uint8_t bytes[];
 };
 
-void group_ear_on(struct group_ear *e, slice subject, bool on)
+void group_set_subscribed(struct group_subscriptions *e, slice subject, bool on)
 {
     size_t i = 0;
     while (i < e->hears && !slice_eq_str(subject, e->heard[i]))
@@ -83,10 +83,10 @@ void group_ear_on(struct group_ear *e, slice subject, bool on)
 
 static void hear(void *ctx, slice subject, bool on)
 {
-    group_ear_on(&((struct group_server *)ctx)->ear, subject, on);
+    group_set_subscribed(&((struct group_server *)ctx)->ear, subject, on);
 }
 
-static bool hears(const struct group_ear *e, slice subject)
+static bool hears(const struct group_subscriptions *e, slice subject)
 {
     for (size_t i = 0; i < e->hears; i++) {
         size_t len = strlen(e->heard[i]);
@@ -150,7 +150,7 @@ static void post(struct group_server *from, struct group_server *to, slice subje
     sched_after(w->s, at - sched_now(w->s), arrive, p);
 }
 
-void group_tell_others(struct group_server *from, slice subject, slice reply, slice body)
+void group_broadcast(struct group_server *from, slice subject, slice reply, slice body)
 {
     for (unsigned i = 0; i < GROUP_SERVERS; i++) {
         struct group_server *to = &from->w->servers[i];
@@ -161,7 +161,7 @@ void group_tell_others(struct group_server *from, slice subject, slice reply, sl
 
 static void send(void *ctx, slice subject, slice reply, slice body)
 {
-    group_tell_others(ctx, subject, reply, body);
+    group_broadcast(ctx, subject, reply, body);
 }
 
 /* ---- what the raft member tells ---- */
@@ -184,7 +184,7 @@ static void on_note(void *ctx, const struct raft_effect *f)
         stream_group_on_leader_change(s->group, f->note == RAFT_NOTE_LEADER, f->term);
     if (f->note == RAFT_NOTE_LEADER) {
         s->w->result->leaders++;
-        group_say(s->w, s, "leads in term %llu", (unsigned long long)f->term);
+        group_trace(s->w, s, "leads in term %llu", (unsigned long long)f->term);
     }
 }
 
@@ -300,7 +300,7 @@ static void say(void *ctx, int level, const char *line)
 {
     struct group_server *s = ctx;
     if (level > 0)
-        group_say(s->w, s, "%s", line);
+        group_trace(s->w, s, "%s", line);
 }
 
 static void random_bytes(void *ctx, void *buf, size_t len)
@@ -486,8 +486,8 @@ void group_server_start(struct group_server *s)
     open_node(s);
     group_consumers_start(s);
     struct raft_status st = group_raft(s);
-    group_say(s->w, s, "starts: snapshot %llu, log to %llu", (unsigned long long)st.snapshot_index,
-              (unsigned long long)st.pindex);
+    group_trace(s->w, s, "starts: snapshot %llu, log to %llu", (unsigned long long)st.snapshot_index,
+                (unsigned long long)st.pindex);
     group_touch(s);
 }
 
@@ -496,7 +496,7 @@ void group_server_end(struct group_server *s, enum group_end how)
     static const char *const words[] = {"loses power", "is killed", "stops"};
     if (!s->up)
         return;
-    group_say(s->w, s, "%s", words[how]);
+    group_trace(s->w, s, "%s", words[how]);
     s->w->result->crashes++;
     if (how == GROUP_STOP)
         stream_group_save_at_shutdown(s->group, group_now(s->w));

@@ -1,9 +1,9 @@
-/* group_world.h: the servers and the network of the simulation in group_game.h. Private to these files.
+/* group_world.h: the servers and the network of the simulation in group_sim.h. Private to these files.
  * Single-threaded; the functions abort if they cannot set something up.
  *
  *    group_world.c      servers, their restarts, and the messages between them
  *    group_consumers.c  the stream's consumers on each server
- *    group_game.c        publishers, faults and checks
+ *    group_sim.c        publishers, faults and checks
  *    group_readers.c    the clients of the consumers */
 #ifndef SIM_GROUP_WORLD_H
 #define SIM_GROUP_WORLD_H
@@ -11,7 +11,7 @@
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "raft/node.h"
-#include "sim/group_game.h"
+#include "sim/group_sim.h"
 #include "sim/sim_disk.h"
 #include "store/file_store.h"
 
@@ -24,7 +24,7 @@
 struct group_world;
 
 /* The subjects that a stream's or consumer's replica subscribes to. */
-struct group_ear {
+struct group_subscriptions {
     char heard[GROUP_SUBJECTS][CATCHUP_SUBJECT_MAX];
     size_t hears;
 };
@@ -32,7 +32,7 @@ struct group_ear {
 struct group_consumer {
     struct group_server *server;
     unsigned number;
-    struct group_ear ear;
+    struct group_subscriptions ear;
     struct raft_node *node;
     struct consumer_group *group;
     struct consumer_store *state;
@@ -55,7 +55,7 @@ struct group_server {
     struct stream *stream;
     struct stream_group *group;
     struct ledger atomic, fast, outstanding;
-    struct group_ear ear;
+    struct group_subscriptions ear;
     struct group_consumer consumers[GROUP_CONSUMERS];
     bool turn_set, sync_set;
     int64_t last_to[GROUP_SERVERS]; /* when the last message to each server arrives */
@@ -92,7 +92,7 @@ int64_t group_now(const struct group_world *);
 /* Returns the server's monotonic clock in ns. Each server has another offset. */
 int64_t group_clock(const struct group_server *);
 /* Writes a line to the trace, if there is one. The server may be NULL. */
-void group_say(struct group_world *, const struct group_server *, const char *format, ...)
+void group_trace(struct group_world *, const struct group_server *, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Records a violation in the result. Only the first one is kept. */
 void group_violation(struct group_world *, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -111,9 +111,9 @@ struct raft_status group_raft(const struct group_server *);
 /* ---- between servers ---- */
 
 /* Adds or removes a subject. Aborts beyond GROUP_SUBJECTS. */
-void group_ear_on(struct group_ear *, slice subject, bool on);
+void group_set_subscribed(struct group_subscriptions *, slice subject, bool on);
 /* Sends a message to each other server that subscribes to it, subject to loss, delay and cuts. */
-void group_tell_others(struct group_server *from, slice subject, slice reply, slice body);
+void group_broadcast(struct group_server *from, slice subject, slice reply, slice body);
 
 /* ---- group_consumers.c: these start, end, run and tick all consumers of a server ---- */
 

@@ -1,11 +1,11 @@
 /* cluster-sim FIRST [LAST]: games of a cluster with JetStream; one seed alone is told line by line. */
-#include "sim/cluster_game.h"
+#include "sim/cluster_sim.h"
 #include "sim/sim_seeds.h"
 
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct cluster_result r;
-    cluster_game(seed, &r, log);
+    cluster_sim(seed, &r, log);
     if (log != NULL)
         fprintf(log,
                 "%u published, %u acknowledged, %u duplicates, %u refused, %u delivered, %u confirmed; %u "

@@ -1,11 +1,11 @@
 /* fabric-sim FIRST [LAST]: games of servers that belong together; one seed alone is told line by line. */
-#include "sim/fabric_game.h"
+#include "sim/fabric_sim.h"
 #include "sim/sim_seeds.h"
 
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct fabric_result r;
-    fabric_game(seed, (enum fabric_shape)(seed % 4), &r, log);
+    fabric_sim(seed, (enum fabric_shape)(seed % 4), &r, log);
     if (log != NULL)
         fprintf(log,
                 "%u messages, %u deliveries, %u answers, %u refusals; %u cuts, %u delays, %u resets, %u "

@@ -7,7 +7,7 @@ static const char *play(uint64_t seed, FILE *log)
 {
     static char failure[1024];
     const struct history_target *t = history_sim_target(seed);
-    const char *found = history_play(t, seed, NULL);
+    const char *found = history_run(t, seed, NULL);
     if (found == NULL)
         return NULL;
     (void)snprintf(failure, sizeof failure, "%s", found);

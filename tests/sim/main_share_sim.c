@@ -1,12 +1,12 @@
 /* share-sim FIRST [LAST]: simulates accounts with imports and exports for each of these seeds. */
-#include "sim/share_game.h"
+#include "sim/share_sim.h"
 #include "sim/sim_seeds.h"
 
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct share_result r;
     (void)log;
-    share_game(seed, &r);
+    share_sim(seed, &r);
     return r.failed ? r.violation : NULL;
 }
 

@@ -139,8 +139,9 @@ static void check(struct replica *r, const struct stream_group_status *status)
     if (!take_digest(r, status->failed, &mine, stored))
         return;
     r->checked = status->applied;
-    world_say(watch->world, "%s on %.8s at index %" PRIu64 ": %" PRIu64 " messages, %" PRIu64 " to %" PRIu64,
-              s->name, r->server, status->applied, mine.state.msgs, mine.state.first, mine.state.last);
+    cluster_trace(watch->world,
+                  "%s on %.8s at index %" PRIu64 ": %" PRIu64 " messages, %" PRIu64 " to %" PRIu64, s->name,
+                  r->server, status->applied, mine.state.msgs, mine.state.first, mine.state.last);
     if (status->applied > s->newest) {
         s->newest = status->applied;
         memcpy(s->stored, stored, sizeof stored);

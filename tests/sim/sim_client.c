@@ -1,5 +1,5 @@
 #include "sim/sim_bytes.h"
-#include "sim/sim_town.h"
+#include "sim/sim_server_private.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -95,7 +95,7 @@ static void on_acceptable(void *ctx)
     if (env_accept(c->listener, &c->pipe) < 0)
         return;
     stop_listening(c);
-    if (env_pipe_attach(c->pipe, c->server->town->loop, &pipe_handler, c) < 0)
+    if (env_pipe_attach(c->pipe, c->server->deployment->loop, &pipe_handler, c) < 0)
         sim_die("cannot accept");
     set_want(c);
 }
@@ -108,19 +108,19 @@ static void begin(struct sim_client *c)
     in->sin_port = htons(c->port);
     c->fresh = false;
     if (c->accepts) {
-        if (env_listen(c->server->town->loop, &a, 1, on_acceptable, c, &c->listener) < 0)
+        if (env_listen(c->server->deployment->loop, &a, 1, on_acceptable, c, &c->listener) < 0)
             sim_die("cannot listen on port %u", c->port);
         return;
     }
     in->sin_addr.s_addr = htonl(0x0a000001 + c->server->number);
-    if (env_connect(sim_env_base(c->server->town->client_env), &a, &c->pipe) < 0 ||
-        env_pipe_attach(c->pipe, c->server->town->loop, &pipe_handler, c) < 0)
+    if (env_connect(sim_env_base(c->server->deployment->client_env), &a, &c->pipe) < 0 ||
+        env_pipe_attach(c->pipe, c->server->deployment->loop, &pipe_handler, c) < 0)
         sim_die("cannot connect");
 }
 
 static void on_wake(void *ctx)
 {
-    struct town *t = ctx;
+    struct deployment *t = ctx;
     for (unsigned i = 0; i < t->client_count; i++) {
         struct sim_client *c = t->clients[i];
         if (c->fresh)
@@ -147,7 +147,7 @@ static void on_turn_end(void *ctx)
 
 static void on_stop(void *ctx)
 {
-    struct town *t = ctx;
+    struct deployment *t = ctx;
     for (unsigned i = 0; i < t->client_count; i++) {
         stop_listening(t->clients[i]);
         if (t->clients[i]->pipe != NULL)
@@ -159,21 +159,21 @@ static void on_stop(void *ctx)
 static const struct env_loop_handler client_loop_handler = {
     .wake = on_wake, .turn_end = on_turn_end, .stop = on_stop};
 
-void town_open_clients(struct town *t)
+void deployment_open_clients(struct deployment *t)
 {
     t->client_env = sim_env_new(t->client_host, NULL);
     if (env_loop_new(sim_env_base(t->client_env), &client_loop_handler, t, &t->loop) < 0)
         sim_die("no loop");
 }
 
-void town_close_clients(struct town *t)
+void deployment_close_clients(struct deployment *t)
 {
     env_loop_stop(t->loop);
     env_loop_join(t->loop);
     env_loop_free(t->loop);
 }
 
-void town_free_clients(struct town *t)
+void deployment_free_clients(struct deployment *t)
 {
     for (unsigned i = 0; i < t->client_count; i++) {
         free(t->clients[i]->out);
@@ -188,13 +188,13 @@ void town_free_clients(struct town *t)
 struct sim_client *sim_peer_new(struct sim_server *s, uint16_t port)
 {
     struct sim_client *c = calloc(1, sizeof *c);
-    if (c == NULL || s->town->client_count == TOWN_CLIENTS)
+    if (c == NULL || s->deployment->client_count == DEPLOYMENT_CLIENTS)
         sim_die("too many clients");
     c->server = s;
     c->port = port;
     c->fresh = true;
-    s->town->clients[s->town->client_count++] = c;
-    env_loop_wake(s->town->loop);
+    s->deployment->clients[s->deployment->client_count++] = c;
+    env_loop_wake(s->deployment->loop);
     return c;
 }
 
@@ -239,7 +239,7 @@ void sim_client_send(struct sim_client *c, const char *fmt, ...)
     vsnprintf(c->out + c->out_len, (size_t)n + 1, fmt, args);
     va_end(args);
     c->out_len += (size_t)n;
-    env_loop_wake(c->server->town->loop);
+    env_loop_wake(c->server->deployment->loop);
 }
 
 void sim_client_put(struct sim_client *c, slice bytes)
@@ -249,7 +249,7 @@ void sim_client_put(struct sim_client *c, slice bytes)
     reserve(c, bytes.len);
     memcpy(c->out + c->out_len, bytes.ptr, bytes.len);
     c->out_len += bytes.len;
-    env_loop_wake(c->server->town->loop);
+    env_loop_wake(c->server->deployment->loop);
 }
 
 slice sim_client_received(const struct sim_client *c)
@@ -291,11 +291,11 @@ static const char *consume(struct sim_client *c, size_t len)
 const char *sim_client_expect(struct sim_client *c, const char *text)
 {
     struct wait w = {c, text};
-    bool ok = sim_run_until(c->server->town->world, arrived, &w, PATIENCE);
+    bool ok = sim_run_until(c->server->deployment->world, arrived, &w, PATIENCE);
     const char *from = c->in == NULL ? "" : c->in + c->in_at, *hit = strstr(from, text);
     if (!ok || hit == NULL)
         sim_die("seed %llu: expected \"%s\"%s; received: %s",
-                (unsigned long long)sched_seed(c->server->town->sched), text,
+                (unsigned long long)sched_seed(c->server->deployment->sched), text,
                 c->closed ? " (the server has closed)" : "", from);
     consume(c, (size_t)(hit - from));
     c->in_at += strlen(text);
@@ -313,7 +313,7 @@ bool sim_client_settle(struct sim_client *c, const char **text)
     struct wait w = {c, "PONG\r\n"};
     if (!c->closed) {
         sim_client_send(c, "PING\r\n");
-        sim_run_until(c->server->town->world, arrived, &w, PATIENCE);
+        sim_run_until(c->server->deployment->world, arrived, &w, PATIENCE);
     }
     if (!c->closed) {
         *text = sim_client_expect(c, w.text);
@@ -363,13 +363,13 @@ unsigned sim_client_count(struct sim_client *c, const char *text)
 void sim_client_pause(struct sim_client *c, bool paused)
 {
     c->paused = paused;
-    env_loop_wake(c->server->town->loop);
+    env_loop_wake(c->server->deployment->loop);
 }
 
 void sim_client_close(struct sim_client *c)
 {
     c->want_close = true;
-    env_loop_wake(c->server->town->loop);
+    env_loop_wake(c->server->deployment->loop);
 }
 
 static bool is_closed(void *ctx)
@@ -379,5 +379,5 @@ static bool is_closed(void *ctx)
 
 bool sim_client_closed(struct sim_client *c)
 {
-    return sim_run_until(c->server->town->world, is_closed, c, PATIENCE);
+    return sim_run_until(c->server->deployment->world, is_closed, c, PATIENCE);
 }

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-static bool is_lost(uint64_t seed, sim_play *play, FILE *log)
+static bool is_lost(uint64_t seed, sim_run_fn *play, FILE *log)
 {
     const char *violation = play(seed, log);
     if (violation != NULL)
@@ -12,7 +12,7 @@ static bool is_lost(uint64_t seed, sim_play *play, FILE *log)
     return violation != NULL;
 }
 
-unsigned sim_seeds_play(uint64_t usual, sim_play *play)
+unsigned sim_seeds_run(uint64_t usual, sim_run_fn *play)
 {
     const char *only = getenv("SEED"), *many = getenv("SEEDS");
     uint64_t first = only == NULL ? 1 : strtoull(only, NULL, 10);
@@ -23,7 +23,7 @@ unsigned sim_seeds_play(uint64_t usual, sim_play *play)
     return lost;
 }
 
-uint64_t sim_seeds_find(uint64_t most, sim_play *play)
+uint64_t sim_seeds_find(uint64_t most, sim_run_fn *play)
 {
     for (uint64_t seed = 1; seed <= most; seed++) {
         if (is_lost(seed, play, NULL))
@@ -32,7 +32,7 @@ uint64_t sim_seeds_find(uint64_t most, sim_play *play)
     return 0;
 }
 
-int sim_seeds_main(int argc, char **argv, sim_play *play)
+int sim_seeds_main(int argc, char **argv, sim_run_fn *play)
 {
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
     uint64_t last = argc > 2 ? strtoull(argv[2], NULL, 10) : first;

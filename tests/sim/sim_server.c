@@ -5,7 +5,7 @@
 #include "server/config/flags.h"
 #include "server/config/options_report.h"
 #include "server/wiring/settings.h"
-#include "sim/sim_town.h"
+#include "sim/sim_server_private.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -81,9 +81,9 @@ static void take_log(void *ctx, enum log_level level, int64_t wall_ns, slice tex
 {
     const struct sim_server *s = ctx;
     (void)wall_ns;
-    if (s->town->log != NULL)
-        fprintf(s->town->log, "%11.6f %u %.*s\n", (double)sched_now(s->town->sched) / 1e9, s->number + 1,
-                LOG_SLICE(text));
+    if (s->deployment->log != NULL)
+        fprintf(s->deployment->log, "%11.6f %u %.*s\n", (double)sched_now(s->deployment->sched) / 1e9,
+                s->number + 1, LOG_SLICE(text));
     if (level == LOG_FTL)
         sim_die("server: %.*s", LOG_SLICE(text));
 }
@@ -135,7 +135,7 @@ static void end(struct sim_server *s)
 static void wait_for_port(struct sim_server *s)
 {
     while (server_port(s->server) == 0)
-        sim_run(s->town->world, MS);
+        sim_run(s->deployment->world, MS);
 }
 
 /* Nothing that is left of the process reaches anybody. */
@@ -177,7 +177,7 @@ void sim_server_end(struct sim_server *s, enum sim_end how)
     if (how != SIM_END_STOP && !sim_server_is_cut_off(s))
         cut_off(s, how);
     end(s);
-    sim_run(s->town->world, SECOND);
+    sim_run(s->deployment->world, SECOND);
     sim_env_free(s->env);
     s->env = NULL;
 }
@@ -193,13 +193,13 @@ void sim_server_again(struct sim_server *s, const char *config)
 
 /* ---- a world with servers ---- */
 
-static struct sim_server *add_server(struct town *t, unsigned loops, bool with_disk)
+static struct sim_server *add_server(struct deployment *t, unsigned loops, bool with_disk)
 {
     char ip[16];
     struct sim_server *s = calloc(1, sizeof *s);
-    if (s == NULL || t->server_count == TOWN_SERVERS)
+    if (s == NULL || t->server_count == DEPLOYMENT_SERVERS)
         sim_die("too many servers");
-    s->town = t;
+    s->deployment = t;
     s->loops = loops;
     s->number = t->server_count;
     t->servers[t->server_count++] = s;
@@ -213,7 +213,7 @@ static struct sim_server *add_server(struct town *t, unsigned loops, bool with_d
 static struct sim_server *new_server(uint64_t seed, unsigned loops, const char *config,
                                      const struct sim_options *nature, bool with_disk)
 {
-    struct town *t = calloc(1, sizeof *t);
+    struct deployment *t = calloc(1, sizeof *t);
     if (t == NULL)
         sim_die("out of memory");
     t->sched = sched_new(seed);
@@ -221,7 +221,7 @@ static struct sim_server *new_server(uint64_t seed, unsigned loops, const char *
     struct sim_server *s = add_server(t, loops, with_disk);
     t->client_host = sim_host_new(t->world, "10.0.1.1");
     start(s, config);
-    town_open_clients(t);
+    deployment_open_clients(t);
     wait_for_port(s);
     return s;
 }
@@ -244,7 +244,7 @@ struct sim_server *sim_server_with_disk(uint64_t seed, unsigned loops, const cha
 
 struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, const char *config)
 {
-    struct sim_server *s = add_server(other->town, loops, other->disk != NULL);
+    struct sim_server *s = add_server(other->deployment, loops, other->disk != NULL);
     start(s, config);
     wait_for_port(s);
     return s;
@@ -252,8 +252,8 @@ struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, c
 
 uint64_t sim_server_free(struct sim_server *any)
 {
-    struct town *t = any->town;
-    town_close_clients(t);
+    struct deployment *t = any->deployment;
+    deployment_close_clients(t);
     for (unsigned i = 0; i < t->server_count; i++) {
         if (t->servers[i]->server != NULL)
             end(t->servers[i]);
@@ -270,7 +270,7 @@ uint64_t sim_server_free(struct sim_server *any)
         free(t->servers[i]);
     }
     sched_free(t->sched);
-    town_free_clients(t);
+    deployment_free_clients(t);
     free(t);
     return digest;
 }
@@ -282,12 +282,12 @@ struct sim_disk *sim_server_disk(struct sim_server *s)
 
 struct sched *sim_server_sched(struct sim_server *s)
 {
-    return s->town->sched;
+    return s->deployment->sched;
 }
 
 struct sim_world *sim_server_world(struct sim_server *s)
 {
-    return s->town->world;
+    return s->deployment->world;
 }
 
 struct sim_host *sim_server_host(struct sim_server *s)
@@ -307,7 +307,7 @@ struct server *sim_server_core(struct sim_server *s)
 
 void sim_server_log(struct sim_server *s, FILE *f)
 {
-    s->town->log = f;
+    s->deployment->log = f;
 }
 
 bool sim_server_reload(struct sim_server *s, const char *config)
@@ -318,11 +318,11 @@ bool sim_server_reload(struct sim_server *s, const char *config)
 
 void sim_server_run(struct sim_server *s, int64_t ns)
 {
-    sim_run(s->town->world, ns);
+    sim_run(s->deployment->world, ns);
 }
 
 void sim_server_cut(struct sim_server *s, bool cut)
 {
-    sim_cut(s->host, s->town->client_host, cut);
-    sim_cut(s->town->client_host, s->host, cut);
+    sim_cut(s->host, s->deployment->client_host, cut);
+    sim_cut(s->deployment->client_host, s->host, cut);
 }

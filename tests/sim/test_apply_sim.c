@@ -1,11 +1,11 @@
-/* Replicas stay equal while everything about their streams changes (sim/apply_game.h), and the game notices
+/* Replicas stay equal while everything about their streams changes (sim/apply_sim.h), and the game notices
  * when they do not. The linker puts the functions below in the place of the real ones (CMakeLists.txt).
  *
  * SEEDS in the environment: how many are played; SEED: only that one. */
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/stream_private.h"
-#include "sim/apply_game.h"
+#include "sim/apply_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -74,7 +74,7 @@ void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, 
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct apply_result r;
-    apply_game(seed, &r, log);
+    apply_sim(seed, &r, log);
     compared += r.compared;
     sourced += r.sourced;
     wipes += r.wipes;
@@ -83,7 +83,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(APPLY_SIM_SEEDS, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(APPLY_SIM_SEEDS, play), 0);
     printf("%u digests compared, %u messages sourced, %u disks wiped\n", compared, sourced, wipes);
     CU_ASSERT(compared > 0 && sourced > 0 && wipes > 0);
 }

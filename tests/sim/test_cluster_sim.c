@@ -1,7 +1,7 @@
-/* A cluster with JetStream whose links and servers fail: sim/cluster_game.h.
+/* A cluster with JetStream whose links and servers fail: sim/cluster_sim.h.
  *
  * SEEDS in the environment: how many are played; SEED: only that one. */
-#include "sim/cluster_game.h"
+#include "sim/cluster_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -10,7 +10,7 @@ static struct cluster_result sum;
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct cluster_result r;
-    cluster_game(seed, &r, log);
+    cluster_sim(seed, &r, log);
     sum.acked += r.acked;
     sum.duplicates += r.duplicates;
     sum.confirmed += r.confirmed;
@@ -20,7 +20,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(8, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(8, play), 0);
     printf("%u acknowledged, %u duplicates, %u confirmed by consumers, %u power cuts\n", sum.acked,
            sum.duplicates, sum.confirmed, sum.faults.power_cuts);
     CU_ASSERT(sum.acked > 0 && sum.confirmed > 0);
@@ -30,8 +30,8 @@ static void test_seeds(void)
 static void test_replay(void)
 {
     struct cluster_result a, b;
-    cluster_game(248, &a, NULL); /* which a consumer has lost, whose leader did not have all messages yet */
-    cluster_game(248, &b, NULL);
+    cluster_sim(248, &a, NULL); /* which a consumer has lost, whose leader did not have all messages yet */
+    cluster_sim(248, &b, NULL);
     CU_ASSERT_FALSE(a.failed);
     CU_ASSERT_EQUAL(a.digest, b.digest);
 }

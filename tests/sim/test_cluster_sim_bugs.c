@@ -2,7 +2,7 @@
  * the functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/stream/msg_ids.h"
-#include "sim/cluster_game.h"
+#include "sim/cluster_sim.h"
 #include "sim/sim_seeds.h"
 #include "store/consumer/consumer_state.h"
 #include "unit.h"
@@ -48,7 +48,7 @@ void __wrap_stream_group_committed(struct stream_group *g, uint64_t index, const
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct cluster_result r;
-    cluster_game(seed, &r, log);
+    cluster_sim(seed, &r, log);
     return r.failed ? r.violation : NULL;
 }
 

@@ -71,7 +71,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void no_message_is_skipped(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(60, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(60, play), 0);
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(no_message_is_skipped)};

@@ -1,7 +1,7 @@
-/* Servers that belong together, in the simulated world: some cases, and random games (sim/fabric_game.h).
+/* Servers that belong together, in the simulated world: some cases, and random games (sim/fabric_sim.h).
  *
  * SEEDS in the environment: how many are played; SEED: only that one. */
-#include "sim/fabric_game.h"
+#include "sim/fabric_sim.h"
 #include "sim/sim_seeds.h"
 #include "sim/sim_server.h"
 #include "unit.h"
@@ -104,7 +104,7 @@ static struct fabric_result sum;
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct fabric_result r;
-    fabric_game(seed, (enum fabric_shape)(seed % 4), &r, log);
+    fabric_sim(seed, (enum fabric_shape)(seed % 4), &r, log);
     sum.deliveries += r.deliveries;
     sum.answers += r.answers;
     sum.refusals += r.refusals;
@@ -114,7 +114,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(16, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(16, play), 0);
     printf("%u deliveries, %u answers, %u refusals, %u lives ended\n", sum.deliveries, sum.answers,
            sum.refusals, sum.lives);
     CU_ASSERT(sum.deliveries > 0 && sum.answers > 0 && sum.refusals > 0);

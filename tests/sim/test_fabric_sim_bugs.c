@@ -2,7 +2,7 @@
  * linker puts the functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
 #include "delivery/peers.h"
 #include "fabric/gateway/gateway_private.h"
-#include "sim/fabric_game.h"
+#include "sim/fabric_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -47,7 +47,7 @@ static enum fabric_shape shape;
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct fabric_result r;
-    fabric_game(seed, shape, &r, log);
+    fabric_sim(seed, shape, &r, log);
     return r.failed ? r.violation : NULL;
 }
 

@@ -33,8 +33,8 @@ static double until(struct sim_server *s, struct sim_client *c, const char *text
 static const char two_doors[] = "listen: \"10.0.0.1:4222\"\nno_sys_acc: true\n"
                                 "cluster { name: c, listen: \"10.0.0.1:6222\" }\n"
                                 "gateway { name: c, listen: \"10.0.0.1:7222\" }\n";
-static const char leaf_door[] = "listen: \"10.0.0.1:4222\"\nno_sys_acc: true\n"
-                                "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n";
+static const char leaf_inbound[] = "listen: \"10.0.0.1:4222\"\nno_sys_acc: true\n"
+                                   "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n";
 
 static void test_pings(void)
 {
@@ -57,7 +57,7 @@ static void test_pings(void)
 /* A hub asks a leaf node that it hears nothing of, and no other; the interval is the configured one. */
 static void test_pings_of_a_hub(void)
 {
-    struct sim_server *s = sim_server_new(2, 1, leaf_door);
+    struct sim_server *s = sim_server_new(2, 1, leaf_inbound);
     struct sim_client *leaf = sim_peer_new(s, 7422);
     sim_client_expect(leaf, "INFO");
     sim_client_send(leaf, "CONNECT {\"name\":\"l\",\"cluster\":\"l\"}\r\n");

@@ -1,7 +1,7 @@
-/* A stream with three replicas whose servers and links fail: sim/group_game.h.
+/* A stream with three replicas whose servers and links fail: sim/group_sim.h.
  *
  * SEEDS in the environment: how many are played; SEED: only that one. */
-#include "sim/group_game.h"
+#include "sim/group_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -10,7 +10,7 @@ static struct group_result sum;
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct group_result r;
-    group_game(seed, &r, log);
+    group_sim(seed, &r, log);
     sum.published += r.published;
     sum.acked += r.acked;
     sum.removed += r.removed;
@@ -22,7 +22,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(8, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(8, play), 0);
     printf("%u published, %u acknowledged, %u removals, %u batches, %u lives ended, %u leaders\n",
            sum.published, sum.acked, sum.removed, sum.batches, sum.crashes, sum.leaders);
     CU_ASSERT(sum.acked > 0 && sum.removed > 0 && sum.batches > 0 && sum.crashes > 0);

@@ -2,7 +2,7 @@
  * functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/cluster/replication/stream_group.h"
-#include "sim/group_game.h"
+#include "sim/group_sim.h"
 #include "sim/sim_seeds.h"
 #include "store/file_store.h"
 #include "unit.h"
@@ -82,7 +82,7 @@ void __wrap_stream_check_interest(struct stream *s)
 static const char *play(uint64_t seed, FILE *log)
 {
     static struct group_result r;
-    group_game(seed, &r, log);
+    group_sim(seed, &r, log);
     return r.failed ? r.violation : NULL;
 }
 

@@ -47,7 +47,7 @@ enum store_rc __wrap_consumer_state_decode(struct consumer_state *s, slice bytes
 
 static const char *play(uint64_t seed, FILE *log)
 {
-    return history_play(history_sim_target(seed), seed, log);
+    return history_run(history_sim_target(seed), seed, log);
 }
 
 static const char *play_on_one_server(uint64_t seed, FILE *log)
@@ -57,7 +57,7 @@ static const char *play_on_one_server(uint64_t seed, FILE *log)
 
 static void histories_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(HISTORY_SEEDS, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(HISTORY_SEEDS, play), 0);
 }
 
 /* Returns the first seed that fails with the fault and passes without it. */

@@ -1,17 +1,17 @@
-/* JetStream on a server that loses its power and whose disk fails: sim/js_game.h.
+/* JetStream on a server that loses its power and whose disk fails: sim/js_sim.h.
  *
  * SEEDS in the environment: how many are played (2,000 before a release); SEED: only that one. */
-#include "sim/js_game.h"
+#include "sim/js_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
-static struct js_game_result sum;
+static struct js_result sum;
 
 static const char *play(uint64_t seed, FILE *log)
 {
-    static struct js_game_result r;
+    static struct js_result r;
     (void)log;
-    js_game(seed, &r);
+    js_sim(seed, &r);
     sum.published += r.published;
     sum.acked += r.acked;
     sum.duplicates += r.duplicates;
@@ -26,7 +26,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(12, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(12, play), 0);
     printf("%u published: %u acknowledged, %u duplicates, %u refused; %u delivered; %u power cuts, %u kills, "
            "%u stops, %u faults\n",
            sum.published, sum.acked, sum.duplicates, sum.refused, sum.delivered, sum.cuts, sum.kills,

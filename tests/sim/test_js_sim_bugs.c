@@ -2,7 +2,7 @@
  * below in the place of those that they call (--wrap in CMakeLists.txt); nothing of it is in the server
  * itself. */
 #include "jetstream/stream/msg_ids.h"
-#include "sim/js_game.h"
+#include "sim/js_sim.h"
 #include "sim/sim_seeds.h"
 #include "store/file_store.h"
 #include "unit.h"
@@ -68,9 +68,9 @@ bool __wrap_msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
 
 static const char *play(uint64_t seed, FILE *log)
 {
-    static struct js_game_result r;
+    static struct js_result r;
     (void)log;
-    js_game(seed, &r);
+    js_sim(seed, &r);
     return r.failed ? r.violation : NULL;
 }
 

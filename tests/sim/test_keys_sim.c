@@ -4,12 +4,12 @@
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/consumer/key_index.h"
 #include "sim/history/history.h"
-#include "sim/keys_game.h"
+#include "sim/keys_sim.h"
 #include "sim/sim_seeds.h"
 #include "store/consumer/consumer_state.h"
 #include "unit.h"
 
-enum { HISTORIES_TO_FIND = 1000, GAMES_TO_FIND = 60 }; /* each fault is found in far fewer */
+enum { HISTORIES_TO_FIND = 1000, SEEDS_TO_FIND = 60 }; /* each fault is found in far fewer */
 
 static enum fault {
     NO_FAULT,
@@ -72,7 +72,7 @@ enum dead_reply __wrap_dead_copy_read_reply(slice hdr, slice data, char error[DE
 
 static const char *play_history(uint64_t seed, FILE *log)
 {
-    return history_play(history_sim_target(HISTORY_WITH_SETTINGS + seed), HISTORY_WITH_SETTINGS + seed, log);
+    return history_run(history_sim_target(HISTORY_WITH_SETTINGS + seed), HISTORY_WITH_SETTINGS + seed, log);
 }
 
 static const char *play_on_one_server(uint64_t seed, FILE *log)
@@ -85,7 +85,7 @@ static struct keys_result sum;
 static const char *play_game(uint64_t seed, FILE *log)
 {
     static struct keys_result r;
-    keys_game(seed, &r, log);
+    keys_sim(seed, &r, log);
     sum.delivered += r.delivered;
     sum.dead += r.dead;
     return r.failed ? r.violation : NULL;
@@ -93,17 +93,17 @@ static const char *play_game(uint64_t seed, FILE *log)
 
 static void histories_agree_with_the_model(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(16 * KEYS_SHARE, play_history), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(16 * KEYS_SHARE, play_history), 0);
 }
 
 static void a_cluster_keeps_order_and_dead_letters(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(3 * KEYS_SHARE, play_game), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(3 * KEYS_SHARE, play_game), 0);
     CU_ASSERT(sum.delivered > 0 && sum.dead > 0);
 }
 
 /* Some seed fails with the fault, and passes without it. */
-static void find(enum fault which, sim_play *play, uint64_t seeds)
+static void find(enum fault which, sim_run_fn *play, uint64_t seeds)
 {
     fault = which;
     uint64_t seed = sim_seeds_find(seeds, play);
@@ -122,7 +122,7 @@ static void the_cluster_game_finds_planted_faults(void)
 {
     static const enum fault faults[] = {KEY_IGNORED, WAITING_LOST, ID_CHANGES, REFUSAL_IGNORED};
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)
-        find(faults[i], play_game, GAMES_TO_FIND);
+        find(faults[i], play_game, SEEDS_TO_FIND);
 }
 
 static const struct unit_test tests[] = {

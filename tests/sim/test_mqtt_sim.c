@@ -53,7 +53,7 @@ struct peer {
     unsigned last[TOPICS]; /* the highest number received */
 };
 
-struct game {
+struct simulation {
     struct sched *sched;
     FILE *log;
     struct sim_server *servers[SERVERS];
@@ -87,7 +87,7 @@ static __attribute__((format(printf, 2, 3))) void violate(const struct peer *p, 
     va_end(args);
 }
 
-static void note(const struct game *g, const struct peer *p, const char *what, unsigned a, unsigned b)
+static void note(const struct simulation *g, const struct peer *p, const char *what, unsigned a, unsigned b)
 {
     if (g->log != NULL)
         fprintf(g->log, "%.3f %s: %s %u %u\n", (double)sched_now(g->sched) / 1e9, p == NULL ? "world" : p->id,
@@ -117,7 +117,7 @@ static void hang_up(struct peer *p)
 }
 
 /* An earlier connection stays open, so that the server has to take the session from it. */
-static void connect_to(struct game *g, struct peer *p, unsigned server)
+static void connect_to(struct simulation *g, struct peer *p, unsigned server)
 {
     const uint8_t properties[] = {0x11, 0, 1, 0, 0, 0x21, 0, (uint8_t)p->window};
     size_t len = p->version < 5 || p->clean ? 0 : p->window > 0 ? sizeof properties : 5;
@@ -145,7 +145,7 @@ static void subscribe(struct peer *p)
                                              .filters = {.packet_id = 1, .filters = filters}});
 }
 
-static void send_open_publish(struct game *g, bool dup)
+static void send_open_publish(struct simulation *g, bool dup)
 {
     struct peer *p = &g->peers[PEERS - 1];
     char payload[16];
@@ -163,7 +163,7 @@ static void send_open_publish(struct game *g, bool dup)
                                                              .payload = slice_str(payload)}});
 }
 
-static void publish_next(struct game *g)
+static void publish_next(struct simulation *g)
 {
     if (g->out.id != 0 || g->to_publish == 0 || !g->peers[PEERS - 1].greeted)
         return;
@@ -206,7 +206,7 @@ static struct open *open_with_id(struct peer *p, uint16_t id)
     return NULL;
 }
 
-static void check_new(struct game *g, struct peer *p, const struct open *m)
+static void check_new(struct simulation *g, struct peer *p, const struct open *m)
 {
     if (p->worker) {
         g->done[m->number] = true;
@@ -232,7 +232,7 @@ static void check_window(struct peer *p)
         violate(p, "%u messages are open in a window of %u", open, p->window);
 }
 
-static void on_publish(struct game *g, struct peer *p, const struct codec_mqtt_publish *e)
+static void on_publish(struct simulation *g, struct peer *p, const struct codec_mqtt_publish *e)
 {
     char text[16];
     struct open m = {.id = e->packet_id, .connection = p->connection, .failures = g->failures};
@@ -265,7 +265,7 @@ static void on_publish(struct game *g, struct peer *p, const struct codec_mqtt_p
     check_window(p);
 }
 
-static void on_connack(struct game *g, struct peer *p, const struct codec_mqtt_connack *e)
+static void on_connack(struct simulation *g, struct peer *p, const struct codec_mqtt_connack *e)
 {
     if (e->reason != 0)
         return;
@@ -278,7 +278,7 @@ static void on_connack(struct game *g, struct peer *p, const struct codec_mqtt_c
         subscribe(p);
 }
 
-static void on_packet(struct game *g, struct peer *p, const struct codec_mqtt_event *e)
+static void on_packet(struct simulation *g, struct peer *p, const struct codec_mqtt_event *e)
 {
     struct open *o;
     switch (e->type) {
@@ -311,7 +311,7 @@ static void on_packet(struct game *g, struct peer *p, const struct codec_mqtt_ev
     }
 }
 
-static void read_all(struct game *g, struct peer *p)
+static void read_all(struct simulation *g, struct peer *p)
 {
     struct codec_mqtt_event e;
     while (p->conn != NULL) {
@@ -333,7 +333,7 @@ static void read_all(struct game *g, struct peer *p)
 
 /* ---- the history ---- */
 
-static void run(struct game *g, int64_t ns)
+static void run(struct simulation *g, int64_t ns)
 {
     sim_server_run(g->servers[0], ns);
     for (unsigned i = 0; i < PEERS; i++)
@@ -341,12 +341,12 @@ static void run(struct game *g, int64_t ns)
     publish_next(g);
 }
 
-static unsigned any_server(struct game *g)
+static unsigned any_server(struct simulation *g)
 {
     return (unsigned)sched_below(g->sched, g->server_count);
 }
 
-static void restart(struct game *g, unsigned server, enum sim_end how)
+static void restart(struct simulation *g, unsigned server, enum sim_end how)
 {
     note(g, NULL, "restarts", server + 1, how);
     sum.restarts++;
@@ -360,7 +360,7 @@ static void restart(struct game *g, unsigned server, enum sim_end how)
     }
 }
 
-static void cut_off(struct game *g, unsigned server)
+static void cut_off(struct simulation *g, unsigned server)
 {
     for (int cut = 1; cut >= 0; cut--) {
         note(g, NULL, "cut", server + 1, (unsigned)cut);
@@ -377,7 +377,7 @@ static void cut_off(struct game *g, unsigned server)
 }
 
 /* Saves may time out, and packet ids of QoS 1 be lost with them, until the cluster has its leaders again. */
-static void recover(struct game *g)
+static void recover(struct simulation *g)
 {
     for (unsigned n = g->server_count > 1 ? 150 : 0; n > 0; n--) {
         struct peer *p = &g->peers[sched_below(g->sched, PEERS)];
@@ -390,7 +390,7 @@ static void recover(struct game *g)
     g->failures++;
 }
 
-static void step(struct game *g, bool with_failures)
+static void step(struct simulation *g, bool with_failures)
 {
     struct peer *p = &g->peers[sched_below(g->sched, PEERS)];
     uint64_t dice = sched_below(g->sched, 1000);
@@ -413,7 +413,7 @@ static void step(struct game *g, bool with_failures)
     run(g, (int64_t)(1 + sched_below(g->sched, 40)) * MS);
 }
 
-static bool all_are_subscribed(const struct game *g)
+static bool all_are_subscribed(const struct simulation *g)
 {
     for (unsigned i = 0; i < PEERS; i++) {
         if (!g->peers[i].greeted || (i + 1 < PEERS && !g->peers[i].subscribed))
@@ -422,7 +422,7 @@ static bool all_are_subscribed(const struct game *g)
     return true;
 }
 
-static bool all_has_arrived(const struct game *g)
+static bool all_has_arrived(const struct simulation *g)
 {
     bool all = g->out.id == 0 && g->to_publish == 0 && all_are_subscribed(g);
     for (unsigned i = 0; i < READERS; i++)
@@ -433,7 +433,7 @@ static bool all_has_arrived(const struct game *g)
 }
 
 /* Keeps all peers connected and acknowledging until `reached` holds. */
-static void settle(struct game *g, bool (*reached)(const struct game *), const char *what)
+static void settle(struct simulation *g, bool (*reached)(const struct simulation *), const char *what)
 {
     for (unsigned n = 0; !reached(g) && violation[0] == '\0'; n++) {
         for (unsigned i = 0; i < PEERS; i++) {
@@ -448,7 +448,7 @@ static void settle(struct game *g, bool (*reached)(const struct game *), const c
 }
 
 /* Clean sessions replace the others, and end: by a crash of their server if `crash` is set. */
-static void check_nothing_is_left(struct game *g, bool crash)
+static void check_nothing_is_left(struct simulation *g, bool crash)
 {
     static const char *const streams[] = {"sess", "msgs", "qos2in", "out"};
     char subject[64];
@@ -482,7 +482,7 @@ static void check_nothing_is_left(struct game *g, bool crash)
     }
 }
 
-static void open_world(struct game *g, uint64_t seed)
+static void open_world(struct simulation *g, uint64_t seed)
 {
     g->server_count = seed % 2 == 0 ? SERVERS : 1;
     for (unsigned i = 0; i < g->server_count; i++) {
@@ -514,7 +514,7 @@ static void open_world(struct game *g, uint64_t seed)
 
 static const char *play(uint64_t seed, FILE *log)
 {
-    struct game *g = calloc(1, sizeof *g);
+    struct simulation *g = calloc(1, sizeof *g);
     if (g == NULL)
         return "out of memory";
     violation[0] = '\0';
@@ -533,7 +533,7 @@ static const char *play(uint64_t seed, FILE *log)
 
 static void test_histories(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(8, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(8, play), 0);
     printf("%u received, %u of them again; %u takeovers, %u moves, %u restarts\n", sum.received, sum.resent,
            sum.takeovers, sum.moves, sum.restarts);
     CU_ASSERT(sum.received > 0 && sum.resent > 0 && sum.takeovers > 0);

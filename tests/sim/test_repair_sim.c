@@ -1,7 +1,7 @@
 /* Replicas heal damaged message files from each other, in the simulator. Planted mistakes show that the game
  * would notice if they did not. The link replaces file_store_block_size, so that a small stream has many
  * blocks. */
-#include "sim/repair_game.h"
+#include "sim/repair_sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_seeds.h"
 #include "store/file_store.h"
@@ -51,20 +51,20 @@ size_t __wrap_store_repair_wanted(struct store *s, uint64_t from, bool whole_blo
 
 static void damage_heals(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(REPAIR_SEEDS, repair_game_play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(REPAIR_SEEDS, repair_sim_run), 0);
 }
 
 /* A compressed block could not be read and was removed; its subjects still counted, and evicted restored
  * messages. */
 static void a_seed_that_found_a_fault(void)
 {
-    CU_ASSERT_PTR_NULL(repair_game_play(122, NULL));
+    CU_ASSERT_PTR_NULL(repair_sim_run(122, NULL));
 }
 
 static void the_game_finds_ignored_damage(void)
 {
     mistake = IGNORE_DAMAGE;
-    CU_ASSERT(sim_seeds_find(10, repair_game_play) != 0);
+    CU_ASSERT(sim_seeds_find(10, repair_sim_run) != 0);
     mistake = NO_MISTAKE;
 }
 
@@ -72,7 +72,7 @@ static void the_game_finds_ignored_damage(void)
 static void the_game_finds_an_unchecked_restart(void)
 {
     mistake = TRUST_AFTER_CRASH;
-    CU_ASSERT(sim_seeds_find(60, repair_game_play) != 0);
+    CU_ASSERT(sim_seeds_find(60, repair_sim_run) != 0);
     mistake = NO_MISTAKE;
 }
 

@@ -1,7 +1,7 @@
-/* Accounts that share, played with random configurations: sim/share_game.h.
+/* Accounts that share, played with random configurations: sim/share_sim.h.
  *
  * SEEDS in the environment: how many are played (1,000 before a release); SEED: only that one. */
-#include "sim/share_game.h"
+#include "sim/share_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -11,7 +11,7 @@ static const char *play(uint64_t seed, FILE *log)
 {
     static struct share_result r;
     (void)log;
-    share_game(seed, &r);
+    share_sim(seed, &r);
     sum.messages += r.messages;
     sum.deliveries += r.deliveries;
     sum.answers += r.answers;
@@ -22,7 +22,7 @@ static const char *play(uint64_t seed, FILE *log)
 /* covers: AA-168 AA-202 */
 static void test_seeds(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_play(24, play), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(24, play), 0);
     printf("%u messages, %u deliveries, %u answers, %u refusals\n", sum.messages, sum.deliveries, sum.answers,
            sum.refusals);
     CU_ASSERT(sum.deliveries > 0 && sum.answers > 0 && sum.refusals > 0);

@@ -4,7 +4,7 @@
 #include "delivery/delivery.h"
 #include "delivery/import_private.h"
 #include "delivery/import_stream.h"
-#include "sim/share_game.h"
+#include "sim/share_sim.h"
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
@@ -77,7 +77,7 @@ static const char *play(uint64_t seed, FILE *log)
 {
     static struct share_result r;
     (void)log;
-    share_game(seed, &r);
+    share_sim(seed, &r);
     return r.failed ? r.violation : NULL;
 }
 

@@ -39,14 +39,14 @@ static slice file(const char *name, unsigned mode)
     return slice_make(text, n);
 }
 
-static struct token *token(slice text)
+static struct jwt *token(slice text)
 {
-    char err[TOKEN_ERROR_MAX] = "";
+    char err[JWT_ERROR_MAX] = "";
     struct check c = {0};
-    struct token *t = token_read(text, err);
+    struct jwt *t = jwt_read(text, err);
     CU_ASSERT_STRING_EQUAL(err, "");
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
-    check_token(&c, t);
+    check_jwt(&c, t);
     CU_ASSERT_STRING_EQUAL(c.text, "");
     return t;
 }
@@ -60,13 +60,12 @@ static void test_chain(void)
     CU_ASSERT_EQUAL(run("account red --payload 1024 --export-stream 'news.>'"), 0);
     CU_ASSERT_EQUAL(run("account blue --import-stream 'red:news.>'"), 0);
     CU_ASSERT_EQUAL(run("user red ada --publish a --publish 'b.*' --expires 1h"), 0);
-    struct token *o = token(token_in_file(file("operator.jwt", 0644), NULL)),
-                 *a = token(token_in_file(file("red/account.jwt", 0644), NULL)),
-                 *b = token(token_in_file(file("blue/account.jwt", 0644), NULL)),
-                 *u = token(token_in_file(file("red/ada.creds", 0600), &seed));
+    struct jwt *o = token(jwt_in_file(file("operator.jwt", 0644), NULL)),
+               *a = token(jwt_in_file(file("red/account.jwt", 0644), NULL)),
+               *b = token(jwt_in_file(file("blue/account.jwt", 0644), NULL)),
+               *u = token(jwt_in_file(file("red/ada.creds", 0600), &seed));
     const struct claim_import *im = b->account.imports.items;
-    CU_ASSERT(o->kind == TOKEN_OPERATOR && slice_eq(a->issuer, o->subject) &&
-              slice_eq(u->issuer, a->subject));
+    CU_ASSERT(o->kind == JWT_OPERATOR && slice_eq(a->issuer, o->subject) && slice_eq(u->issuer, a->subject));
     CU_ASSERT(a->account.limits.payload == 1024 && a->account.limits.connections == -1);
     CU_ASSERT(b->account.imports.count == 1 && slice_eq(im->account, a->subject));
     CU_ASSERT(u->user.limits.permissions.publish.allow.count == 2 && u->expires == u->issued + 3600);
@@ -74,10 +73,10 @@ static void test_chain(void)
     CU_ASSERT(codec_nkey_decode_seed(seed, &kind, secret) && kind == CODEC_NKEY_USER);
     CU_ASSERT(nkey_public_of_seed(secret, key) && codec_nkey_decode_public(u->subject, &kind, named));
     CU_ASSERT_EQUAL(memcmp(key, named, sizeof key), 0);
-    token_unref(o);
-    token_unref(a);
-    token_unref(b);
-    token_unref(u);
+    jwt_unref(o);
+    jwt_unref(a);
+    jwt_unref(b);
+    jwt_unref(u);
 }
 
 /* A change keeps what it does not name. */
@@ -85,10 +84,10 @@ static void test_change(void)
 {
     CU_ASSERT_EQUAL(run("account red --connections 5"), 0);
     CU_ASSERT_EQUAL(run("revoke red ada"), 0);
-    struct token *a = token(token_in_file(file("red/account.jwt", 0644), NULL));
+    struct jwt *a = token(jwt_in_file(file("red/account.jwt", 0644), NULL));
     CU_ASSERT(a->account.limits.payload == 1024 && a->account.limits.connections == 5);
     CU_ASSERT(a->account.exports.count == 1 && a->account.revocations.count == 1);
-    token_unref(a);
+    jwt_unref(a);
 }
 
 static void test_refusals(void)
@@ -108,7 +107,7 @@ static void test_show(void)
 {
     char seed[64];
     slice second;
-    token_in_file(file("red/ada.creds", 0600), &second);
+    jwt_in_file(file("red/ada.creds", 0600), &second);
     snprintf(seed, sizeof seed, "%.*s", (int)second.len, (const char *)second.ptr);
     CU_ASSERT_EQUAL(run("show %s/red/ada.creds", dir), 0);
     CU_ASSERT_PTR_NOT_NULL(strstr(out, "the subject of the JWT"));

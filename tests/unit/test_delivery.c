@@ -348,7 +348,7 @@ static void test_gateways_that_have_not_asked(void)
     host.gateways_ctx = &peers[0].peer;
     struct origin o = {.from = FROM_CLIENT};
     CU_ASSERT_EQUAL(publish(&o, "x"), 0);
-    host.gateways_guess = true;
+    host.gateways_optimistic = true;
     CU_ASSERT_EQUAL(publish(&o, "x"), 1);
     CU_ASSERT_EQUAL(publish(&o, "known to be unwanted"), 0);
     o.from = FROM_ROUTE;
@@ -366,7 +366,7 @@ static void test_an_answer_knows_its_way(void)
     struct message_sizes sizes;
     struct message m = {.subject = SLICE_LIT("ask"),
                         .reply = SLICE_LIT("inbox"),
-                        .way_back = SLICE_LIT("_GR_.aaaaaa.bbbbbb.inbox")};
+                        .mapped_reply = SLICE_LIT("_GR_.aaaaaa.bbbbbb.inbox")};
     message_sizes(&m, &sizes);
     struct origin gateway = {.from = FROM_GATEWAY};
     CU_ASSERT_EQUAL(delivery_publish(d, &gateway, account, &m), 1);
@@ -380,7 +380,7 @@ static void test_an_answer_knows_its_way(void)
     loop.now += INT64_C(2000000000);
     CU_ASSERT_EQUAL(publish(&responder, "inbox"), 1);
     CU_ASSERT_EQUAL(locals[1].got, 2);
-    CU_ASSERT_EQUAL(host.ways_back_count, 0);
+    CU_ASSERT_EQUAL(host.reply_map_count, 0);
     close_world();
 }
 

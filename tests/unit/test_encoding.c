@@ -52,7 +52,7 @@ static void test_gzip(void)
     for (size_t i = 0; i < sizeof lens / sizeof lens[0]; i++) {
         struct codec_out plain = text_of(lens[i]), packed = text_of(lens[i]);
         uint8_t *back = malloc(lens[i] + 1);
-        slice hdr = encoding_pack(ENCODING_GZIP, &packed);
+        slice hdr = encoding_compress(ENCODING_GZIP, &packed);
         CU_ASSERT(slice_eq_str(hdr, "NATS/1.0\r\nContent-Encoding: gzip\r\n\r\n"));
         CU_ASSERT(lens[i] < 100 || packed.len < lens[i] / 2);
         size_t len = gunzip(codec_out_slice(&packed), back, lens[i] + 1);
@@ -68,7 +68,7 @@ static void test_snappy(void)
     struct codec_out plain = text_of(200000), packed = text_of(200000);
     uint8_t *back = NULL;
     size_t len = 0;
-    slice hdr = encoding_pack(ENCODING_SNAPPY, &packed);
+    slice hdr = encoding_compress(ENCODING_SNAPPY, &packed);
     CU_ASSERT(slice_eq_str(hdr, "NATS/1.0\r\nContent-Encoding: snappy\r\n\r\n"));
     CU_ASSERT(packed.len < plain.len / 2);
     CU_ASSERT_EQUAL_FATAL(s2_stream_decode(codec_out_slice(&packed), 1 << 20, &back, &len), S2_OK);
@@ -81,8 +81,8 @@ static void test_snappy(void)
 static void test_as_it_is(void)
 {
     struct codec_out text = text_of(50);
-    CU_ASSERT_EQUAL(encoding_pack(ENCODING_NONE, &text).len, 0);
-    slice hdr = encoding_pack(ENCODING_IDENTITY, &text);
+    CU_ASSERT_EQUAL(encoding_compress(ENCODING_NONE, &text).len, 0);
+    slice hdr = encoding_compress(ENCODING_IDENTITY, &text);
     CU_ASSERT(slice_eq_str(hdr, "NATS/1.0\r\nContent-Encoding: identity\r\n\r\n"));
     CU_ASSERT_EQUAL(text.len, 50);
     free(text.ptr);

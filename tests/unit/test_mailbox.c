@@ -1,6 +1,6 @@
 /* Letters between real loops: order, bounds, and an end while others still send. */
 #include "unit.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "net/env_uv.h"
 
 #include <semaphore.h>
@@ -19,7 +19,7 @@ static struct delivery_host host;
 static struct account *account;
 
 struct reader {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct epoch_node dead;
     struct sub *sub;
     unsigned next[SENDERS]; /* expected of each */
@@ -35,7 +35,7 @@ static void on_loop(struct net_loop *l, void *ctx)
 }
 
 /* [loop 0] Now and then it has no time. */
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct reader *r = (struct reader *)box;
     unsigned what[2];
@@ -55,7 +55,7 @@ static void dead(struct epoch_node *n)
     sem_post(&reader.gone);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     epoch_retire(&box->mail.owner->reader, &reader.dead, dead);
 }
@@ -91,16 +91,16 @@ static void open_box(struct net_loop *l)
     reader = (struct reader){.expected = expected, .in_order = true};
     sem_init(&reader.all, 0, 0);
     sem_init(&reader.gone, 0, 0);
-    letterbox_init(&reader.box, delivery_on(&host, l), max_count, (size_t)1 << 30, read_letter);
-    reader.sub = letterbox_subscribe(&reader.box, account, SLICE_LIT("in.*"), SLICE_EMPTY, 77);
+    internal_sub_init(&reader.box, delivery_on(&host, l), max_count, (size_t)1 << 30, on_internal_msg);
+    reader.sub = internal_sub_subscribe(&reader.box, account, SLICE_LIT("in.*"), SLICE_EMPTY, 77);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reader.sub);
 }
 
 static void close_box(struct net_loop *l)
 {
     (void)l;
-    letterbox_unsubscribe(&reader.box, account, reader.sub);
-    letterbox_close(&reader.box, box_gone);
+    internal_sub_unsubscribe(&reader.box, account, reader.sub);
+    internal_sub_close(&reader.box, box_gone);
 }
 
 static void open_world(size_t most, unsigned letters)
@@ -111,7 +111,7 @@ static void open_world(size_t most, unsigned letters)
     expected = letters;
     epoch_domain_init(&epochs);
     epoch_reader_join(&control, &epochs);
-    host = (struct delivery_host){.ops = {[DELIVERY_MAILBOX] = &letterbox_ops}};
+    host = (struct delivery_host){.ops = {[DELIVERY_MAILBOX] = &internal_sub_ops}};
     CU_ASSERT_FATAL(delivery_host_init(&host, env, SENDERS + 1));
     account = account_new(SLICE_LIT("A"), SLICE_EMPTY, 1, 7, SENDERS + 1);
     struct net_loops_config config = {.count = SENDERS + 1, .epochs = &epochs, .loop_start = on_loop};

@@ -1,6 +1,6 @@
 /* What headers ask of message tracing. */
 #include "unit.h"
-#include "delivery/msg_trace_ask.h"
+#include "delivery/msg_trace_request.h"
 
 #include <stdlib.h>
 
@@ -40,16 +40,16 @@ static void test_asks(void)
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char buf[512];
-        struct msg_trace_ask a;
+        struct msg_trace_request a;
         slice hdr = block(rows[i].lines, buf);
-        CU_ASSERT_EQUAL(msg_trace_asks(hdr, &a), rows[i].asks);
+        CU_ASSERT_EQUAL(msg_trace_parse_request(hdr, &a), rows[i].asks);
         if (!rows[i].asks)
             continue;
         CU_ASSERT(slice_eq_str(a.dest, rows[i].dest));
         CU_ASSERT_EQUAL(a.only, rows[i].only);
         CU_ASSERT_EQUAL(a.encoding, rows[i].encoding);
-        CU_ASSERT(msg_trace_may_ask(hdr, true));
-        CU_ASSERT_EQUAL(msg_trace_may_ask(hdr, false), !rows[i].external);
+        CU_ASSERT(msg_trace_may_be_requested(hdr, true));
+        CU_ASSERT_EQUAL(msg_trace_may_be_requested(hdr, false), !rows[i].external);
     }
 }
 
@@ -57,9 +57,9 @@ static void test_the_way_of_a_message(void)
 {
     for (size_t len = 1; len <= MSG_TRACE_HOP_MAX + 1; len++) {
         char lines[400], buf[512];
-        struct msg_trace_ask a;
+        struct msg_trace_request a;
         snprintf(lines, sizeof lines, "Nats-Trace-Dest: t\r\nNats-Trace-Hop: %0*d\r\n", (int)len, 1);
-        CU_ASSERT(msg_trace_asks(block(lines, buf), &a));
+        CU_ASSERT(msg_trace_parse_request(block(lines, buf), &a));
         CU_ASSERT_EQUAL(a.hop.len, len <= MSG_TRACE_HOP_MAX ? len : 0);
     }
 }
@@ -96,12 +96,12 @@ static void test_any_bytes(void)
         }
         char *exact = malloc(len); /* so that a sanitizer sees the end */
         memcpy(exact, buf, len);
-        struct msg_trace_ask a;
+        struct msg_trace_request a;
         struct codec_out out = codec_out_on(buf, sizeof buf);
         struct codec_json_writer w = codec_json_writer_on(&out);
         slice hdr = slice_make(exact, len);
-        if (msg_trace_asks(hdr, &a))
-            CU_ASSERT(msg_trace_may_ask(hdr, true));
+        if (msg_trace_parse_request(hdr, &a))
+            CU_ASSERT(msg_trace_may_be_requested(hdr, true));
         msg_trace_put_headers(&w, hdr);
         free(exact);
     }

@@ -253,12 +253,12 @@ static void add_token(struct codec_out *text, const char *name, enum codec_nkey_
     if (kind == CODEC_NKEY_OPERATOR)
         CU_ASSERT_FATAL(nkey_public_of_seed(operator_seed, key));
     codec_nkey_encode_public(kind, key, subject);
-    const struct token_head head = {.subject = slice_make(subject, sizeof subject), .issued = 1000};
+    const struct jwt_head head = {.subject = slice_make(subject, sizeof subject), .issued = 1000};
     slice claims = kind == CODEC_NKEY_OPERATOR ? SLICE_LIT("{\"type\":\"operator\",\"version\":2}")
                                                : SLICE_LIT("{\"type\":\"account\",\"version\":2}");
     codec_out_put(text, name == NULL ? head.subject : slice_str(name));
     codec_out_put(text, SLICE_LIT(": "));
-    CU_ASSERT_FATAL(token_write(text, &head, claims, CODEC_NKEY_OPERATOR, operator_seed));
+    CU_ASSERT_FATAL(jwt_write(text, &head, claims, CODEC_NKEY_OPERATOR, operator_seed));
     codec_out_byte(text, '\n');
 }
 
@@ -286,7 +286,8 @@ static void test_tokens(void)
     CU_ASSERT_EQUAL_FATAL(o->preload_count, ACCOUNTS);
     unsigned good = 0;
     for (size_t i = 0; i < ACCOUNTS; i++)
-        good += o->preloads[i].is_its_own && o->preloads[i].is_sound && o->preloads[i].issued == 1000 &&
+        good += o->preloads[i].is_for_account && o->preloads[i].is_always_valid &&
+                o->preloads[i].issued == 1000 &&
                 (i == 0 || slice_cmp(o->preloads[i - 1].account, o->preloads[i].account) < 0);
     CU_ASSERT_EQUAL(good, ACCOUNTS);
     done(&l);

@@ -1,33 +1,33 @@
 /* The resolver's folder on a clock of the test's own: what runs out, and what has to make room. */
 #include "identity/nkey.h"
 #include "server/operator/resolver.h"
-#include "server/operator/tenant_set.h"
+#include "server/operator/jwt_account_set_private.h"
 #include "unit.h"
 #include <stdlib.h>
 #include <unistd.h>
 
 struct made {
     char account[CODEC_NKEY_PUBLIC], text[1024];
-    struct token *token;
+    struct jwt *token;
     size_t len; /* of the text */
 };
 
 static struct made make_named(uint8_t letter, int64_t expires, const char *name)
 {
     uint8_t key[CODEC_NKEY_KEY], seed[CODEC_NKEY_KEY] = {1};
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     struct made m;
     memset(key, letter, sizeof key);
     codec_nkey_encode_public(CODEC_NKEY_ACCOUNT, key, m.account);
     struct codec_out out = codec_out_on(m.text, sizeof m.text);
-    struct token_head head = {.subject = slice_make(m.account, sizeof m.account),
-                              .name = slice_str(name),
-                              .issued = 1000,
-                              .expires = expires};
-    CU_ASSERT_FATAL(token_write(&out, &head, SLICE_LIT("{\"type\":\"account\",\"version\":2}"),
-                                CODEC_NKEY_OPERATOR, seed));
+    struct jwt_head head = {.subject = slice_make(m.account, sizeof m.account),
+                            .name = slice_str(name),
+                            .issued = 1000,
+                            .expires = expires};
+    CU_ASSERT_FATAL(
+        jwt_write(&out, &head, SLICE_LIT("{\"type\":\"account\",\"version\":2}"), CODEC_NKEY_OPERATOR, seed));
     m.len = codec_out_slice(&out).len;
-    m.token = token_read(codec_out_slice(&out), err);
+    m.token = jwt_read(codec_out_slice(&out), err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m.token);
     return m;
 }
@@ -61,7 +61,7 @@ static void clean(const char *dir, struct made *all, size_t count)
     for (size_t i = 0; i < count; i++) {
         snprintf(path, sizeof path, "%s/%.*s.jwt", dir, CODEC_NKEY_PUBLIC, all[i].account);
         unlink(path);
-        token_unref(all[i].token);
+        jwt_unref(all[i].token);
     }
     CU_ASSERT_EQUAL(rmdir(dir), 0);
 }
@@ -99,7 +99,7 @@ static void test_cache(void)
     struct made all[] = {make(1, 0), make(2, 0), make(3, 0)};
     CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
     CU_ASSERT_PTR_NULL(save(r, &all[1], 1001));
-    token_unref(resolver_load(r, slice_make(all[0].account, CODEC_NKEY_PUBLIC), 1050, err));
+    jwt_unref(resolver_load(r, slice_make(all[0].account, CODEC_NKEY_PUBLIC), 1050, err));
     CU_ASSERT_PTR_NULL(save(r, &all[2], 1060));
     CU_ASSERT(is_kept(dir, &all[0]) && !is_kept(dir, &all[1]) && is_kept(dir, &all[2]));
     resolver_expire(r, 1155);
@@ -127,18 +127,18 @@ static void test_of_one_second(void)
         first[i] = resolver_keeps(r, all[0].token);
         CU_ASSERT(first[i] != resolver_keeps(r, all[1].token));
         resolver_close(r);
-        token_ref(all[0].token);
+        jwt_ref(all[0].token);
         clean(dir, all, 1);
     }
     CU_ASSERT_EQUAL(first[0], first[1]);
-    token_unref(all[0].token);
-    token_unref(all[1].token);
+    jwt_unref(all[0].token);
+    jwt_unref(all[1].token);
 }
 
 /* The more accounts are in use, the more come along with those that are wanted. */
 static void test_ahead(void)
 {
-    enum { ALL = TENANT_SET_FEW + 10 };
+    enum { ALL = JWT_ACCOUNT_SET_FEW + 10 };
     uint8_t seed[CODEC_NKEY_KEY] = {1}, key[CODEC_NKEY_KEY];
     char operator[CODEC_NKEY_PUBLIC], err[RESOLVER_ERROR_MAX], why[SETTINGS_ERROR_MAX];
     struct made all[ALL];
@@ -149,9 +149,9 @@ static void test_ahead(void)
     for (unsigned i = 0; i < ALL; i++) {
         all[i] = make((uint8_t)(i + 1), 0);
         preloads[i] =
-            (struct opt_preload){.account = all[i].token->subject, .text = token_text_new(whole(&all[i]))};
+            (struct opt_preload){.account = all[i].token->subject, .text = jwt_text_new(whole(&all[i]))};
         CU_ASSERT_FATAL(preloads[i].text != NULL && opt_preload_read(&preloads[i]));
-        CU_ASSERT(preloads[i].is_its_own && preloads[i].is_sound);
+        CU_ASSERT(preloads[i].is_for_account && preloads[i].is_always_valid);
     }
     struct options o = {.operator= {.resolver = {.kind = OPT_RESOLVER_MEMORY},
                                     .trusted = &trusted,
@@ -159,22 +159,22 @@ static void test_ahead(void)
                                     .preloads = preloads,
                                     .preload_count = ALL} };
     struct resolver *r = resolver_open(&o.operator, disk_posix(), 1000, err);
-    struct tenant_set *s = tenant_set_new(&o, NULL, why);
+    struct jwt_account_set *s = jwt_account_set_new(&o, NULL, why);
     CU_ASSERT_FATAL(r != NULL && s != NULL);
-    for (size_t i = 0; i < TENANT_SET_FEW; i++) {
-        tenant_set_load_ahead(s, r, 1, 1000);
+    for (size_t i = 0; i < JWT_ACCOUNT_SET_FEW; i++) {
+        jwt_account_set_load_ahead(s, r, 1, 1000);
         CU_ASSERT_EQUAL(s->count, i);
-        CU_ASSERT_PTR_NULL(tenant_set_put(s, all[ALL - 1 - i].token, 1000));
+        CU_ASSERT_PTR_NULL(jwt_account_set_put(s, all[ALL - 1 - i].token, 1000));
     }
-    tenant_set_load_ahead(s, r, 3, 1000);
-    CU_ASSERT_EQUAL(s->count, TENANT_SET_FEW + 3);
-    tenant_set_load_ahead(s, r, 100, 1000);
+    jwt_account_set_load_ahead(s, r, 3, 1000);
+    CU_ASSERT_EQUAL(s->count, JWT_ACCOUNT_SET_FEW + 3);
+    jwt_account_set_load_ahead(s, r, 100, 1000);
     CU_ASSERT_EQUAL(s->count, ALL);
-    tenant_set_free(s);
+    jwt_account_set_free(s);
     resolver_close(r);
     for (size_t i = 0; i < ALL; i++) {
-        token_text_unref(preloads[i].text);
-        token_unref(all[i].token);
+        jwt_text_unref(preloads[i].text);
+        jwt_unref(all[i].token);
     }
 }
 
@@ -189,14 +189,14 @@ static void test_memory(void)
     CU_ASSERT_PTR_NULL(resolver_load(r, m.token->subject, 1000, err));
     CU_ASSERT_PTR_NULL(save(r, &m, 1000));
     CU_ASSERT_PTR_NULL(save(r, &later, 1000));
-    struct token *t = resolver_load(r, m.token->subject, 1000, err);
+    struct jwt *t = resolver_load(r, m.token->subject, 1000, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
-    CU_ASSERT(slice_eq_str(t->name, "B") && t->kind == TOKEN_ACCOUNT && t->expires == 4000);
+    CU_ASSERT(slice_eq_str(t->name, "B") && t->kind == JWT_ACCOUNT && t->expires == 4000);
     CU_ASSERT(memcmp(t->hash, later.token->hash, sizeof t->hash) == 0);
-    token_unref(t);
+    jwt_unref(t);
     resolver_close(r);
-    token_unref(m.token);
-    token_unref(later.token);
+    jwt_unref(m.token);
+    jwt_unref(later.token);
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_ahead), UNIT_TEST(test_expired),

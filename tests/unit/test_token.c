@@ -2,7 +2,7 @@
  * docs/spec/accounts-auth.md. */
 #include "identity/check.h"
 #include "identity/nkey.h"
-#include "identity/place.h"
+#include "identity/restrictions.h"
 #include "identity/scope.h"
 #include "unit.h"
 #include <midge/base64.h>
@@ -21,26 +21,26 @@ static char text[8192];
 static slice sign(enum codec_nkey_kind kind, const char *subject, const char *nats)
 {
     struct codec_out out = codec_out_on(text, sizeof text);
-    struct token_head head = {.subject = slice_str(subject), .issued = 1000, .name = SLICE_LIT("ada")};
-    CU_ASSERT(token_write(&out, &head, slice_str(nats), kind, seed));
+    struct jwt_head head = {.subject = slice_str(subject), .issued = 1000, .name = SLICE_LIT("ada")};
+    CU_ASSERT(jwt_write(&out, &head, slice_str(nats), kind, seed));
     return codec_out_slice(&out);
 }
 
-static struct token *read(enum codec_nkey_kind kind, const char *subject, const char *nats)
+static struct jwt *read(enum codec_nkey_kind kind, const char *subject, const char *nats)
 {
-    char err[TOKEN_ERROR_MAX] = "";
-    struct token *t = token_read(sign(kind, subject, nats), err);
+    char err[JWT_ERROR_MAX] = "";
+    struct jwt *t = jwt_read(sign(kind, subject, nats), err);
     CU_ASSERT_STRING_EQUAL(err, "");
     return t;
 }
 
 static void refused(slice token, const char *why)
 {
-    char err[TOKEN_ERROR_MAX] = "";
-    struct token *t = token_read(token, err);
+    char err[JWT_ERROR_MAX] = "";
+    struct jwt *t = jwt_read(token, err);
     CU_ASSERT_PTR_NULL(t);
     CU_ASSERT_STRING_EQUAL(err, why);
-    token_unref(t);
+    jwt_unref(t);
 }
 
 /* header.payload signed by hand: `whole` as version 2 does it. */
@@ -65,29 +65,29 @@ static slice sign_raw(const char *header, const char *payload, bool whole)
 static void test_container(void)
 {
     slice good = sign(CODEC_NKEY_ACCOUNT, USER, "{\"type\":\"user\",\"version\":2}");
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     text[good.len] = '\n';
-    struct token *t = token_read(slice_make(text, good.len + 1), err);
+    struct jwt *t = jwt_read(slice_make(text, good.len + 1), err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
-    CU_ASSERT(t->kind == TOKEN_USER && t->issued == 1000 && slice_eq_str(t->subject, USER));
-    token_unref(t);
+    CU_ASSERT(t->kind == JWT_USER && t->issued == 1000 && slice_eq_str(t->subject, USER));
+    jwt_unref(t);
     text[good.len] = '.';
     refused(slice_make(text, good.len + 1), "expected 3 chunks");
     text[good.len] = ' ';
-    CU_ASSERT_PTR_NULL(token_read(slice_make(text, good.len + 1), err));
+    CU_ASSERT_PTR_NULL(jwt_read(slice_make(text, good.len + 1), err));
     refused(SLICE_LIT("a.b"), "expected 3 chunks");
     refused(SLICE_EMPTY, "expected 3 chunks");
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     char *inside = strchr(text, '.') + 24; /* the last bit of a letter of the id, the first member */
     *inside = digits[(size_t)(strchr(digits, *inside) - digits) ^ 1];
     refused(slice_make(text, good.len), "claim failed V2 signature verification");
-    t = token_read(sign_raw("{\"typ\":\"jwt\",\"alg\":\"ED25519-NKEY\"}",
-                            "{\"iss\":\"" ACCOUNT "\",\"sub\":\"" USER
-                            "\",\"nats\":{\"type\":\"user\",\"version\":2}}",
-                            true),
-                   err);
+    t = jwt_read(sign_raw("{\"typ\":\"jwt\",\"alg\":\"ED25519-NKEY\"}",
+                          "{\"iss\":\"" ACCOUNT "\",\"sub\":\"" USER
+                          "\",\"nats\":{\"type\":\"user\",\"version\":2}}",
+                          true),
+                 err);
     CU_ASSERT_PTR_NOT_NULL(t);
-    token_unref(t);
+    jwt_unref(t);
     refused(sign_raw("{\"typ\":\"JWT\",\"alg\":\"none\"}", "{}", true), "unexpected \"none\" algorithm");
     refused(sign_raw("{\"typ\":\"JWS\",\"alg\":\"ed25519\"}", "{}", true), "not supported type \"JWS\"");
     refused(sign(CODEC_NKEY_ACCOUNT, USER, "{\"type\":\"user\",\"version\":3}"),
@@ -106,56 +106,56 @@ static void test_container(void)
             "unable to validate expected prefixes - [account]");
     refused(sign(CODEC_NKEY_ACCOUNT, USER, "{\"type\":\"server\",\"version\":2}"),
             "ServerClaims are not supported");
-    char *large = calloc(1, TOKEN_MAX + 1);
-    refused(slice_make(large, TOKEN_MAX + 1),
+    char *large = calloc(1, JWT_MAX + 1);
+    refused(slice_make(large, JWT_MAX + 1),
             "token size 1048577 exceeds maximum of 1048576 bytes: token too large");
     free(large);
 }
 
 static void test_version_1(void) /* AA-18 */
 {
-    char err[TOKEN_ERROR_MAX] = "";
+    char err[JWT_ERROR_MAX] = "";
     slice in = sign_raw(HEADER,
                         "{\"type\":\"user\",\"iss\":\"" ACCOUNT "\",\"sub\":\"" USER
                         "\",\"issuer_account\":\"" ACCOUNT
                         "\",\"tags\":[\"a\"],\"nats\":{\"src\":\"10.0.0.0/8, ::1/128\"}}",
                         false);
-    struct token *t = token_read(in, err);
+    struct jwt *t = jwt_read(in, err);
     CU_ASSERT_STRING_EQUAL_FATAL(err, "");
     CU_ASSERT(t->version == 1 && t->user.limits.payload == -1 && t->user.limits.subscriptions == -1);
     CU_ASSERT(slice_eq_str(t->user.issuer_account, ACCOUNT) && t->tags.count == 1);
     CU_ASSERT_FATAL(t->user.limits.sources.count == 2);
     CU_ASSERT(slice_eq_str(t->user.limits.sources.items[1], "::1/128"));
-    token_unref(t);
+    jwt_unref(t);
     refused(sign_raw(HEADER, "{\"type\":\"user\",\"iss\":\"" ACCOUNT "\",\"sub\":\"" USER "\"}", true),
             "claim failed V1 signature verification");
 }
 
 static void test_repeated_members(void)
 {
-    struct token *t = read(
+    struct jwt *t = read(
         CODEC_NKEY_ACCOUNT, USER,
         "{\"src\":\"10.0.0.0/8,::1/128\",\"src\":\"10.0.0.0/8,::1/128\",\"type\":\"user\",\"version\":2}");
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
     CU_ASSERT(t->user.limits.sources.count == 2);
-    token_unref(t);
+    jwt_unref(t);
 }
 
 /* Base32 of SHA-512/256 over the members beside `nats`, worked out by other means. */
 static void test_id(void)
 {
     slice t = sign(CODEC_NKEY_ACCOUNT, USER, "{\"type\":\"user\",\"version\":2}");
-    char err[TOKEN_ERROR_MAX];
-    struct token *read_back = token_read(t, err);
+    char err[JWT_ERROR_MAX];
+    struct jwt *read_back = jwt_read(t, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(read_back);
     CU_ASSERT(slice_eq_str(read_back->id, "ZLTAZLIYJEETEP7PHE4XRMOKTKTBQ5VLZUCSXMUQOUB57O4L7JEQ"));
-    token_unref(read_back);
+    jwt_unref(read_back);
 }
 
 /* covers: AA-24 */
 static void test_account(void)
 {
-    struct token *t =
+    struct jwt *t =
         read(CODEC_NKEY_OPERATOR, ACCOUNT,
              "{\"imports\":[{\"subject\":\"a\",\"account\":\"" ACCOUNT "\",\"type\":\"stream\"}],"
              "\"exports\":[{\"subject\":\"b.*\",\"type\":\"service\",\"account_token_position\":2,"
@@ -184,9 +184,9 @@ static void test_account(void)
     CU_ASSERT(slice_eq_str(to->subject, "n") && to->weight == 40);
     CU_ASSERT(a->defaults.has_responses && a->defaults.responses.ttl == 2);
     struct check c = {0};
-    check_token(&c, t);
+    check_jwt(&c, t);
     CU_ASSERT_STRING_EQUAL(c.text, "");
-    token_unref(t);
+    jwt_unref(t);
     refused(sign(CODEC_NKEY_OPERATOR, ACCOUNT,
                  "{\"exports\":[{\"subject\":\"b\",\"type\":\"x\"}],\"type\":\"account\",\"version\":2}"),
             "unknown export type \"x\"");
@@ -200,12 +200,12 @@ static void test_growth(void)
     for (int i = 0; i < 100000; i++)
         n += (size_t)sprintf(nats + n, ",{}");
     sprintf(nats + n, "]}");
-    char *room = malloc(TOKEN_MAX);
-    char err[TOKEN_ERROR_MAX] = "";
-    struct codec_out out = codec_out_on(room, TOKEN_MAX);
-    struct token_head head = {.subject = SLICE_LIT(ACCOUNT)};
-    CU_ASSERT(token_write(&out, &head, slice_str(nats), CODEC_NKEY_OPERATOR, seed));
-    CU_ASSERT_PTR_NULL(token_read(codec_out_slice(&out), err));
+    char *room = malloc(JWT_MAX);
+    char err[JWT_ERROR_MAX] = "";
+    struct codec_out out = codec_out_on(room, JWT_MAX);
+    struct jwt_head head = {.subject = SLICE_LIT(ACCOUNT)};
+    CU_ASSERT(jwt_write(&out, &head, slice_str(nats), CODEC_NKEY_OPERATOR, seed));
+    CU_ASSERT_PTR_NULL(jwt_read(codec_out_slice(&out), err));
     CU_ASSERT_STRING_EQUAL(err, "token needs too much memory for its size");
     free(room);
     free(nats);
@@ -214,12 +214,12 @@ static void test_growth(void)
 static void rule(const char *nats, const char *why)
 {
     struct check c = {0};
-    struct token *t = read(CODEC_NKEY_OPERATOR, ACCOUNT, nats);
+    struct jwt *t = read(CODEC_NKEY_OPERATOR, ACCOUNT, nats);
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
-    check_token(&c, t);
+    check_jwt(&c, t);
     CU_ASSERT_STRING_EQUAL(c.text, why);
     CU_ASSERT(c.blocking > 0);
-    token_unref(t);
+    jwt_unref(t);
 }
 
 #define AS_ACCOUNT(members) "{" members ",\"type\":\"account\",\"version\":2}"
@@ -249,9 +249,9 @@ static void test_rules(void)
 static void expands(const char *rule_text, bool deny, const char *expected)
 {
     char err[SCOPE_ERROR_MAX], got[256] = "";
-    struct token *user = read(CODEC_NKEY_ACCOUNT, USER,
-                              "{\"tags\":[\"dep:a\",\"dep:b\",\"city:x\"],\"type\":\"user\",\"version\":2}");
-    struct token *account =
+    struct jwt *user = read(CODEC_NKEY_ACCOUNT, USER,
+                            "{\"tags\":[\"dep:a\",\"dep:b\",\"city:x\"],\"type\":\"user\",\"version\":2}");
+    struct jwt *account =
         read(CODEC_NKEY_OPERATOR, ACCOUNT, "{\"tags\":[\"tier:gold\"],\"type\":\"account\",\"version\":2}");
     struct arena *arena = arena_new(0);
     slice item = slice_str(rule_text);
@@ -270,8 +270,8 @@ static void expands(const char *rule_text, bool deny, const char *expected)
     }
     CU_ASSERT_STRING_EQUAL(got, expected);
     arena_free(arena);
-    token_unref(user);
-    token_unref(account);
+    jwt_unref(user);
+    jwt_unref(account);
 }
 
 /* covers: AA-66 AA-67 AA-68 AA-69 */
@@ -298,8 +298,8 @@ static void test_many_results(void)
     for (int i = 0; i < 48; i++)
         sprintf(nats + strlen(nats), ",\"%c:%d\"", 'a' + i % 3, i);
     strcat(nats, "],\"type\":\"user\",\"version\":2}");
-    struct token *user = read(CODEC_NKEY_ACCOUNT, USER, nats);
-    struct token *account = read(CODEC_NKEY_OPERATOR, ACCOUNT, "{\"type\":\"account\",\"version\":2}");
+    struct jwt *user = read(CODEC_NKEY_ACCOUNT, USER, nats);
+    struct jwt *account = read(CODEC_NKEY_OPERATOR, ACCOUNT, "{\"type\":\"account\",\"version\":2}");
     struct arena *arena = arena_new(0);
     slice items[] = {SLICE_LIT("{{tag(a)}}.{{tag(b)}}.{{tag(c)}}"), SLICE_LIT("{{name()}}")};
     struct claim_permissions in = {.publish.allow = {items, 1}}, out;
@@ -308,21 +308,23 @@ static void test_many_results(void)
     in.publish.allow.count = 2;
     CU_ASSERT_FALSE(scope_expand(&in, user, account, arena, &out, err));
     arena_free(arena);
-    token_unref(user);
-    token_unref(account);
+    jwt_unref(user);
+    jwt_unref(account);
 }
 
 static void test_sources(void)
 {
     slice items[] = {SLICE_LIT("10.1.0.0/16"), SLICE_LIT("2001:db8::/33")};
     struct codec_json_strings list = {items, 2}, none = {NULL, 0};
-    CU_ASSERT(place_is_source(&none, "nonsense"));
-    CU_ASSERT(place_is_source(&list, "10.1.2.3") && !place_is_source(&list, "10.2.2.3"));
-    CU_ASSERT(place_is_source(&list, "2001:db8:7fff::1") && !place_is_source(&list, "2001:db8:8000::1"));
-    CU_ASSERT(!place_is_source(&list, "nonsense"));
-    struct place_net net;
-    CU_ASSERT(!place_net_read(SLICE_LIT("10.0.0.0"), &net) &&
-              !place_net_read(SLICE_LIT("10.0.0.0/33"), &net));
+    CU_ASSERT(restriction_allows_address(&none, "nonsense"));
+    CU_ASSERT(restriction_allows_address(&list, "10.1.2.3") &&
+              !restriction_allows_address(&list, "10.2.2.3"));
+    CU_ASSERT(restriction_allows_address(&list, "2001:db8:7fff::1") &&
+              !restriction_allows_address(&list, "2001:db8:8000::1"));
+    CU_ASSERT(!restriction_allows_address(&list, "nonsense"));
+    struct cidr_block net;
+    CU_ASSERT(!cidr_block_parse(SLICE_LIT("10.0.0.0"), &net) &&
+              !cidr_block_parse(SLICE_LIT("10.0.0.0/33"), &net));
 }
 
 static int64_t stays(const char *start, const char *end, const char *zone, int64_t now)
@@ -330,7 +332,7 @@ static int64_t stays(const char *start, const char *end, const char *zone, int64
     struct claim_window w = {slice_str(start), slice_str(end)};
     struct claim_user_limits l = {.windows = {&w, 1}, .windows_zone = slice_str(zone)};
     int64_t left;
-    return place_is_hour(&l, now, &left) ? left : -1;
+    return restriction_allows_time(&l, now, &left) ? left : -1;
 }
 
 /* covers: AA-73 */
@@ -354,8 +356,8 @@ static void test_files(void) /* 3.8 */
     slice creds =
         SLICE_LIT("-----BEGIN NATS USER JWT-----\r\nabc.d\r\n------END NATS USER JWT------\r\n\r\n"
                   "*** secret ***\n-----BEGIN USER NKEY SEED-----\nSUA\n------END USER NKEY SEED------\n");
-    CU_ASSERT(slice_eq_str(token_in_file(creds, &second), "abc.d") && slice_eq_str(second, "SUA"));
-    CU_ASSERT(slice_eq_str(token_in_file(SLICE_LIT(" bare.x\n"), &second), "bare.x") && second.len == 0);
+    CU_ASSERT(slice_eq_str(jwt_in_file(creds, &second), "abc.d") && slice_eq_str(second, "SUA"));
+    CU_ASSERT(slice_eq_str(jwt_in_file(SLICE_LIT(" bare.x\n"), &second), "bare.x") && second.len == 0);
 }
 
 static const struct unit_test tests[] = {

@@ -14,7 +14,7 @@ static void check(const struct ask *a)
     uint8_t text[512];
     struct codec_out out = codec_out_on(text, sizeof text);
     snprintf(block, sizeof block, "NATS/1.0\r\n%s\r\n", a->headers);
-    bool asks = trace_headers_ask(slice_str(block), &out);
+    bool asks = trace_headers_sampled(slice_str(block), &out);
     bool ok = asks == (a->shown != NULL) && (!asks || slice_eq_str(codec_out_slice(&out), a->shown));
     if (!ok)
         printf("\n  %s  gave %.*s", a->headers, (int)out.len, (const char *)text);

@@ -8,20 +8,20 @@ static void init(struct link *l)
     l->peer.name = g->server;
     l->peer.id = g->id;
     pthread_mutex_init(&g->lock, NULL);
-    env_random(l->terms->env, &g->subs.seed, sizeof g->subs.seed);
-    env_random(l->terms->env, &g->told.table.seed, sizeof g->told.table.seed);
+    env_random(l->params->env, &g->subs.seed, sizeof g->subs.seed);
+    env_random(l->params->env, &g->adverts.table.seed, sizeof g->adverts.table.seed);
     codec_gateway_init(&l->parser);
     g->tls_version = g->tls_cipher = "";
     l->silent = true; /* no PING before the handshake has ended */
     if (l->dial == NULL)
         return;
     const struct gateway_cluster *c = cluster_of(l->dial);
-    l->patient = true;
+    l->auth_timeout_tls_only = true;
     memcpy(g->name, c->name, sizeof g->name);
     g->hash = c->hash;
     g->user = dial_url(l->dial)->user;
     g->password = dial_url(l->dial)->password;
-    g->heard.seed = g->subs.seed;
+    g->remote_interest.seed = g->subs.seed;
 }
 
 static void begin(struct link *l)
@@ -44,11 +44,11 @@ static void end(struct link *l)
     struct gateway *g = gateway_of(l);
     gateways_unregister(g);
     if (!gateway_outbound(g))
-        gateway_end_telling(g);
+        gateway_end_advertising(g);
     else
         gateway_forget(g);
     /* One that was only heard of has nothing else to wait for. */
-    if (gateway_outbound(g) && g->heard_info && !cluster_of(l->dial)->explicit)
+    if (gateway_outbound(g) && g->received_info && !cluster_of(l->dial)->explicit)
         l->dial->hold = -l->dial->kind->wait;
 }
 
@@ -73,7 +73,7 @@ static const struct link_kind kind = {.name = "Gateway",
                                       .size = sizeof(struct gateway),
                                       .dialect = CODEC_GATEWAY,
                                       .delivery = DELIVERY_GATEWAY,
-                                      .ping_most = GATEWAY_PING_MOST,
+                                      .ping_interval_max = GATEWAY_PING_INTERVAL_MAX,
                                       .begin = begin,
                                       .on_connect = gateway_on_connect,
                                       .on_info = gateway_on_info,
@@ -87,13 +87,13 @@ static const struct link_kind kind = {.name = "Gateway",
 void gateway_accept(struct net_loop *l, struct env_pipe *pipe, void *gateways)
 {
     struct gateways *gs = gateways;
-    link_begin(&kind, gateways_terms(gs), gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, NULL);
+    link_begin(&kind, gateways_params(gs), gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, NULL);
 }
 
 bool gateway_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
 {
     struct gateways *gs = d->owner;
     struct gateway_cluster *c = cluster_of(d);
-    c->terms.tls = gateways_tls_to(gs, slice_str(c->name)); /* it has no other connection now */
-    return link_begin(&kind, &c->terms, gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, d);
+    c->params.tls = gateways_tls_to(gs, slice_str(c->name)); /* it has no other connection now */
+    return link_begin(&kind, &c->params, gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, d);
 }

@@ -84,7 +84,7 @@ static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
     size_t n = 0;
     for (const struct gateway_url *u = c->known; urls != NULL && u != NULL; u = u->next, n++) {
         uint32_t random;
-        env_random(gs->options.terms.env, &random, sizeof random);
+        env_random(gs->options.params.env, &random, sizeof random);
         size_t at = random % (n + 1);
         memcpy(text, u->url.host.ptr, u->url.host.len);
         urls[n] = urls[at];
@@ -178,7 +178,7 @@ static void prune(struct gateways *gs)
         struct gateway_cluster *c = *at;
         if (c->dial.over && !c->dial.busy) {
             *at = c->next;
-            epoch_retire(&gs->options.terms.loops->loops[0].reader, &c->dead, free_cluster);
+            epoch_retire(&gs->options.params.loops->loops[0].reader, &c->dead, free_cluster);
         } else {
             at = &c->next;
         }
@@ -192,7 +192,7 @@ static struct gateway_cluster *new_cluster(struct gateways *gs, slice name)
         return NULL;
     snprintf(c->name, sizeof c->name, "%.*s", LOG_SLICE(name));
     c->hash = gateway_hash_of(name);
-    c->terms = gs->options.terms;
+    c->params = gs->options.params;
     c->dial = (struct dial){.kind = &gs->dialling, .owner = gs};
     return c;
 }
@@ -201,7 +201,7 @@ static void add_configured(struct gateways *gs, const struct gateway_remote *rem
 {
     struct gateway_cluster *c = new_cluster(gs, remote->name);
     if (c == NULL) {
-        log_err(gs->options.terms.log, "out of memory for a gateway");
+        log_err(gs->options.params.log, "out of memory for a gateway");
         return;
     }
     c->explicit = true;
@@ -228,11 +228,11 @@ static void begin(void *ctx)
 void clusters_start(struct gateways *gs)
 {
     const struct gateways_options *o = &gs->options;
-    struct net_loop *l = &o->terms.loops->loops[0];
-    gs->dialling = (struct dial_kind){.env = o->terms.env,
-                                      .log = o->terms.log,
-                                      .loops = o->terms.loops,
-                                      .reports = o->terms.dial_reports,
+    struct net_loop *l = &o->params.loops->loops[0];
+    gs->dialling = (struct dial_kind){.env = o->params.env,
+                                      .log = o->params.log,
+                                      .loops = o->params.loops,
+                                      .reports = o->params.dial_reports,
                                       .wait = SECOND,
                                       .timeout = SECOND,
                                       .backoff = o->backoff,
@@ -255,7 +255,7 @@ void clusters_start(struct gateways *gs)
 void clusters_stop(struct gateways *gs)
 {
     gs->stopped = true;
-    net_disarm(&gs->options.terms.loops->loops[0], &gs->begin_timer);
+    net_disarm(&gs->options.params.loops->loops[0], &gs->begin_timer);
     for (struct gateway_cluster *c = gs->clusters; c != NULL; c = c->next)
         dial_stop(&c->dial);
 }
@@ -301,7 +301,7 @@ static void run_add(struct net_task *task, struct net_loop *l)
         free_cluster(&c->dead);
 }
 
-void clusters_heard_of(struct gateways *gs, const struct codec_info *info)
+void clusters_discovered(struct gateways *gs, const struct codec_info *info)
 {
     if (slice_eq(info->gateway, gs->options.name) || info->gateway.len == 0 ||
         info->gateway.len >= ROUTE_NAME)
@@ -316,7 +316,7 @@ void clusters_heard_of(struct gateways *gs, const struct codec_info *info)
         return;
     }
     c->dial.task.fn = run_add;
-    net_post(&gs->options.terms.loops->loops[0], &c->dial.task);
+    net_post(&gs->options.params.loops->loops[0], &c->dial.task);
 }
 
 void clusters_each(struct gateways *gs, const struct codec_info *like,

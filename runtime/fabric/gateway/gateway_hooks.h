@@ -13,11 +13,11 @@ enum { GATEWAY_GOSSIP = 1, GATEWAY_ALL_BEGIN = 2, GATEWAY_ALL_END = 3 };
 void gateways_accounts_changed(struct gateways *gs);
 /* [any, online] Sends this cluster's gateway URLs to all inbound gateways, after servers have joined or
  * left. */
-void gateways_tell_urls(struct gateways *gs, struct touched *t);
+void gateways_send_urls(struct gateways *gs, struct touched *t);
 /* [any, online] Gossips all known clusters to a newly connected server of this cluster. */
-void gateways_greet_route(struct gateways *gs, struct route *to, struct touched *t);
+void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touched *t);
 /* [any] Handles gossip about a cluster: the first loop dials it if it is new, or adds its URLs. */
-void clusters_heard_of(struct gateways *gs, const struct codec_info *info);
+void clusters_discovered(struct gateways *gs, const struct codec_info *info);
 
 /* Returns an empty state for gateway_account_free to free, or NULL on allocation failure. */
 struct gateway_account *gateway_account_new(struct env *env);
@@ -29,9 +29,9 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
                             bool came, uint64_t local);
 
 /* [any loop] Returns false unless a message from a route or gateway has a mapped reply as its subject
- * (way_back.h). Otherwise it forwards the message to the named server, publishes it here, or drops it if
+ * (mapped_reply.h). Otherwise it forwards the message to the named server, publishes it here, or drops it if
  * it is for another cluster, and returns true. `gs` may be NULL. */
-bool gateways_take_answer(struct gateways *gs, struct delivery *d, struct origin *from, struct account *a,
-                          struct message *m);
+bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct origin *from,
+                                 struct account *a, struct message *m);
 
 #endif

@@ -4,35 +4,35 @@
  *     gateways.c           the listener, the set of connections, new accounts
  *     gateway_clusters.c   which clusters are dialled, and where
  *     gateway.c            the lifecycle of a connection
- *     gateway_hello.c  INFO, CONNECT and commands
- *     gateway_tell.c  inbound: advertises this cluster's interest
- *     gateway_hear.c   outbound: stores the remote cluster's interest
- *     gateway_carry.c    messages, and gateway reply mapping */
+ *     gateway_handshake.c  INFO, CONNECT and commands
+ *     gateway_advertise.c  inbound: advertises this cluster's interest
+ *     gateway_interest.c   outbound: stores the remote cluster's interest
+ *     gateway_forward.c    messages, and gateway reply mapping */
 #ifndef FABRIC_GATEWAY_PRIVATE_H
 #define FABRIC_GATEWAY_PRIVATE_H
 
 #include "base/container_of.h"
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 #include "fabric/gateway/gateway_hooks.h"
 #include <midge/gateway.h>
 
-#define GATEWAY_PING_MOST (15 * INT64_C(1000000000)) /* the longest ping interval, in ns */
+#define GATEWAY_PING_INTERVAL_MAX (15 * INT64_C(1000000000)) /* the longest ping interval, in ns */
 
 struct gateway_hash {
-    char text[WAY_BACK_HASH + 1];
+    char text[MAPPED_REPLY_HASH + 1];
 };
 
 /* The remote cluster's interest in one account. */
-struct heard {
+struct remote_interest {
     struct table_item item; /* first; its key is `name` */
-    enum heard_mode {
-        HEARD_MISSES,  /* optimistic mode: it receives every subject except those in `misses` */
-        HEARD_NOTHING, /* after A-: it has no interest */
-        HEARD_SOME,    /* it is switching to interest-only mode and sending its subscriptions */
-        HEARD_ALL,     /* interest-only mode */
+    enum interest_mode {
+        INTEREST_OPTIMISTIC,    /* optimistic mode: it receives every subject except those in `misses` */
+        INTEREST_NONE,          /* after A-: it has no interest */
+        INTEREST_TRANSITIONING, /* it is switching to interest-only mode and sending its subscriptions */
+        INTEREST_ONLY,          /* interest-only mode */
     } mode;
     bool again; /* A+ has cancelled A-, so it also receives subjects that it has not advertised */
-    struct told misses;
+    struct adverts misses;
     size_t plain, groups;     /* subscriptions */
     struct account *account;  /* NULL: this server has no account of that name */
     struct held_account held; /* its interest while `account` is NULL */
@@ -45,22 +45,22 @@ struct gateway {
     struct link link; /* first; its owner is the gateways */
     bool registered;  /* it is in gateways.set */
     bool headers;     /* the peer supports headers */
-    bool heard_info;
+    bool received_info;
     bool iom; /* the peer uses interest-only mode from the start */
     char id[ROUTE_TEXT], server[ROUTE_NAME];
     char name[ROUTE_NAME];                /* of the other cluster */
     const char *tls_version, *tls_cipher; /* static; empty without TLS */
     pthread_mutex_t lock;
     /* Outbound connections, which have a dial. */
-    struct gateway_hash hash; /* of the cluster */
-    slice user, password;     /* of the URL that was dialled */
-    struct sid_map subs;      /* the other side's interest; keys are "account subject queue" */
-    struct table heard;       /* by account, under the lock */
+    struct gateway_hash hash;     /* of the cluster */
+    slice user, password;         /* of the URL that was dialled */
+    struct sid_map subs;          /* the other side's interest; keys are "account subject queue" */
+    struct table remote_interest; /* by account, under the lock */
     struct held_total held;
     _Atomic size_t again; /* the number of accounts whose `again` is set */
     /* Inbound. */
-    struct told told; /* under the lock; also holds each account's stage (gateway_tell.c) */
-    size_t strangers; /* under the lock: unknown accounts for which A- was sent */
+    struct adverts adverts; /* under the lock; also holds each account's stage (gateway_advertise.c) */
+    size_t strangers;       /* under the lock: unknown accounts for which A- was sent */
     struct net_timer replay_timer;
     struct account_link *replay_first, *replay_at; /* the walk that advertises existing interest */
     struct sublist_scan replay;                    /* its position in the current account */
@@ -78,8 +78,8 @@ struct gateway_set {
 
 /* The gateways' state for one account, guarded by the lock of its sublist. */
 struct gateway_account {
-    struct told others; /* subscription counts of this cluster's other servers and of leaf nodes */
-    bool answers;       /* first loop: gateways.answers is subscribed in this account */
+    struct adverts others; /* subscription counts of this cluster's other servers and of leaf nodes */
+    bool answers;          /* first loop: gateways.answers is subscribed in this account */
 };
 
 /* An address of a cluster. */
@@ -95,7 +95,7 @@ struct gateway_cluster {
     struct epoch_node dead;
     struct gateway_cluster *next;
     struct dial dial; /* its owner is the gateways */
-    struct link_terms terms;
+    struct link_params params;
     bool explicit;             /* the configuration names it */
     struct gateway_url *known; /* under the gateways' lock */
     struct fabric_url *urls;   /* the dial's copy; one block of memory */
@@ -112,7 +112,7 @@ struct gateway_tls {
 
 struct gateways {
     struct gateways_options options; /* its TLS contexts have moved to `tls` */
-    struct link_terms secured;       /* the link parameters with TLS */
+    struct link_params secured;      /* the link parameters with TLS */
     struct fabric *fabric;
     struct net_listener *listener;
     atomic_int port;
@@ -141,14 +141,14 @@ static inline const struct gateway_set *gateways_now(const struct gateways *gs)
 {
     return atomic_load_explicit(&gs->set, memory_order_acquire);
 }
-/* [any] Recomputes delivery_host.gateways_guess: whether any cluster receives messages optimistically.
+/* [any] Recomputes delivery_host.gateways_optimistic: whether any cluster receives messages optimistically.
  * Call it after each change. */
-void gateways_weigh(struct gateways *gs);
+void gateways_update_optimistic(struct gateways *gs);
 /* Returns the hash of a cluster name or server id that is used in mapped replies. */
 struct gateway_hash gateway_hash_of(slice name);
 
 /* [any] Returns the link parameters for a new inbound connection. */
-const struct link_terms *gateways_terms(struct gateways *gs);
+const struct link_params *gateways_params(struct gateways *gs);
 /* [any] Returns the borrowed TLS context for dialling that cluster, or NULL for no TLS. */
 struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster);
 
@@ -185,7 +185,7 @@ static inline bool gateway_outbound(const struct gateway *g)
     return g->link.dial != NULL;
 }
 
-/* ---- gateway_hello.c ---- */
+/* ---- gateway_handshake.c ---- */
 
 /* [any, online] Queues this server's INFO, with the cluster's gateway URLs. */
 void gateway_send_info(struct gateway *g, struct touched *t);
@@ -195,21 +195,21 @@ void gateway_on_info(struct link *l, slice json);
 /* [any, online] Gossips the remote cluster in `info` to the other servers of this cluster. */
 void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct touched *t);
 
-/* ---- gateway_tell.c ---- */
+/* ---- gateway_advertise.c ---- */
 
 /* [the connection's loop] Starts advertising the interest of all accounts that were not advertised yet. */
-void gateway_begin_telling(struct gateway *g);
+void gateway_begin_advertising(struct gateway *g);
 /* [the connection's loop] Stops advertising and frees the record of what was advertised. */
-void gateway_end_telling(struct gateway *g);
+void gateway_end_advertising(struct gateway *g);
 /* [the connection's loop] Call this when a message found no receiver. Sends A- once if the account has no
  * interest at all, or is unknown (`at` is NULL). */
-void gateway_tell_nobody(struct gateway *g, slice account, const struct account_link *at);
-/* gateway_each_told implements gateway_each_account (gateway_view.h) for an inbound connection. */
+void gateway_send_no_interest(struct gateway *g, slice account, const struct account_link *at);
+/* gateway_each_advertised implements gateway_each_account (gateway_view.h) for an inbound connection. */
 struct gateway_account_view;
-void gateway_each_told(struct gateway *g, slice name,
-                       void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx);
+void gateway_each_advertised(struct gateway *g, slice name,
+                             void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx);
 
-/* ---- gateway_hear.c ---- */
+/* ---- gateway_interest.c ---- */
 
 /* The link_kind callback for RS+ and RS-. It closes an inbound connection that sends them. */
 void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
@@ -224,9 +224,9 @@ void gateway_adopt(struct gateway *g);
 /* [the connection's loop] Removes all of the peer's interest. */
 void gateway_forget(struct gateway *g);
 /* The delivery_gateways_fn: collects the gateways in optimistic mode. `ctx` is the struct gateways. */
-void gateways_guess(void *ctx, struct delivery *d, struct account *a, slice subject);
+void gateways_optimistic(void *ctx, struct delivery *d, struct account *a, slice subject);
 
-/* ---- gateway_carry.c ---- */
+/* ---- gateway_forward.c ---- */
 
 /* The link_kind callback that publishes a message from the peer. */
 void gateway_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);

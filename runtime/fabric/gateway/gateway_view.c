@@ -74,13 +74,13 @@ size_t fabric_gateways(const struct fabric *f)
 static void each_heard(struct gateway *g, slice name,
                        void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx)
 {
-    static const char *const modes[] = {[HEARD_MISSES] = "Optimistic",
-                                        [HEARD_NOTHING] = "Optimistic",
-                                        [HEARD_SOME] = "Transitioning",
-                                        [HEARD_ALL] = "Interest-Only"};
+    static const char *const modes[] = {[INTEREST_OPTIMISTIC] = "Optimistic",
+                                        [INTEREST_NONE] = "Optimistic",
+                                        [INTEREST_TRANSITIONING] = "Transitioning",
+                                        [INTEREST_ONLY] = "Interest-Only"};
     pthread_mutex_lock(&g->lock);
-    for (const struct heard *h = table_item_after(&g->heard, NULL); h != NULL;
-         h = table_item_after(&g->heard, &h->item)) {
+    for (const struct remote_interest *h = table_item_after(&g->remote_interest, NULL); h != NULL;
+         h = table_item_after(&g->remote_interest, &h->item)) {
         const struct gateway_account_view a = {.name = slice_make(h->name, h->len),
                                                .mode = modes[h->mode],
                                                .misses = h->misses.table.count,
@@ -100,7 +100,7 @@ void gateway_each_account(const struct gateway_view *v, slice name,
     if (v->outbound)
         each_heard(g, name, fn, ctx);
     else
-        gateway_each_told(g, name, fn, ctx);
+        gateway_each_advertised(g, name, fn, ctx);
 }
 
 void gateway_each_url(const struct fabric *f, slice cluster, void (*fn)(void *ctx, slice url), void *ctx)

@@ -11,7 +11,7 @@ struct gateway_hash gateway_hash_of(slice name)
     struct gateway_hash h = {""};
     uint8_t sum[crypto_hash_sha256_BYTES];
     crypto_hash_sha256(sum, name.ptr, name.len);
-    for (size_t i = 0; i < WAY_BACK_HASH; i++)
+    for (size_t i = 0; i < MAPPED_REPLY_HASH; i++)
         h.text[i] = digits[sum[i] % 62];
     return h;
 }
@@ -54,7 +54,7 @@ static bool has_outbound(const struct gateway_set *set, const char *name)
     return set != NULL && i < set->count;
 }
 
-void gateways_weigh(struct gateways *gs)
+void gateways_update_optimistic(struct gateways *gs)
 {
     pthread_mutex_lock(&gs->lock);
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
@@ -63,7 +63,7 @@ void gateways_weigh(struct gateways *gs)
         const struct gateway *g = set->gateways[i];
         guess = guess || (gateway_outbound(g) && (!g->iom || atomic_load(&g->again) > 0));
     }
-    atomic_store(&gs->options.terms.delivery->gateways_guess, guess);
+    atomic_store(&gs->options.params.delivery->gateways_optimistic, guess);
     pthread_mutex_unlock(&gs->lock);
 }
 
@@ -75,7 +75,7 @@ bool gateways_register(struct gateway *g)
     g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) &&
                     change_set(gs, g, NULL, &g->link.conn.loop->reader);
     pthread_mutex_unlock(&gs->lock);
-    gateways_weigh(gs);
+    gateways_update_optimistic(gs);
     return g->registered;
 }
 
@@ -95,7 +95,7 @@ void gateways_unregister(struct gateway *g)
     }
     g->registered = false;
     pthread_mutex_unlock(&gs->lock);
-    gateways_weigh(gs);
+    gateways_update_optimistic(gs);
 }
 
 /* ---- accounts ---- */
@@ -105,8 +105,8 @@ static void subscribe_answers(struct gateways *gs, struct account_link *at, stru
 {
     if (at->gateways == NULL || at->gateways->answers)
         return;
-    struct sub *sub =
-        sub_new(SLICE_LIT(WAY_BACK_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&gs->answers);
+    struct sub *sub = sub_new(SLICE_LIT(MAPPED_REPLY_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
+                              (struct sub_target *)&gs->answers);
     if (sub == NULL)
         return;
     delivery_set_kind(sub, DELIVERY_ROUTE);
@@ -134,17 +134,17 @@ static void take_accounts(struct net_loop *l, void *ctx)
         if (gateway_outbound(g))
             gateway_adopt(g);
         else
-            gateway_begin_telling(g);
+            gateway_begin_advertising(g);
     }
 }
 
 void gateways_accounts_changed(struct gateways *gs)
 {
-    if (net_gather(gs->options.terms.loops, take_accounts, NULL, gs) < 0)
-        log_err(gs->options.terms.log, "out of memory: other clusters are not notified of new accounts");
+    if (net_gather(gs->options.params.loops, take_accounts, NULL, gs) < 0)
+        log_err(gs->options.params.log, "out of memory: other clusters are not notified of new accounts");
 }
 
-void gateways_tell_urls(struct gateways *gs, struct touched *t)
+void gateways_send_urls(struct gateways *gs, struct touched *t)
 {
     const struct gateway_set *set = gateways_now(gs);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
@@ -159,7 +159,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 {
     struct gateways *gs = ctx;
     (void)sleep_ms;
-    log_limited_key(gs->options.terms.log, LOG_ERR, SLICE_LIT("gateway accept"),
+    log_limited_key(gs->options.params.log, LOG_ERR, SLICE_LIT("gateway accept"),
                     "Temporary Gateway Accept Error: %s", strerror(-err));
 }
 
@@ -170,9 +170,9 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     if (gs == NULL)
         return NULL;
     gs->options = *o;
-    gs->options.terms.tls = NULL;
-    gs->secured = o->terms;
-    gs->tls[0] = (struct gateway_tls){o->terms.tls, o->terms.tls != NULL};
+    gs->options.params.tls = NULL;
+    gs->secured = o->params;
+    gs->tls[0] = (struct gateway_tls){o->params.tls, o->params.tls != NULL};
     for (size_t i = 0; i < o->remote_count; i++)
         gs->tls[1 + i] = (struct gateway_tls){o->remotes[i].tls, o->remotes[i].tls != NULL};
     gs->fabric = fabric;
@@ -181,13 +181,13 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     gs->answers = (struct delivery_peer){.kind = DELIVERY_GATEWAY, .answers = true};
     atomic_init(&gs->next_gid, 1);
     pthread_mutex_init(&gs->lock, NULL);
-    gs->listener = net_listener_new(o->terms.loops, &handler, gs);
+    gs->listener = net_listener_new(o->params.loops, &handler, gs);
     if (gs->listener == NULL) {
         gateways_free(gs);
         return NULL;
     }
-    o->terms.delivery->gateways = gateways_guess;
-    o->terms.delivery->gateways_ctx = gs;
+    o->params.delivery->gateways = gateways_optimistic;
+    o->params.delivery->gateways_ctx = gs;
     fabric->gateways = gs;
     return gs;
 }
@@ -202,7 +202,7 @@ static void make_url(struct gateways *gs)
     snprintf(gs->url, sizeof gs->url, v6 ? "[%.*s]:%d" : "%.*s:%d", LOG_SLICE(info->host), (int)info->port);
     info->gateway_url = slice_str(gs->url);
     gs->fabric->options.info.gateway_url = info->gateway_url;
-    log_inf(gs->options.terms.log,
+    log_inf(gs->options.params.log,
             advertised ? "Advertise address for gateway \"%.*s\" is set to %s"
                        : "Address for gateway \"%.*s\" is %s",
             LOG_SLICE(gs->options.name), gs->url);
@@ -212,14 +212,14 @@ int gateways_start(struct gateways *gs)
 {
     const struct gateways_options *o = &gs->options;
     struct env_addr addr, bound;
-    int rc = net_addr_to_listen(o->terms.env, o->host, o->port, &addr);
+    int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
     if (rc == 0)
         rc = net_listener_open(gs->listener, &addr, &bound);
     if (rc < 0)
         return rc;
     atomic_store(&gs->port, net_addr_port(&bound));
-    log_inf(o->terms.log, "Gateway name is %.*s", LOG_SLICE(o->name));
-    log_inf(o->terms.log, "Listening for gateways connections on %s:%d", o->host, gateways_port(gs));
+    log_inf(o->params.log, "Gateway name is %.*s", LOG_SLICE(o->name));
+    log_inf(o->params.log, "Listening for gateways connections on %s:%d", o->host, gateways_port(gs));
     make_url(gs);
     clusters_start(gs);
     return 0;
@@ -283,12 +283,12 @@ void gateways_set_tls(struct gateways *gs, slice remote, struct net_tls_context 
     pthread_mutex_unlock(&gs->lock);
 }
 
-const struct link_terms *gateways_terms(struct gateways *gs)
+const struct link_params *gateways_params(struct gateways *gs)
 {
     pthread_mutex_lock(&gs->lock);
     bool on = gs->tls[0].on;
     pthread_mutex_unlock(&gs->lock);
-    return on ? &gs->secured : &gs->options.terms;
+    return on ? &gs->secured : &gs->options.params;
 }
 
 struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster)

@@ -27,11 +27,11 @@ struct gateway_remote {
 };
 
 struct gateways_options {
-    struct link_terms terms; /* its TLS context, if any, serves both directions */
-    const char *host;        /* the listen address */
-    uint16_t port;           /* 0: any free port */
-    slice name;              /* of this cluster */
-    struct peer_login login; /* the credentials required of peers and presented to them */
+    struct link_params params; /* its TLS context, if any, serves both directions */
+    const char *host;          /* the listen address */
+    uint16_t port;             /* 0: any free port */
+    slice name;                /* of this cluster */
+    struct peer_login login;   /* the credentials required of peers and presented to them */
     const struct gateway_remote *remotes;
     size_t remote_count;
     bool reject_unknown;    /* refuse clusters that are not configured */

@@ -12,8 +12,8 @@ static void init(struct link *l)
     struct leaf *f = leaf_of(l);
     const struct leaf_remote *remote = leaf_remote_of(f);
     l->peer.name = f->name;
-    env_random(l->terms->env, &f->subs.seed, sizeof f->subs.seed);
-    env_random(l->terms->env, &f->told.table.seed, sizeof f->told.table.seed);
+    env_random(l->params->env, &f->subs.seed, sizeof f->subs.seed);
+    env_random(l->params->env, &f->adverts.table.seed, sizeof f->adverts.table.seed);
     codec_leaf_init(&l->parser);
     f->shadows.peer = &l->peer;
     leaf_introduce(f);
@@ -21,12 +21,13 @@ static void init(struct link *l)
     if (remote != NULL)
         l->websocket = leaf_is_websocket(remote);
     else if (l->websocket) /* S2 packs frames that are not compressed themselves */
-        l->packs = websocket_compresses(l->conn.layer) ? COMPRESSION_UNSUPPORTED : l->terms->compression.mode;
+        l->offered_compression =
+            websocket_compresses(l->conn.layer) ? COMPRESSION_UNSUPPORTED : l->params->compression.mode;
     if (l->dial != NULL)
         ((struct leaf_dial *)l->dial)->leaf = f;
 }
 
-void leaf_enter(struct leaf *f)
+void leaf_on_reachable(struct leaf *f)
 {
     struct link *l = &f->link;
     const struct leaf_remote *remote = leaf_remote_of(f);
@@ -61,7 +62,7 @@ static void begin(struct link *l)
     if (remote->proxy.host.len > 0)
         leaf_tunnel(f);
     else
-        leaf_enter(f);
+        leaf_on_reachable(f);
 }
 
 static void end(struct link *l)
@@ -94,7 +95,7 @@ static void destroy(struct link *l)
 {
     struct leaf *f = leaf_of(l);
     if (l->dial == NULL)
-        leaf_entry_drop(leaf_entry_of(f));
+        leaf_inbound_state_drop(leaf_inbound_state_of(f));
     leaf_rules_free(atomic_load(&f->rules));
     cert_identity_free(f->cert);
     free(f->jwt);
@@ -110,7 +111,7 @@ static bool has(slice text, const char *part)
 static void on_silence(void *ctx)
 {
     struct leaf *f = ctx;
-    if (f->heard_info)
+    if (f->received_info)
         link_refuse(&f->link, "Stale Connection", "Stale Leaf Node Connection - Closing");
     else
         link_close(&f->link, "Read Error");
@@ -128,7 +129,7 @@ void leaf_hold(struct link *l, int64_t ns)
         l->dial->hold = ns;
 }
 
-void leaf_breach(struct leaf *f, bool publishes, slice subject)
+void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
     struct codec_out line = {.grow = delivery_text_grow};
     leaf_hold(&f->link, LEAF_HOLD);
@@ -160,11 +161,11 @@ static void on_err(struct link *l, slice text)
 /* The settings of a remote are renewed by leaf_remotes.c. */
 static void renewed(struct link *l)
 {
-    struct leaf_entry *e = leaf_entry_use(leaf_nodes_of(leaf_of(l)));
-    if (l->dial == NULL && l->packs != COMPRESSION_UNSUPPORTED)
-        link_repack(l, &e->terms.compression);
-    leaf_entry_drop(e);
-    leaf_judge_again(leaf_of(l));
+    struct leaf_inbound_state *e = leaf_inbound_state_use(leaf_nodes_of(leaf_of(l)));
+    if (l->dial == NULL && l->offered_compression != COMPRESSION_UNSUPPORTED)
+        link_update_compression(l, &e->params.compression);
+    leaf_inbound_state_drop(e);
+    leaf_reauthenticate(leaf_of(l));
 }
 
 static const struct link_kind kind = {.name = "Leafnode",
@@ -174,8 +175,8 @@ static const struct link_kind kind = {.name = "Leafnode",
                                       .dialect = CODEC_LEAF,
                                       .delivery = DELIVERY_LEAF,
                                       .tls_name = "leafnode",
-                                      .packs_first = true,
-                                      .asks_less = true,
+                                      .compresses_first = true,
+                                      .skips_pings = true,
                                       .init = init,
                                       .secured = leaf_secured,
                                       .begin = begin,
@@ -194,28 +195,28 @@ static uint64_t next_number(struct leaf_nodes *n)
     return atomic_fetch_add(&n->options.client_host->next_cid, 1);
 }
 
-bool leaf_nodes_accept_websocket(struct leaf_nodes *n, struct websocket_door *d,
+bool leaf_nodes_accept_websocket(struct leaf_nodes *n, struct websocket_upgrade *d,
                                  const struct websocket_request *r)
 {
     if (n == NULL || n->options.host == NULL)
         return false;
-    struct leaf_entry *e = leaf_entry_use(n);
-    if (!link_begin_websocket(&kind, &e->terms, n, next_number(n), d, r))
-        leaf_entry_drop(e);
+    struct leaf_inbound_state *e = leaf_inbound_state_use(n);
+    if (!link_begin_websocket(&kind, &e->params, n, next_number(n), d, r))
+        leaf_inbound_state_drop(e);
     return true;
 }
 
 void leaf_accept(struct net_loop *l, struct env_pipe *pipe, void *leaf_nodes)
 {
     struct leaf_nodes *n = leaf_nodes;
-    struct leaf_entry *e = leaf_entry_use(n);
-    if (!link_begin(&kind, &e->terms, n, next_number(n), l, pipe, NULL))
-        leaf_entry_drop(e);
+    struct leaf_inbound_state *e = leaf_inbound_state_use(n);
+    if (!link_begin(&kind, &e->params, n, next_number(n), l, pipe, NULL))
+        leaf_inbound_state_drop(e);
 }
 
 bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
 {
     struct leaf_nodes *n = d->owner;
-    leaf_not_away(CONTAINER_OF(d, struct leaf_dial, dial));
-    return link_begin(&kind, &CONTAINER_OF(d, struct leaf_dial, dial)->terms, n, next_number(n), l, pipe, d);
+    leaf_cancel_migration(CONTAINER_OF(d, struct leaf_dial, dial));
+    return link_begin(&kind, &CONTAINER_OF(d, struct leaf_dial, dial)->params, n, next_number(n), l, pipe, d);
 }

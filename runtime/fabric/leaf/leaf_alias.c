@@ -81,7 +81,7 @@ static bool write_info(struct leaf_nodes *n, struct client_info *info, struct co
     return a != NULL && codec_out_ok(out);
 }
 
-bool leaf_rename_asker(struct leaf *f, struct message *m, struct codec_out *hdr)
+bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     uint8_t room[CLIENT_INFO_ROOM];

@@ -10,7 +10,7 @@
 
 static const struct accounts *table_of(const struct leaf *f)
 {
-    return accounts_now(f->link.terms->accounts);
+    return accounts_now(f->link.params->accounts);
 }
 
 static void refuse(struct leaf *f, const struct leaf_check *c)
@@ -96,7 +96,7 @@ static void conclude(struct leaf_check *c)
         if (leaf_take_login(f, &c->auth) && c->again)
             keep_in(f, c);
         else if (!f->link.conn.closing)
-            leaf_let_in(f, &c->connect, c->auth.account);
+            leaf_admit(f, &c->connect, c->auth.account);
     }
     auth_cancel(&c->auth, &c->loop->reader);
     c->request.login = NULL;
@@ -127,7 +127,7 @@ static const struct leaf_login *login_by_certificate(struct leaf *f, const struc
             if (!names(f->cert, &c, o->logins[k].user))
                 continue;
             if (req->user.len > 0)
-                log_wrn(f->link.terms->log,
+                log_wrn(f->link.params->log,
                         "User \"%.*s\" found in connect proto, but user required from cert",
                         LOG_SLICE(req->user));
             return &o->logins[k];
@@ -285,7 +285,7 @@ static bool fetch(struct leaf_check *c)
     if (c->fetched)
         return false;
     c->fetched = true;
-    return accounts_fetch(c->leaf->link.terms->accounts, slice_str(c->auth.wanted), &c->wish, c->loop,
+    return accounts_fetch(c->leaf->link.params->accounts, slice_str(c->auth.wanted), &c->wish, c->loop,
                           fetched);
 }
 
@@ -346,13 +346,13 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
                                        .proxy_sig = said->proxy_sig,
                                        .jwt = said->jwt,
                                        .address = f->link.ip,
-                                       .now = env_wall_ns(f->link.terms->env) / INT64_C(1000000000),
+                                       .now = env_wall_ns(f->link.params->env) / INT64_C(1000000000),
                                        .nonce = slice_make(f->nonce, sizeof f->nonce),
                                        .connection_type = f->link.websocket ? ACCOUNT_CONN_LEAFNODE_WS
                                                                             : ACCOUNT_CONN_LEAFNODE};
     c->request.cert = f->cert;
-    c->request.tls_map = !f->link.websocket && leaf_entry_of(f)->door.tls_map;
-    env_random(f->link.terms->env, &c->request.seed, sizeof c->request.seed);
+    c->request.tls_map = !f->link.websocket && leaf_inbound_state_of(f)->inbound.tls_map;
+    env_random(f->link.params->env, &c->request.seed, sizeof c->request.seed);
     f->check = c;
     attempt(c, false);
 }
@@ -376,7 +376,7 @@ static enum principal_review review(struct leaf *f, const struct leaf_check *c, 
     return principal_review(&f->principal, t, &claim);
 }
 
-void leaf_judge_again(struct leaf *f)
+void leaf_reauthenticate(struct leaf *f)
 {
     struct leaf_check *c = f->known;
     const struct accounts *t = table_of(f);
@@ -399,13 +399,13 @@ void leaf_judge_again(struct leaf *f)
     c->auth = (struct auth){.verdict = AUTH_REFUSED};
     c->fetched = c->asked = false;
     c->again = true;
-    c->request.now = env_wall_ns(f->link.terms->env) / INT64_C(1000000000);
-    c->request.tls_map = !f->link.websocket && leaf_entry_of(f)->door.tls_map;
+    c->request.now = env_wall_ns(f->link.params->env) / INT64_C(1000000000);
+    c->request.tls_map = !f->link.websocket && leaf_inbound_state_of(f)->inbound.tls_map;
     snprintf(c->request.proxy, sizeof c->request.proxy, "%s", f->proxy);
     attempt(c, false);
 }
 
-void leaf_know_certificate(struct leaf *f)
+void leaf_store_certificate(struct leaf *f)
 {
     slice der = net_tls_peer_der(f->link.conn.tls);
     if (der.len > 0)

@@ -18,7 +18,7 @@ struct leaf_check {
     struct net_loop *loop;
     struct auth auth;
     struct auth_request request;
-    struct account_wish wish;
+    struct account_load_request wish;
     /* an account fetch, and an auth callout, have been started */
     bool fetched, asked;
     bool again;                        /* a reauthentication, which only keeps or closes the connection */
@@ -27,13 +27,13 @@ struct leaf_check {
 };
 
 /* [loop] Authenticates the peer, and takes ownership of `c`, whose `connect` the caller has parsed. At
- * once or later, it calls leaf_let_in or refuses the connection. */
+ * once or later, it calls leaf_admit or refuses the connection. */
 void leaf_authenticate(struct leaf *f, struct leaf_check *c);
 /* [loop] Checks, after the accounts have changed, that the peer is still authorized for the same account.
  * Closes the connection if it is not. */
-void leaf_judge_again(struct leaf *f);
+void leaf_reauthenticate(struct leaf *f);
 /* [loop] Stores the identity in the peer's TLS certificate, if it sent one, for authentication. */
-void leaf_know_certificate(struct leaf *f);
+void leaf_store_certificate(struct leaf *f);
 /* [loop] Cancels a pending check and frees the kept one. Call it when the connection closes. */
 void leaf_auth_cancel(struct leaf *f);
 

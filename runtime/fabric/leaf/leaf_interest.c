@@ -3,7 +3,7 @@
  * What a leaf node is told depends on who wants it: not on what it wants itself, nor on what the other
  * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
  * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
- * leaf node can notice costs no such step. `told` keeps what each has heard already. */
+ * leaf node can notice costs no such step. `adverts` keeps what each has heard already. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
@@ -18,22 +18,23 @@
 
 static uint64_t hash_of(const struct leaf_account *a, slice subject, slice queue)
 {
-    return hash_bytes(subject, a->wishes.seed) ^ (queue.len == 0 ? 0 : hash_bytes(queue, ~a->wishes.seed));
+    return hash_bytes(subject, a->remote_subs.seed) ^
+           (queue.len == 0 ? 0 : hash_bytes(queue, ~a->remote_subs.seed));
 }
 
-static bool is_about(const struct wish *w, slice subject, slice queue)
+static bool is_about(const struct remote_sub *w, slice subject, slice queue)
 {
     return slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
 }
 
-static struct wish *first_wish(const struct leaf_account *a, uint64_t hash)
+static struct remote_sub *first_wish(const struct leaf_account *a, uint64_t hash)
 {
-    return CONTAINER_OF(table_first(&a->wishes, hash), struct wish, link);
+    return CONTAINER_OF(table_first(&a->remote_subs, hash), struct remote_sub, link);
 }
 
-static struct wish *next_wish(const struct wish *w)
+static struct remote_sub *next_wish(const struct remote_sub *w)
 {
-    return CONTAINER_OF(table_next(&w->link), struct wish, link);
+    return CONTAINER_OF(table_next(&w->link), struct remote_sub, link);
 }
 
 /* For who looks at its leaf node. */
@@ -46,22 +47,22 @@ static void count_interest(const struct sub *sub, int64_t by)
 
 static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
-    struct wish *w = malloc(sizeof *w);
+    struct remote_sub *w = malloc(sizeof *w);
     if (w == NULL)
         return;
-    *w = (struct wish){.sub = sub, .kind = kind};
-    table_add(&a->wishes, &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    *w = (struct remote_sub){.sub = sub, .kind = kind};
+    table_add(&a->remote_subs, &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
     count_interest(sub, 1);
 }
 
 static void remove_wish(struct leaf_account *a, const struct sub *sub)
 {
-    struct wish *w = first_wish(a, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    struct remote_sub *w = first_wish(a, hash_of(a, sub_subject(sub), sub_queue(sub)));
     while (w != NULL && w->sub != sub)
         w = next_wish(w);
     if (w == NULL)
         return; /* there was no memory for it */
-    table_remove(&a->wishes, &w->link);
+    table_remove(&a->remote_subs, &w->link);
     count_interest(sub, -1);
     free(w);
 }
@@ -75,7 +76,7 @@ struct leaf_account *leaf_account_new(struct env *env)
         return NULL;
     pthread_mutex_init(&a->lock, NULL);
     env_random(env, random, sizeof random);
-    env_random(env, &a->wishes.seed, sizeof a->wishes.seed);
+    env_random(env, &a->remote_subs.seed, sizeof a->remote_subs.seed);
     char *to = stpcpy(a->loop_subject, "$LDS.");
     for (size_t i = 0; i < sizeof random; i++)
         *to++ = letters[random[i] % 62];
@@ -86,7 +87,7 @@ void leaf_account_free(struct leaf_account *a)
 {
     if (a == NULL)
         return;
-    table_free_items(&a->wishes);
+    table_free_items(&a->remote_subs);
     pthread_mutex_destroy(&a->lock);
     free(a);
 }
@@ -113,43 +114,43 @@ static slice cluster_of(const struct sub *sub)
 }
 
 /* Which leaf connections hear of a wish depends on where it comes from. */
-enum wish_kind {
-    WISH_IMPORT, /* all */
-    WISH_SERVER, /* of a client of another server: those whose hub we are */
-    WISH_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
-    WISH_LEAF,   /* of a leaf node of ours: all that are not isolated */
-    WISH_KINDS
+enum remote_sub_kind {
+    REMOTE_SUB_IMPORT, /* all */
+    REMOTE_SUB_SERVER, /* of a client of another server: those whose hub we are */
+    REMOTE_SUB_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
+    REMOTE_SUB_LEAF,   /* of a leaf node of ours: all that are not isolated */
+    REMOTE_SUB_KINDS
 };
 
-static enum wish_kind kind_of(const struct sub *sub)
+static enum remote_sub_kind kind_of(const struct sub *sub)
 {
     const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
     if (is_import(sub))
-        return WISH_IMPORT;
+        return REMOTE_SUB_IMPORT;
     if (delivery_kind(sub) == DELIVERY_LEAF)
-        return from->spoke ? WISH_REMOTE : WISH_LEAF;
-    return cluster_of(sub).len > 0 ? WISH_REMOTE : WISH_SERVER;
+        return from->spoke ? REMOTE_SUB_REMOTE : REMOTE_SUB_LEAF;
+    return cluster_of(sub).len > 0 ? REMOTE_SUB_REMOTE : REMOTE_SUB_SERVER;
 }
 
-static bool hears(const struct leaf *to, enum wish_kind kind)
+static bool hears(const struct leaf *to, enum remote_sub_kind kind)
 {
-    return kind == WISH_IMPORT ||
-           ((kind == WISH_SERVER || !to->isolated) && (kind == WISH_LEAF || !to->link.peer.spoke));
+    return kind == REMOTE_SUB_IMPORT || ((kind == REMOTE_SUB_SERVER || !to->isolated) &&
+                                         (kind == REMOTE_SUB_LEAF || !to->link.peer.spoke));
 }
 
 /* A wish is never advertised to its owner: the cluster that it comes from or, without one, the connection. */
-static struct told_key owner_key(enum wish_kind kind, const void *peer, slice cluster)
+static struct adverts_key owner_key(enum remote_sub_kind kind, const void *peer, slice cluster)
 {
     uint64_t who = cluster.len > 0 ? 0 : (uint64_t)(uintptr_t)peer;
-    return (struct told_key){.account = who * WISH_KINDS + kind, .subject = cluster};
+    return (struct adverts_key){.account = who * REMOTE_SUB_KINDS + kind, .subject = cluster};
 }
 
-static struct told_key owner_of(const struct sub *sub)
+static struct adverts_key owner_of(const struct sub *sub)
 {
     return owner_key(kind_of(sub), sub->target, is_import(sub) ? SLICE_EMPTY : cluster_of(sub));
 }
 
-static bool same_owner(const struct told_key *a, const struct told_key *b)
+static bool same_owner(const struct adverts_key *a, const struct adverts_key *b)
 {
     return a->account == b->account && slice_eq(a->subject, b->subject);
 }
@@ -159,12 +160,13 @@ static bool same_owner(const struct told_key *a, const struct told_key *b)
 static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    for (const struct wish *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0);
+    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0);
          w = next_wish(w)) {
-        if (!hears(to, (enum wish_kind)w->kind) || !is_about(w, subject, queue))
+        if (!hears(to, (enum remote_sub_kind)w->kind) || !is_about(w, subject, queue))
             continue;
-        const struct told_key owner = owner_of(w->sub),
-                              own = owner_key((enum wish_kind)w->kind, &to->link.peer, to->link.peer.cluster);
+        const struct adverts_key owner = owner_of(w->sub),
+                                 own = owner_key((enum remote_sub_kind)w->kind, &to->link.peer,
+                                                 to->link.peer.cluster);
         if (!same_owner(&owner, &own))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
@@ -173,8 +175,8 @@ static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, s
 
 /* The wishes for one subject, summed up so that each connection's count takes one step. */
 struct tally {
-    uint64_t all[WISH_KINDS];
-    struct told by_owner;
+    uint64_t all[REMOTE_SUB_KINDS];
+    struct adverts by_owner;
 };
 
 enum { TALLY_FROM = 8 }; /* wishes; fewer are walked for each connection */
@@ -184,18 +186,18 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue), before;
     size_t few = 0;
-    *t = (struct tally){.by_owner.table.seed = a->wishes.seed};
-    for (const struct wish *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = next_wish(w))
+    *t = (struct tally){.by_owner.table.seed = a->remote_subs.seed};
+    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = next_wish(w))
         few++;
     if (few < TALLY_FROM)
         return false;
-    for (const struct wish *w = first_wish(a, hash); w != NULL; w = next_wish(w)) {
+    for (const struct remote_sub *w = first_wish(a, hash); w != NULL; w = next_wish(w)) {
         if (!is_about(w, subject, queue))
             continue;
-        const struct told_key owner = owner_of(w->sub);
+        const struct adverts_key owner = owner_of(w->sub);
         uint64_t members = queue.len > 0 ? w->sub->weight : 1;
         t->all[w->kind] += members;
-        if (!told_set(&t->by_owner, &owner, told_get(&t->by_owner, &owner) + members, &before))
+        if (!adverts_set(&t->by_owner, &owner, adverts_get(&t->by_owner, &owner) + members, &before))
             return false;
     }
     return true;
@@ -204,10 +206,10 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
 static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
 {
     uint64_t n = 0;
-    for (enum wish_kind kind = 0; kind < WISH_KINDS; kind++) {
-        const struct told_key own = owner_key(kind, &to->link.peer, to->link.peer.cluster);
+    for (enum remote_sub_kind kind = 0; kind < REMOTE_SUB_KINDS; kind++) {
+        const struct adverts_key own = owner_key(kind, &to->link.peer, to->link.peer.cluster);
         if (t->all[kind] > 0 && hears(to, kind))
-            n += t->all[kind] - told_get(&t->by_owner, &own);
+            n += t->all[kind] - adverts_get(&t->by_owner, &own);
     }
     return n;
 }
@@ -216,16 +218,17 @@ static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
  * it, or if it is plain interest that two other owners of its kind have, too. */
 static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
 {
-    enum wish_kind kind = kind_of(sub);
+    enum remote_sub_kind kind = kind_of(sub);
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct told_key first = {0};
+    struct adverts_key first = {0};
     bool seen = false;
-    if (a->leafs == NULL || (kind >= WISH_REMOTE && a->not_isolated == 0))
+    if (a->leafs == NULL || (kind >= REMOTE_SUB_REMOTE && a->not_isolated == 0))
         return false;
-    for (const struct wish *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub); w = next_wish(w)) {
+    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub);
+         w = next_wish(w)) {
         if (w->sub == sub || w->kind != kind || !is_about(w, sub_subject(sub), SLICE_EMPTY))
             continue;
-        const struct told_key owner = owner_of(w->sub);
+        const struct adverts_key owner = owner_of(w->sub);
         if (seen && !same_owner(&first, &owner))
             return false;
         first = owner;
@@ -238,8 +241,8 @@ static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
 static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue);
-    const struct wish *w = first_wish(a, hash);
-    while (w != NULL && !(w->kind == WISH_IMPORT && is_about(w, subject, queue)))
+    const struct remote_sub *w = first_wish(a, hash);
+    while (w != NULL && !(w->kind == REMOTE_SUB_IMPORT && is_about(w, subject, queue)))
         w = next_wish(w);
     return w != NULL;
 }
@@ -273,32 +276,32 @@ static void write_line(struct leaf *f, struct touched *t, slice subject, slice q
 static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
                  uint64_t local, const struct tally *tally)
 {
-    const struct told_key key = {0, subject, queue, SLICE_EMPTY};
+    const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
     uint64_t before, now = local;
     if (local == 0 || queue.len > 0)
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
-    if (now > 0 && !leaf_rules_tell(leaf_rules_of(f), subject, queue) &&
+    if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, subject, queue, local)))
         now = 0;
     if (queue.len == 0 && now > 1)
         now = 1;
-    if (told_set(&f->told, &key, now, &before) && before != now)
+    if (adverts_set(&f->adverts, &key, now, &before) && before != now)
         write_line(f, t, subject, queue, now);
 }
 
 static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice subject, slice queue,
                      uint64_t local)
 {
-    struct teller t;
+    struct notifier t;
     struct tally tally;
     if (a->leafs == NULL)
         return;
     bool tallied = make_tally(a, subject, queue, &tally);
-    teller_begin(&t, caller);
+    notifier_begin(&t, caller);
     for (struct leaf *f = a->leafs; f != NULL; f = f->next)
         tell(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
-    teller_end(&t);
-    told_free(&tally.by_owner);
+    notifier_end(&t);
+    adverts_free(&tally.by_owner);
 }
 
 void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
@@ -322,9 +325,10 @@ static bool is_ours(const struct sub *sub)
 static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    const struct wish *w = first_wish(a, hash);
+    const struct remote_sub *w = first_wish(a, hash);
     for (; w != NULL && (n == 0 || queue.len > 0); w = next_wish(w)) {
-        if (w->kind == WISH_LEAF && slice_eq(cluster_of(w->sub), cluster) && is_about(w, subject, queue))
+        if (w->kind == REMOTE_SUB_LEAF && slice_eq(cluster_of(w->sub), cluster) &&
+            is_about(w, subject, queue))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
     return n;
@@ -350,7 +354,7 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue);
     pthread_mutex_lock(&a->lock);
-    const struct wish *w = first_wish(a, hash);
+    const struct remote_sub *w = first_wish(a, hash);
     for (; w != NULL; w = next_wish(w)) { /* a cluster may come twice, with the same number */
         if (is_about(w, subject, queue) && is_ours(w->sub))
             fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
@@ -458,10 +462,10 @@ bool leaf_begin_interest(struct leaf *f)
     return true;
 }
 
-void leaf_tell_again(struct leaf *f)
+void leaf_readvertise(struct leaf *f)
 {
     pthread_mutex_lock(&f->at->leafs->lock);
-    told_free(&f->told);
+    adverts_free(&f->adverts);
     write_line(f, &f->link.conn.loop->touched, slice_str(f->at->leafs->loop_subject), SLICE_EMPTY, 1);
     pthread_mutex_unlock(&f->at->leafs->lock);
     f->replay = (struct sublist_scan){0};
@@ -541,10 +545,10 @@ void leaf_follow_streams(struct leaf *f)
 
 static bool is_refused(struct leaf *f, slice subject, slice queue)
 {
-    enum leaf_verdict v = leaf_rules_wanted(leaf_rules_of(f), subject, queue);
-    if (v == LEAF_BREACH)
-        leaf_breach(f, false, subject);
-    return v != LEAF_FINE;
+    enum leaf_verdict v = leaf_rules_may_subscribe(leaf_rules_of(f), subject, queue);
+    if (v == LEAF_VIOLATION)
+        leaf_permission_violation(f, false, subject);
+    return v != LEAF_ALLOW;
 }
 
 void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained)
@@ -584,7 +588,7 @@ void leaf_drop_interest(struct leaf *f)
             at = &(*at)->next;
         *at = f->next;
         a->not_isolated -= !f->isolated;
-        told_free(&f->told);
+        adverts_free(&f->adverts);
         pthread_mutex_unlock(&a->lock);
     }
     size_t at = 0;

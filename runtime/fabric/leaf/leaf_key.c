@@ -4,7 +4,7 @@
 #include "base/container_of.h"
 #include "base/errtext.h"
 #include "identity/nkey.h"
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 #include <errno.h>
 #include <midge/base64.h>
@@ -26,7 +26,7 @@ static const char *read_file(struct leaf_dial *d, const char *path)
         snprintf(d->creds_error, sizeof d->creds_error, "open %s: %s", path, errtext(err, text));
         return d->creds_error;
     }
-    d->jwt = token_in_file(slice_make(d->creds, n), &d->seed);
+    d->jwt = jwt_in_file(slice_make(d->creds, n), &d->seed);
     return d->jwt.len == 0 || d->seed.len == 0 ? "Credentials file malformed" : NULL;
 }
 

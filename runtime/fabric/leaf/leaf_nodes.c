@@ -10,46 +10,46 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 {
     struct leaf_nodes *n = ctx;
     (void)sleep_ms;
-    log_limited_key(n->options.terms.log, LOG_ERR, SLICE_LIT("leafnode accept"),
+    log_limited_key(n->options.params.log, LOG_ERR, SLICE_LIT("leafnode accept"),
                     "Temporary Leafnode Accept Error: %s", strerror(-err));
 }
 
 /* ---- how they come in ---- */
 
-struct leaf_entry *leaf_entry_use(struct leaf_nodes *n)
+struct leaf_inbound_state *leaf_inbound_state_use(struct leaf_nodes *n)
 {
     pthread_mutex_lock(&n->entry_lock);
-    struct leaf_entry *e = n->entry;
+    struct leaf_inbound_state *e = n->entry;
     atomic_fetch_add(&e->users, 1);
     pthread_mutex_unlock(&n->entry_lock);
     return e;
 }
 
-void leaf_entry_drop(struct leaf_entry *e)
+void leaf_inbound_state_drop(struct leaf_inbound_state *e)
 {
     if (e == NULL || atomic_fetch_sub(&e->users, 1) > 1)
         return;
-    net_tls_context_drop(e->door.tls);
+    net_tls_context_drop(e->inbound.tls);
     free(e);
 }
 
-static bool set_entry(struct leaf_nodes *n, const struct leaf_door *door)
+static bool set_entry(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
-    struct leaf_entry *e = calloc(1, sizeof *e);
+    struct leaf_inbound_state *e = calloc(1, sizeof *e);
     if (e == NULL) {
-        net_tls_context_drop(door->tls);
+        net_tls_context_drop(inbound->tls);
         return false;
     }
-    e->terms = n->options.terms;
-    e->terms.tls = door->tls;
-    e->terms.compression = door->compression;
-    e->door = *door;
+    e->params = n->options.params;
+    e->params.tls = inbound->tls;
+    e->params.compression = inbound->compression;
+    e->inbound = *inbound;
     atomic_init(&e->users, 1);
     pthread_mutex_lock(&n->entry_lock);
-    struct leaf_entry *old = n->entry;
+    struct leaf_inbound_state *old = n->entry;
     n->entry = e;
     pthread_mutex_unlock(&n->entry_lock);
-    leaf_entry_drop(old);
+    leaf_inbound_state_drop(old);
     return true;
 }
 
@@ -83,21 +83,21 @@ void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
     each_leaf(n, renew_own, &l->touched);
     for (struct account_link *at = l->index == 0 ? fabric_first_link(n->fabric) : NULL; at != NULL;
          at = at->next)
-        leaf_nodes_shed(at->account);
+        leaf_nodes_evict(at->account);
 }
 
-bool leaf_nodes_set_door(struct leaf_nodes *n, const struct leaf_door *door)
+bool leaf_nodes_set_inbound(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
-    if (!set_entry(n, door))
+    if (!set_entry(n, inbound))
         return false;
-    each_leaf(n, renew_guest, &n->options.terms.loops->loops[0].touched);
+    each_leaf(n, renew_guest, &n->options.params.loops->loops[0].touched);
     return true;
 }
 
 static void leave_hub(struct link *l, struct touched *t)
 {
     if (l->dial != NULL)
-        link_ask_to_close(l, t, "Cluster Name Conflict");
+        link_request_close(l, t, "Cluster Name Conflict");
 }
 
 void leaf_nodes_renamed(struct leaf_nodes *n, struct touched *t)
@@ -117,10 +117,10 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
     n->fabric = fabric;
     pthread_mutex_init(&n->entry_lock, NULL);
     pthread_mutex_init(&n->alias_lock, NULL);
-    n->dialling = (struct dial_kind){.env = o->terms.env,
-                                     .log = o->terms.log,
-                                     .loops = o->terms.loops,
-                                     .reports = o->terms.dial_reports,
+    n->dialling = (struct dial_kind){.env = o->params.env,
+                                     .log = o->params.log,
+                                     .loops = o->params.loops,
+                                     .reports = o->params.dial_reports,
                                      .error = "Error trying to connect as leafnode to remote server",
                                      .names_server = true,
                                      .trying = "Trying to connect as leafnode to remote server on",
@@ -130,8 +130,8 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
                                      .prepare = leaf_read_key,
                                      .needless = leaf_next_attempt,
                                      .connected = leaf_dialled};
-    n->listener = net_listener_new(o->terms.loops, &handler, n);
-    if (!set_entry(n, &o->door) || n->listener == NULL) {
+    n->listener = net_listener_new(o->params.loops, &handler, n);
+    if (!set_entry(n, &o->inbound) || n->listener == NULL) {
         leaf_nodes_free(n);
         return NULL;
     }
@@ -154,7 +154,7 @@ static int listen_on(struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
     struct env_addr addr, bound;
-    int rc = net_addr_to_listen(o->terms.env, o->host, o->port, &addr);
+    int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
     if (rc == 0)
         rc = net_listener_open(n->listener, &addr, &bound);
     if (rc < 0)
@@ -162,7 +162,7 @@ static int listen_on(struct leaf_nodes *n)
     atomic_store(&n->port, net_addr_port(&bound));
     if (!o->no_advertise)
         make_url(n);
-    log_inf(o->terms.log, "Listening for leafnode connections on %s:%d", o->host, leaf_nodes_port(n));
+    log_inf(o->params.log, "Listening for leafnode connections on %s:%d", o->host, leaf_nodes_port(n));
     return 0;
 }
 
@@ -194,7 +194,7 @@ void leaf_nodes_free(struct leaf_nodes *n)
         net_tls_context_drop(n->options.remotes[i].proxy_tls);
     }
     net_tls_context_drop(n->options.tls_default);
-    leaf_entry_drop(n->entry);
+    leaf_inbound_state_drop(n->entry);
     pthread_mutex_destroy(&n->entry_lock);
     leaf_aliases_free(n);
     leaf_remotes_free(n);

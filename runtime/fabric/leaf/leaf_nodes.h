@@ -47,7 +47,7 @@ struct leaf_remote {
     bool ws_compression;                       /* ask the hub for compressed frames */
     bool tls_first;                            /* the TLS handshake precedes INFO */
     const struct opt_compression *compression; /* as configured; NULL: the default */
-    struct compression packing;                /* the settings derived from `compression` */
+    struct compression effective_compression;  /* the settings derived from `compression` */
 };
 
 /* Credentials that admit a leaf node, and the account to which it is bound. */
@@ -59,7 +59,7 @@ struct leaf_login {
 };
 
 /* The reloadable settings for inbound leaf node connections. */
-struct leaf_door {
+struct leaf_inbound {
     struct net_tls_context *tls; /* NULL: none */
     bool tls_first;              /* the TLS handshake precedes INFO */
     int64_t tls_wait;            /* ns to wait for that handshake before INFO is sent; 0: no fallback */
@@ -69,8 +69,8 @@ struct leaf_door {
 };
 
 struct leaf_options {
-    struct link_terms terms; /* `door` overrides its TLS and compression */
-    struct leaf_door door;
+    struct link_params params; /* `inbound` overrides its TLS and compression */
+    struct leaf_inbound inbound;
     const char *host; /* the listen address; NULL: the server only dials */
     uint16_t port;    /* 0: any free port */
     const struct leaf_remote *remotes;
@@ -110,11 +110,11 @@ struct leaf_options {
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *, struct fabric *);
 /* [first loop] Starts listening and dialling. Returns 0 or -errno. */
 int leaf_nodes_start(struct leaf_nodes *);
-struct websocket_door;
+struct websocket_upgrade;
 struct websocket_request;
 /* [loop of `d`] Accepts a leaf node over WebSocket. Returns false if the argument is NULL or the server
  * has no leaf node listener. */
-bool leaf_nodes_accept_websocket(struct leaf_nodes *, struct websocket_door *d,
+bool leaf_nodes_accept_websocket(struct leaf_nodes *, struct websocket_upgrade *d,
                                  const struct websocket_request *r);
 /* [first loop] Stops listening and dialling. Open connections close when their loops end. */
 void leaf_nodes_stop(struct leaf_nodes *);
@@ -124,7 +124,7 @@ void leaf_nodes_set(struct leaf_nodes *, const struct leaf_remote *remotes, size
 /* [first loop] Replaces the settings for inbound connections and takes ownership of the TLS context. Open
  * connections stay, unless compression must be negotiated again. Returns false on allocation failure, with
  * nothing changed. */
-bool leaf_nodes_set_door(struct leaf_nodes *, const struct leaf_door *door);
+bool leaf_nodes_set_inbound(struct leaf_nodes *, const struct leaf_inbound *inbound);
 /* [loop l] Has the leaf connections of this loop reauthenticated after the accounts have changed. On the
  * first loop it also enforces each account's connection limits. */
 void leaf_nodes_loop_reloaded(struct leaf_nodes *, struct net_loop *l);
@@ -138,7 +138,7 @@ void leaf_nodes_free(struct leaf_nodes *);
 void leaf_nodes_renamed(struct leaf_nodes *, struct touched *t);
 /* [any, online] Sends the cluster's current leaf node URLs to the leaf nodes in an INFO, after servers
  * have joined or left. The caller flushes `t`. */
-void leaf_nodes_tell_urls(struct leaf_nodes *, struct touched *t);
+void leaf_nodes_send_urls(struct leaf_nodes *, struct touched *t);
 /* [any] Returns the leaf node listen port, or 0 if there is none. */
 int leaf_nodes_port(const struct leaf_nodes *);
 
@@ -146,6 +146,6 @@ extern const struct delivery_ops leaf_delivery_ops; /* the delivery operations f
 
 /* [any loop, online] Closes the account's newest leaf connections until they alone fit its limits. Returns
  * how many are closing; a call that is repeated meanwhile picks the same ones. */
-int64_t leaf_nodes_shed(const struct account *a);
+int64_t leaf_nodes_evict(const struct account *a);
 
 #endif

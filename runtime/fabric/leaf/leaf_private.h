@@ -4,14 +4,14 @@
  *     leaf_nodes.c      the listener
  *     leaf_remotes.c    which hubs are dialled
  *     leaf.c            the lifecycle of a connection
- *     leaf_door.c  HTTP proxy tunnels and the WebSocket upgrade
- *     leaf_hello.c  INFO and CONNECT
+ *     leaf_transport.c  HTTP proxy tunnels and the WebSocket upgrade
+ *     leaf_handshake.c  INFO and CONNECT
  *     leaf_auth.c       authentication
  *     leaf_principal.c  its expiry and limits, and what changes of the accounts mean for it
  *     leaf_key.c        the credentials of a remote
  *     leaf_urls.c       URL discovery
  *     leaf_interest.c   interest in both directions
- *     leaf_carry.c    messages
+ *     leaf_forward.c    messages
  *     leaf_alias.c      the hub's account name in Nats-Request-Info
  *     leaf_view.c       monitoring and system events */
 #ifndef FABRIC_LEAF_PRIVATE_H
@@ -35,7 +35,7 @@ struct leaf {
     struct account_link *at;    /* the account's; NULL: not registered */
     struct leaf *next;          /* the next leaf of the account, under leaf_account.lock */
     struct origin_client who;   /* describes the connection as the requestor, whatever its messages claim */
-    struct told told;           /* under leaf_account.lock */
+    struct adverts adverts;     /* under leaf_account.lock */
     struct sid_map subs;        /* the other side's interest; keys are "subject queue" */
     struct shadows shadows;     /* the shadows of `subs` in other accounts */
     struct net_timer replay_timer;
@@ -46,14 +46,14 @@ struct leaf {
     struct cert_identity *cert; /* of a certificate that names the user */
     /* Set before registration, replaced after a hub's later INFO, and read under an epoch. */
     _Atomic(struct leaf_rules *) rules;
-    bool greeted;    /* INFO has been sent to an accepted peer */
-    bool secured;    /* the TLS handshake has completed */
-    bool heard_info; /* the first INFO has arrived; CONNECT replies to it */
+    bool greeted;       /* INFO has been sent to an accepted peer */
+    bool secured;       /* the TLS handshake has completed */
+    bool received_info; /* the first INFO has arrived; CONNECT replies to it */
     bool sent_connect;
-    char packs[20];       /* the compression mode in the hub's first INFO */
-    bool info_on_connect; /* the hub replies to CONNECT with an INFO */
-    bool headers;         /* the peer supports headers */
-    bool isolated;        /* it receives no interest of other leaf nodes */
+    char offered_compression[20]; /* the compression mode in the hub's first INFO */
+    bool info_on_connect;         /* the hub replies to CONNECT with an INFO */
+    bool headers;                 /* the peer supports headers */
+    bool isolated;                /* it receives no interest of other leaf nodes */
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
@@ -69,10 +69,10 @@ struct leaf {
 };
 
 /* A subscription that belongs to another server or to an import, not to a local client. */
-struct wish {
+struct remote_sub {
     struct table_link link; /* first */
     const struct sub *sub;
-    unsigned kind; /* enum wish_kind of leaf_interest.c */
+    unsigned kind; /* enum remote_sub_kind of leaf_interest.c */
 };
 
 struct leaf_alias;
@@ -81,9 +81,9 @@ struct leaf_alias;
 struct leaf_account {
     pthread_mutex_t lock; /* taken under the lock of the account's sublist */
     struct leaf *leafs;
-    size_t not_isolated;   /* how many of them are not isolated */
-    struct table wishes;   /* by subject and queue */
-    char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
+    size_t not_isolated;      /* how many of them are not isolated */
+    struct table remote_subs; /* by subject and queue */
+    char loop_subject[32];    /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
 };
 
 /* A configured remote and the dial that connects to it. */
@@ -91,16 +91,17 @@ struct leaf_dial {
     struct dial dial; /* first; its owner is the leaf_nodes */
     struct epoch_node dead;
     struct leaf_dial *next;
-    struct link_terms terms;
+    struct link_params params;
     struct arena *arena;       /* holds the strings of `remote` */
     struct leaf_remote remote; /* its URLs are in configuration order */
     struct leaf *leaf;         /* its connection; NULL: none */
-    struct net_timer patience; /* the migration delay while the hub is unreachable (leaf_away.c) */
-    bool away;                 /* the delay has passed, so other servers lead the account's streams */
-    /* `configured` has the configured URLs in dialling order, `heard` the list from the hub's INFO for the
-     * next attempt, and `found` such a list in use. The last two are NULL if there is none. */
-    struct fabric_url *configured, *heard, *found;
-    size_t configured_count, heard_count;
+    struct net_timer
+        migration_timer; /* the migration delay while the hub is unreachable (leaf_migration.c) */
+    bool away;           /* the delay has passed, so other servers lead the account's streams */
+    /* `configured` has the configured URLs in dialling order, `announced` the list from the hub's INFO for
+     * the next attempt, and `found` such a list in use. The last two are NULL if there is none. */
+    struct fabric_url *configured, *announced, *found;
+    size_t configured_count, announced_count;
     /* This server's credentials for the remote, read again for each attempt. */
     slice jwt, seed;       /* empty: none */
     const char *key_error; /* why they could not be read, or NULL */
@@ -109,16 +110,16 @@ struct leaf_dial {
 };
 
 /* The reference-counted settings of inbound connections, kept while a connection uses them. */
-struct leaf_entry {
-    struct link_terms terms; /* first */
-    struct leaf_door door;   /* holds a reference to its TLS context */
-    atomic_size_t users;     /* references; the leaf_nodes hold one to the current state */
+struct leaf_inbound_state {
+    struct link_params params;   /* first */
+    struct leaf_inbound inbound; /* holds a reference to its TLS context */
+    atomic_size_t users;         /* references; the leaf_nodes hold one to the current state */
 };
 
 struct leaf_nodes {
     struct leaf_options options;
     pthread_mutex_t entry_lock;
-    struct leaf_entry *entry; /* under the lock */
+    struct leaf_inbound_state *entry; /* under the lock */
     struct fabric *fabric;
     struct net_listener *listener;
     atomic_int port;
@@ -144,7 +145,7 @@ struct leaf_nodes {
 void leaf_await(struct leaf *f, int64_t ns);
 /* Sends a permissions violation for a publish or subscription and closes the connection. A dialled one
  * waits LEAF_HOLD before it reconnects. */
-void leaf_breach(struct leaf *f, bool publishes, slice subject);
+void leaf_permission_violation(struct leaf *f, bool publishes, slice subject);
 /* Delays the next reconnect by `ns`, if this side dialled. */
 void leaf_hold(struct link *l, int64_t ns);
 /* [loop l] Create a leaf connection on an accepted or a dialled pipe, and take ownership of the pipe. */
@@ -155,28 +156,28 @@ bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe);
 void leaf_open(struct leaf *f);
 /* Continues once the hub is reachable: starts TLS if that comes first, or the WebSocket upgrade. Otherwise
  * the hub's INFO is awaited. */
-void leaf_enter(struct leaf *f);
+void leaf_on_reachable(struct leaf *f);
 
 /* ---- leaf_nodes.c ---- */
 
-/* [any] Returns a reference to the current inbound state. Release it with leaf_entry_drop, which allows
- * NULL. */
-struct leaf_entry *leaf_entry_use(struct leaf_nodes *n);
-void leaf_entry_drop(struct leaf_entry *e);
+/* [any] Returns a reference to the current inbound state. Release it with leaf_inbound_state_drop, which
+ * allows NULL. */
+struct leaf_inbound_state *leaf_inbound_state_use(struct leaf_nodes *n);
+void leaf_inbound_state_drop(struct leaf_inbound_state *e);
 
-/* ---- leaf_door.c ---- */
+/* ---- leaf_transport.c ---- */
 
 /* Returns whether the remote's first URL has the scheme ws or wss. */
 bool leaf_is_websocket(const struct leaf_remote *r);
-/* Requests an HTTP CONNECT tunnel from the proxy, over TLS for an https proxy. leaf_enter follows. */
+/* Requests an HTTP CONNECT tunnel from the proxy, over TLS for an https proxy. leaf_on_reachable follows. */
 void leaf_tunnel(struct leaf *f);
 /* Sends the WebSocket upgrade request to the hub. Its INFO follows the response. */
 void leaf_upgrade(struct leaf *f);
 
-/* ---- leaf_hello.c ---- */
+/* ---- leaf_handshake.c ---- */
 
 /* Sends the first INFO, with a new nonce, to an accepted peer. Does nothing if it was sent. */
-void leaf_greet(struct leaf *f);
+void leaf_send_first_info(struct leaf *f);
 /* The link_kind callbacks for CONNECT and INFO. */
 void leaf_on_connect(struct link *l, slice json);
 void leaf_on_info(struct link *l, slice json);
@@ -184,7 +185,7 @@ void leaf_on_info(struct link *l, slice json);
 void leaf_secured(struct link *l);
 /* Completes the handshake of a peer that has authenticated for account `a` with the CONNECT `c`. May still
  * refuse and close the connection. */
-void leaf_let_in(struct leaf *f, const struct codec_leaf_connect *c, struct account *a);
+void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct account *a);
 
 /* ---- leaf_principal.c ---- */
 
@@ -214,17 +215,17 @@ void leaf_remotes_free(struct leaf_nodes *n);
 void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info);
 /* [first loop] Stores the URLs in the hub's INFO. From the next attempt on they are tried before the
  * configured ones. */
-void leaf_hear_urls(struct leaf_dial *d, const struct codec_info *info);
+void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info);
 /* [first loop] Switches the dial to the stored URLs at the start of an attempt. */
 void leaf_take_urls(struct leaf_dial *d);
 
-/* ---- leaf_away.c ---- */
+/* ---- leaf_migration.c ---- */
 
 /* [first loop] The dial's `needless` callback: updates the URLs and starts the migration delay. Always
  * returns false. */
 bool leaf_next_attempt(struct dial *leaf_dial);
 /* [first loop] Cancels or reverses the migration, because the hub is reachable or was removed. */
-void leaf_not_away(struct leaf_dial *d);
+void leaf_cancel_migration(struct leaf_dial *d);
 
 /* ---- leaf_key.c ---- */
 
@@ -243,7 +244,7 @@ void leaf_forget_key(struct leaf_dial *d);
  * into `s`, so it must not be moved. */
 const char *leaf_sign(const struct leaf *f, struct leaf_signature *s);
 
-/* ---- leaf_terms.c ---- */
+/* ---- leaf_permissions.c ---- */
 
 /* Sets the rules of a connection whose account is known: from its principal, and from what a hub says in
  * `info` or a spoke in `c` (either may be NULL). Returns false on allocation failure or a bad subject. */
@@ -256,7 +257,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
  * loop. Returns false if the fabric does not know the account. */
 bool leaf_begin_interest(struct leaf *f);
 /* Advertises all interest again. */
-void leaf_tell_again(struct leaf *f);
+void leaf_readvertise(struct leaf *f);
 /* The link_kind callback that adds (`gained`) or removes a subscription of the peer. */
 void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
 /* Lets the peer's subscriptions receive the streams that the account imports now, and no others. */
@@ -264,7 +265,7 @@ void leaf_follow_streams(struct leaf *f);
 /* Unregisters the connection and removes all of the peer's interest. */
 void leaf_drop_interest(struct leaf *f);
 
-/* ---- leaf_carry.c ---- */
+/* ---- leaf_forward.c ---- */
 
 /* The link_kind callback that authorizes, maps and publishes a message from the peer. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
@@ -276,7 +277,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice pay
 bool leaf_learn_alias(struct leaf *f);
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */
-bool leaf_rename_asker(struct leaf *f, struct message *m, struct codec_out *hdr);
+bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr);
 void leaf_aliases_free(struct leaf_nodes *n);
 
 /* ---- leaf_view.c ---- */
@@ -285,7 +286,7 @@ void leaf_introduce(struct leaf *f); /* initializes `who` */
 
 /* [its loop] Reports a disconnect or, on a hub only, a connect as a system event. The connection must have
  * an account. */
-void leaf_report(struct leaf *f, enum client_news news);
+void leaf_report(struct leaf *f, enum client_event_kind news);
 /* [its loop] Adds the connection to monitoring's closed connections, whether it authenticated or not. */
 void leaf_remember(struct leaf *f);
 
@@ -309,9 +310,9 @@ static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
     return f->link.owner;
 }
 /* Returns the inbound state of an accepted connection. */
-static inline struct leaf_entry *leaf_entry_of(const struct leaf *f)
+static inline struct leaf_inbound_state *leaf_inbound_state_of(const struct leaf *f)
 {
-    return (struct leaf_entry *)(uintptr_t)f->link.terms;
+    return (struct leaf_inbound_state *)(uintptr_t)f->link.params;
 }
 /* Returns the remote of a dialled connection, or NULL for an accepted one. */
 static inline const struct leaf_remote *leaf_remote_of(const struct leaf *f)

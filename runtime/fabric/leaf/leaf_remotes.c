@@ -3,7 +3,7 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
-#include "identity/token.h"
+#include "identity/jwt.h"
 
 #include <stdlib.h>
 
@@ -59,7 +59,7 @@ static bool copy_remote(struct leaf_dial *d, const struct leaf_remote *from)
 static void free_dial(struct leaf_dial *d)
 {
     leaf_forget_key(d);
-    free(d->heard);
+    free(d->announced);
     free(d->found);
     net_tls_context_drop(d->remote.tls);
     net_tls_context_drop(d->remote.proxy_tls);
@@ -89,7 +89,7 @@ static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
 {
     for (size_t i = count; i > 1; i--) {
         uint32_t random;
-        env_random(n->options.terms.env, &random, sizeof random);
+        env_random(n->options.params.env, &random, sizeof random);
         struct fabric_url last = urls[i - 1];
         urls[i - 1] = urls[random % i];
         urls[random % i] = last;
@@ -98,24 +98,24 @@ static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
 
 static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
 {
-    d->terms = n->options.terms;
-    d->terms.auth_timeout = HUB_TIMEOUT;
-    d->terms.compression = d->remote.packing;
-    d->terms.tls_name = first_name(&d->remote);
+    d->params = n->options.params;
+    d->params.auth_timeout = HUB_TIMEOUT;
+    d->params.compression = d->remote.effective_compression;
+    d->params.tls_name = first_name(&d->remote);
 }
 
 /* Does the JWT in the remote's credentials file limit what its user may do? A file that cannot be read is
  * reported when the hub is dialled. */
 static bool has_restricted_user(struct leaf_dial *d)
 {
-    char err[TOKEN_ERROR_MAX];
+    char err[JWT_ERROR_MAX];
     leaf_read_key(&d->dial);
-    struct token *t = d->jwt.len == 0 ? NULL : token_read_kind(d->jwt, TOKEN_USER, err);
+    struct jwt *t = d->jwt.len == 0 ? NULL : jwt_read_kind(d->jwt, JWT_USER, err);
     const struct claim_permissions *p = t == NULL ? NULL : &t->user.limits.permissions;
     bool restricted =
         p != NULL && (p->has_responses || p->publish.allow.count > 0 || p->publish.deny.count > 0 ||
                       p->subscribe.allow.count > 0 || p->subscribe.deny.count > 0);
-    token_unref(t);
+    jwt_unref(t);
     leaf_forget_key(d);
     return restricted;
 }
@@ -124,15 +124,15 @@ static bool has_restricted_user(struct leaf_dial *d)
 static void log_restrictions(struct leaf_dial *d)
 {
     const struct leaf_remote *r = &d->remote;
-    const struct account *account = accounts_system(accounts_now(d->terms.accounts));
+    const struct account *account = accounts_system(accounts_now(d->params.accounts));
     bool system = account != NULL && slice_eq(account->name, r->account);
     if (system && r->deny_exports.count > 0)
-        log_inf(d->terms.log, "Remote for System Account uses restricted export permissions");
+        log_inf(d->params.log, "Remote for System Account uses restricted export permissions");
     if (system && r->deny_imports.count > 0)
-        log_inf(d->terms.log, "Remote for System Account uses restricted import permissions");
+        log_inf(d->params.log, "Remote for System Account uses restricted import permissions");
     if (r->creds.len == 0 || !has_restricted_user(d))
         return;
-    log_inf(d->terms.log,
+    log_inf(d->params.log,
             "LeafNode Remote for %s%.*s uses credentials file \"%.*s\" with restricted permissions",
             system ? "System Account" : "Account ", system ? 0 : (int)r->account.len,
             (const char *)slice_ptr(r->account), LOG_SLICE(r->creds));
@@ -146,7 +146,7 @@ static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
     struct fabric_url *urls =
         d == NULL || d->arena == NULL ? NULL : arena_array(d->arena, from->url_count + 1, sizeof *urls);
     if (urls == NULL || !copy_remote(d, from)) {
-        log_err(n->options.terms.log, "out of memory for a leafnode remote");
+        log_err(n->options.params.log, "out of memory for a leafnode remote");
         if (d != NULL)
             free_dial(d);
         return;
@@ -173,7 +173,7 @@ static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
 static void drop_hub(struct leaf_dial *d)
 {
     dial_stop(&d->dial);
-    leaf_not_away(d);
+    leaf_cancel_migration(d);
     if (d->leaf != NULL)
         link_close(&d->leaf->link, "Client Closed");
 }
@@ -186,7 +186,7 @@ static void prune(struct leaf_nodes *n)
         struct leaf_dial *d = *at;
         if (d->dial.over && !d->dial.busy) {
             *at = d->next;
-            epoch_retire(&n->options.terms.loops->loops[0].reader, &d->dead, free_dead);
+            epoch_retire(&n->options.params.loops->loops[0].reader, &d->dead, free_dead);
         } else {
             at = &d->next;
         }
@@ -240,9 +240,9 @@ static void renew(struct leaf_dial *d, const struct leaf_remote *r)
     replace_tls(&d->remote.tls, r->tls);
     replace_tls(&d->remote.proxy_tls, r->proxy_tls);
     d->remote.tls_first = r->tls_first;
-    d->remote.packing = d->terms.compression = r->packing;
+    d->remote.effective_compression = d->params.compression = r->effective_compression;
     if (d->leaf != NULL)
-        link_repack(&d->leaf->link, &r->packing);
+        link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 
 void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, size_t count)
@@ -269,7 +269,7 @@ void leaf_remotes_stop(struct leaf_nodes *n)
     n->stopped = true;
     for (struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
         dial_stop(&d->dial);
-        net_disarm(&n->options.terms.loops->loops[0], &d->patience);
+        net_disarm(&n->options.params.loops->loops[0], &d->migration_timer);
     }
 }
 

@@ -197,23 +197,23 @@ static bool may_get_topic(const struct permissions *p, slice subject, slice topi
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
 {
     if (is_internal(subject) || slice_starts(subject, SLICE_LIT("$JS.ACK.")))
-        return LEAF_FINE;
+        return LEAF_ALLOW;
     bool delivery = slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY)); /* our hub has judged its topic */
     if (!may_send(r->quiet, subject) || (!delivery && !may_send_topic(r->quiet, subject, topic)))
         return LEAF_IGNORE;
     if (!may_send(r->user, subject))
-        return LEAF_BREACH;
-    return may_send_topic(r->user, subject, topic) ? LEAF_FINE : LEAF_BAD_TOPIC;
+        return LEAF_VIOLATION;
+    return may_send_topic(r->user, subject, topic) ? LEAF_ALLOW : LEAF_BAD_TOPIC;
 }
 
-enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject, slice queue)
+enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice subject, slice queue)
 {
     if (is_internal(subject) || codec_subject_has_wildcard(subject))
-        return LEAF_FINE; /* what it may not have is held back message by message */
+        return LEAF_ALLOW; /* what it may not have is held back message by message */
     /* Servers that know nothing of queue permissions advertise such interest in good faith. */
     if (!may_get(r->user, subject, queue))
-        return queue.len > 0 && may_get(r->user, subject, SLICE_EMPTY) ? LEAF_IGNORE : LEAF_BREACH;
-    return may_get(r->quiet, subject, queue) ? LEAF_FINE : LEAF_IGNORE;
+        return queue.len > 0 && may_get(r->user, subject, SLICE_EMPTY) ? LEAF_IGNORE : LEAF_VIOLATION;
+    return may_get(r->quiet, subject, queue) ? LEAF_ALLOW : LEAF_IGNORE;
 }
 
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic)
@@ -244,7 +244,7 @@ static bool leaves_some(const struct codec_permission *p, slice subject)
     return some;
 }
 
-bool leaf_rules_tell(const struct leaf_rules *r, slice subject, slice queue)
+bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue)
 {
     if (is_internal(subject))
         return true;

@@ -38,11 +38,11 @@ void leaf_rules_free(struct leaf_rules *r); /* Frees the rules at once. NULL is 
 void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r);
 
 enum leaf_verdict {
-    LEAF_FINE,
+    LEAF_ALLOW,
     /* drop silently */
     LEAF_IGNORE,
     LEAF_BAD_TOPIC, /* drop and log: the peer may not know that the lists cover MQTT topics */
-    LEAF_BREACH,    /* a permissions violation: send an error to the peer and close */
+    LEAF_VIOLATION, /* a permissions violation: send an error to the peer and close */
 };
 
 /* MQTT stores and delivers messages under subjects of its own. Returns the subject of the MQTT topic that
@@ -50,11 +50,11 @@ enum leaf_verdict {
  * take it as `topic` and check it too. */
 slice leaf_rules_topic(const struct message *m);
 
-/* Authorizes a message from the peer. LEAF_BREACH may still be a response that allow_responses permits. */
+/* Authorizes a message from the peer. LEAF_VIOLATION may still be a response that allow_responses permits. */
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic);
 /* Authorizes a subscription of the peer. Wildcards always pass, because each message is checked later.
  * `queue` is empty for plain interest, here and below. */
-enum leaf_verdict leaf_rules_wanted(const struct leaf_rules *r, slice subject, slice queue);
+enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice subject, slice queue);
 /* Returns whether the peer may get the message, for its plain subscribers or for a queue group. */
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic);
 /* MQTT's consumers deliver on subjects with this prefix. */
@@ -64,7 +64,7 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
  * topic. */
 bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic);
 /* Returns whether the peer could send anything for this interest of ours. If not, it is not advertised. */
-bool leaf_rules_tell(const struct leaf_rules *r, slice subject, slice queue);
+bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue);
 
 /* Return the user's publish (`sends`) and subscribe (`gets`) permissions as the hub's INFO states them.
  * The lists belong to `r` and are empty if there is no user. */

@@ -66,7 +66,7 @@ static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
     pthread_mutex_unlock(&a->lock);
 }
 
-void leaf_nodes_tell_urls(struct leaf_nodes *n, struct touched *t)
+void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
     struct codec_info info = n->options.info;
@@ -74,9 +74,9 @@ void leaf_nodes_tell_urls(struct leaf_nodes *n, struct touched *t)
         return;
     info.port = n->options.advertised ? info.port : leaf_nodes_port(n);
     info.auth_required = info.info_on_connect = true;
-    struct leaf_entry *e = leaf_entry_use(n);
-    info.tls_required = e->terms.tls != NULL;
-    leaf_entry_drop(e);
+    struct leaf_inbound_state *e = leaf_inbound_state_use(n);
+    info.tls_required = e->params.tls != NULL;
+    leaf_inbound_state_drop(e);
     void *urls = leaf_put_urls(n, &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
     if (urls != NULL && codec_out_ok(&out)) {
@@ -111,32 +111,33 @@ static struct fabric_url like_configured(const struct leaf_remote *r)
                                .has_password = r->urls[i].has_password};
 }
 
-void leaf_hear_urls(struct leaf_dial *d, const struct codec_info *info)
+void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
 {
     const struct leaf_remote *r = &d->remote;
-    const struct codec_json_strings *told =
+    const struct codec_json_strings *adverts =
         leaf_is_websocket(r) ? &info->ws_connect_urls : &info->leafnode_urls;
     size_t bytes = 0, configured = d->configured_count;
     if (r->ignore_discovered || info->leafnode_urls.count + info->ws_connect_urls.count == 0)
         return;
-    for (size_t i = 0; i < told->count; i++)
-        bytes += told->items[i].len;
-    struct fabric_url *urls = malloc((told->count + configured) * sizeof *urls + bytes);
+    for (size_t i = 0; i < adverts->count; i++)
+        bytes += adverts->items[i].len;
+    struct fabric_url *urls = malloc((adverts->count + configured) * sizeof *urls + bytes);
     if (urls == NULL)
         return; /* it goes on with those that it knows */
-    uint8_t *text = (uint8_t *)(urls + told->count + configured);
+    uint8_t *text = (uint8_t *)(urls + adverts->count + configured);
     size_t count = 0;
-    for (size_t i = 0; i < told->count; i++) {
+    for (size_t i = 0; i < adverts->count; i++) {
         struct fabric_url url = like_configured(r);
-        if (!dial_read_address(told->items[i], &url.host, &url.port) || is_configured(r, url.host, url.port))
+        if (!dial_read_address(adverts->items[i], &url.host, &url.port) ||
+            is_configured(r, url.host, url.port))
             continue;
         url.host = bytes_keep(&text, url.host);
         urls[count++] = url;
     }
     memcpy(urls + count, d->configured, configured * sizeof *urls);
-    free(d->heard);
-    d->heard = urls;
-    d->heard_count = count + configured;
+    free(d->announced);
+    d->announced = urls;
+    d->announced_count = count + configured;
 }
 
 static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
@@ -147,15 +148,15 @@ static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
 void leaf_take_urls(struct leaf_dial *d)
 {
     struct dial *dial = &d->dial;
-    if (d->heard == NULL)
+    if (d->announced == NULL)
         return;
     /* Not the one that was lost just now, if there is another. */
-    bool lost_first = d->heard_count > 1 && same_place(&d->heard[0], dial_url(dial));
+    bool lost_first = d->announced_count > 1 && same_place(&d->announced[0], dial_url(dial));
     free(d->found);
-    d->found = dial->urls = d->heard;
-    dial->url_count = d->heard_count;
+    d->found = dial->urls = d->announced;
+    dial->url_count = d->announced_count;
     dial->url_at = lost_first ? 1 : 0;
-    d->heard = NULL;
+    d->announced = NULL;
 }
 
 const char *leaf_nodes_own_url(const struct leaf_nodes *n)

@@ -40,7 +40,7 @@ void leaf_introduce(struct leaf *f)
     f->who = (struct origin_client){.cid = f->link.peer.number, .tell = tell_requests};
 }
 
-void leaf_report(struct leaf *f, enum client_news news)
+void leaf_report(struct leaf *f, enum client_event_kind news)
 {
     struct client_host *h = leaf_nodes_of(f)->options.client_host;
     struct link *l = &f->link;
@@ -59,7 +59,7 @@ void leaf_report(struct leaf *f, enum client_news news)
     r.out_msgs = l->conn.out.msgs;
     r.out_bytes = l->conn.out.bytes;
     outbox_unlock(&l->conn.out);
-    h->report(h->report_ctx, delivery_on(l->terms->delivery, l->conn.loop), &r);
+    h->report(h->report_ctx, delivery_on(l->params->delivery, l->conn.loop), &r);
 }
 
 /* ---- those that are gone ---- */
@@ -83,7 +83,7 @@ void leaf_remember(struct leaf *f)
     v->leaf = true;
     v->cid = l->peer.number;
     v->start = l->started;
-    v->stop = env_wall_ns(l->terms->env);
+    v->stop = env_wall_ns(l->params->env);
     v->uptime = v->stop - v->start;
     v->last_active = last > 0 ? last : l->started;
     v->idle = v->stop - v->last_active;
@@ -134,8 +134,8 @@ static void show(struct leaf *f, struct leaf_view *v)
                             .is_spoke = l->peer.spoke,
                             .is_isolated = f->isolated,
                             .websocket = l->websocket,
-                            .compression =
-                                compression_text(atomic_load_explicit(&l->packing, memory_order_relaxed)),
+                            .compression = compression_text(
+                                atomic_load_explicit(&l->effective_compression, memory_order_relaxed)),
                             .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
                             .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
                             .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
@@ -172,9 +172,9 @@ static struct leaf_view *whose(struct views *v, size_t first, const struct sub *
 /* The account's lock is held: what its leaf nodes want stands in one table. */
 static void add_subjects(const struct leaf_account *a, struct views *v, size_t first)
 {
-    for (struct table_link *at = table_after(&a->wishes, NULL); at != NULL;
-         at = table_after(&a->wishes, at)) {
-        const struct wish *w = CONTAINER_OF(at, struct wish, link);
+    for (struct table_link *at = table_after(&a->remote_subs, NULL); at != NULL;
+         at = table_after(&a->remote_subs, at)) {
+        const struct remote_sub *w = CONTAINER_OF(at, struct remote_sub, link);
         struct leaf_view *of = whose(v, first, w->sub);
         if (of == NULL)
             continue;

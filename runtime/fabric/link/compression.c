@@ -24,7 +24,7 @@ slice compression_text(enum compression_mode mode)
     return mode < COMPRESSION_INVALID ? slice_str(texts[mode]) : SLICE_EMPTY;
 }
 
-enum compression_mode compression_agree(enum compression_mode own, slice text)
+enum compression_mode compression_negotiate(enum compression_mode own, slice text)
 {
     enum compression_mode theirs = compression_read(text);
     if (!compression_possible(own))

@@ -42,7 +42,7 @@ static inline bool compression_possible(enum compression_mode mode)
 
 /* Returns the mode to use with a peer whose INFO announces `theirs`: UNSUPPORTED or OFF (neither side
  * compresses), AUTO, a level, or INVALID. */
-enum compression_mode compression_agree(enum compression_mode own, slice theirs);
+enum compression_mode compression_negotiate(enum compression_mode own, slice theirs);
 
 /* Returns `c` if it has RTT thresholds, otherwise a static struct with the defaults (10, 50 and 100 ms). */
 const struct compression *compression_steps(const struct compression *c);

@@ -1,6 +1,6 @@
 #include "fabric/link/frame.h"
 
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 
 #include <stdlib.h>
 
@@ -29,7 +29,7 @@ static char *join(slice first, const slice *names, size_t count, size_t *len)
 /* A delivery of a consumer keeps the subject that clients are to see behind its reply. */
 static slice reply_for(const struct message *m, char **made)
 {
-    slice reply = m->way_back.len > 0 ? m->way_back : m->reply;
+    slice reply = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply;
     *made = NULL;
     if (m->shown.len == 0 || slice_eq(m->shown, m->subject))
         return reply;
@@ -102,12 +102,12 @@ bool frame_read(struct frame_message *f, struct origin *from, const struct codec
                                   .data = slice_from(payload, in->hdr_size),
                                   .body = body};
     message_sizes(&f->message, &f->sizes);
-    bool far = way_back_is(in->reply);
+    bool far = is_mapped_reply(in->reply);
     if (far)
-        f->message.reply = slice_from(in->reply, WAY_BACK_LEN);
+        f->message.reply = slice_from(in->reply, MAPPED_REPLY_LEN);
     split_reply(&f->message);
     if (far)
-        f->message.way_back = slice_first(in->reply, WAY_BACK_LEN + f->message.reply.len);
+        f->message.mapped_reply = slice_first(in->reply, MAPPED_REPLY_LEN + f->message.reply.len);
     return true;
 }
 

@@ -2,9 +2,9 @@
 
 #include "account/auth.h"
 #include "base/container_of.h"
-#include "fabric/link/pack.h"
+#include "fabric/link/s2_layer_private.h"
 #include "fabric/link/peer_auth.h"
-#include "websocket/door.h"
+#include "websocket/upgrade.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -37,13 +37,13 @@ void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
 {
     char text[1024], escaped[4 * sizeof text];
     va_list args;
-    if (!log_enabled(l->terms->log, level))
+    if (!log_enabled(l->params->log, level))
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     escape(text, escaped);
-    log_at(l->terms->log, level, "%s - %s", l->label, escaped);
+    log_at(l->params->log, level, "%s - %s", l->label, escaped);
 }
 
 /* ---- the end ---- */
@@ -99,10 +99,10 @@ void link_give_up(struct link *l, const char *why)
     shut(l, -EPROTO);
 }
 
-void link_ask_to_close(struct link *l, struct touched *t, const char *reason)
+void link_request_close(struct link *l, struct touched *t, const char *reason)
 {
     struct outbox *o = &l->conn.out;
-    atomic_store(&l->asked_to_close, reason);
+    atomic_store(&l->close_requested, reason);
     outbox_lock(o);
     o->attention = true;
     outbox_touch(o, t);
@@ -143,19 +143,19 @@ static void arm_ping(struct link *l, int64_t wait);
 void link_ping(struct link *l)
 {
     l->pings_out++;
-    l->pinged = env_mono_ns(l->terms->env);
+    l->pinged = env_mono_ns(l->params->env);
     net_conn_send(&l->conn, SLICE_LIT("PING\r\n"));
 }
 
 /* [its loop] Good for this turn. */
-static const struct link_watch *watch_of(const struct link *l)
+static const struct link_settings *watch_of(const struct link *l)
 {
-    return atomic_load_explicit(l->terms->watch, memory_order_acquire);
+    return atomic_load_explicit(l->params->watch, memory_order_acquire);
 }
 
 static int64_t ping_interval(const struct link *l)
 {
-    int64_t wait = watch_of(l)->ping_interval, most = l->kind->ping_most;
+    int64_t wait = watch_of(l)->ping_interval, most = l->kind->ping_interval_max;
     return most > 0 && wait > most ? most : wait;
 }
 
@@ -163,7 +163,7 @@ static int64_t ping_interval(const struct link *l)
 static bool needs_no_ping(const struct link *l)
 {
     int64_t now = l->conn.loop->now;
-    return l->kind->asks_less && l->dial == NULL && l->lively > 0 && now - l->lively < ping_interval(l) &&
+    return l->kind->skips_pings && l->dial == NULL && l->lively > 0 && now - l->lively < ping_interval(l) &&
            atomic_load_explicit(&l->rtt, memory_order_relaxed) > 0 && now - l->pinged < 3600 * SECOND;
 }
 
@@ -192,7 +192,7 @@ static void begin_pinging(struct link *l)
 {
     int64_t wait = ping_interval(l) < SECOND ? ping_interval(l) : SECOND;
     uint32_t random;
-    env_random(l->terms->env, &random, sizeof random);
+    env_random(l->params->env, &random, sizeof random);
     arm_ping(l, wait + wait / 5 * (random % 1000) / 1000);
 }
 
@@ -208,9 +208,9 @@ void link_may_ping(struct link *l)
 
 static void set_level(struct link *l, enum compression_mode level)
 {
-    atomic_store_explicit(&l->packing, level, memory_order_relaxed);
+    atomic_store_explicit(&l->effective_compression, level, memory_order_relaxed);
     if (l->pack != NULL)
-        pack_set_plain(l->pack, level == COMPRESSION_PLAIN);
+        s2_layer_set_plain(l->pack, level == COMPRESSION_PLAIN);
 }
 
 /* The farther the peer, the more its packing is worth. */
@@ -219,9 +219,9 @@ static void choose_level(struct link *l, int64_t rtt)
     set_level(l, compression_level(&l->compression, rtt));
 }
 
-bool link_agree(struct link *l, slice theirs)
+bool link_negotiate_compression(struct link *l, slice theirs)
 {
-    enum compression_mode mode = compression_agree(l->packs, theirs);
+    enum compression_mode mode = compression_negotiate(l->offered_compression, theirs);
     if (mode == COMPRESSION_INVALID) {
         link_refuse(l, "Protocol Violation", "unsupported route compression mode \"%.*s\"",
                     LOG_SLICE(theirs));
@@ -229,26 +229,27 @@ bool link_agree(struct link *l, slice theirs)
     }
     l->agreed = true;
     if (mode == COMPRESSION_AUTO)
-        choose_level(l, env_mono_ns(l->terms->env) - l->pinged);
+        choose_level(l, env_mono_ns(l->params->env) - l->pinged);
     else
-        atomic_store_explicit(&l->packing, mode, memory_order_relaxed);
+        atomic_store_explicit(&l->effective_compression, mode, memory_order_relaxed);
     return compression_possible(mode);
 }
 
-void link_pack(struct link *l)
+void link_start_compression(struct link *l)
 {
-    l->pack = pack_new(atomic_load_explicit(&l->packing, memory_order_relaxed) == COMPRESSION_PLAIN);
+    l->pack = s2_layer_new(atomic_load_explicit(&l->effective_compression, memory_order_relaxed) ==
+                           COMPRESSION_PLAIN);
     if (l->pack == NULL) {
         link_close(l, "Write Error");
         return;
     }
-    l->repacked = l->conn.layer == NULL; /* else frames follow, and these are packed */
+    l->input_is_compressed = l->conn.layer == NULL; /* else frames follow, and these are packed */
     net_conn_layer(&l->conn, l->pack);
 }
 
-void link_repack(struct link *l, const struct compression *c)
+void link_update_compression(struct link *l, const struct compression *c)
 {
-    enum compression_mode is = atomic_load_explicit(&l->packing, memory_order_relaxed);
+    enum compression_mode is = atomic_load_explicit(&l->effective_compression, memory_order_relaxed);
     l->compression = *c;
     if (is == COMPRESSION_UNSUPPORTED || is == c->mode)
         return;
@@ -262,12 +263,12 @@ void link_repack(struct link *l, const struct compression *c)
 
 slice link_compression(const struct link *l)
 {
-    enum compression_mode own = l->packs;
+    enum compression_mode own = l->offered_compression;
     if (own == COMPRESSION_UNSUPPORTED)
         return SLICE_EMPTY;
     return compression_text(own == COMPRESSION_AUTO || !l->agreed
                                 ? own
-                                : atomic_load_explicit(&l->packing, memory_order_relaxed));
+                                : atomic_load_explicit(&l->effective_compression, memory_order_relaxed));
 }
 
 /* ---- messages from the peer ---- */
@@ -282,7 +283,7 @@ static void count(struct link *l, uint32_t size)
 {
     add(&l->in_msgs, 1);
     add(&l->in_bytes, size);
-    struct delivery *d = delivery_on(l->terms->delivery, l->conn.loop);
+    struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
     add(&d->peer_in_msgs, 1);
     add(&d->peer_in_bytes, size);
 }
@@ -356,7 +357,7 @@ static void end_pending(struct link *l, slice payload)
 
 static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
-    int32_t most = l->terms->max_payload;
+    int32_t most = l->params->max_payload;
     if ((most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload) {
         link_refuse(l, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
         return;
@@ -380,7 +381,7 @@ static void on_err(struct link *l, slice text)
 
 static void on_pong(struct link *l)
 {
-    int64_t rtt = env_mono_ns(l->terms->env) - l->pinged;
+    int64_t rtt = env_mono_ns(l->params->env) - l->pinged;
     l->pings_out = 0;
     atomic_store_explicit(&l->rtt, rtt, memory_order_relaxed);
     if (l->pack != NULL && l->compression.mode == COMPRESSION_AUTO)
@@ -445,9 +446,9 @@ static void on_error(struct link *l, const struct codec_fabric_event *e)
 /* An acceptor wants CONNECT before anything else. */
 static bool may_speak(struct link *l, slice in)
 {
-    if (l->dial != NULL || l->said_connect || in.len == 0 || in.ptr[0] == 'C' || in.ptr[0] == 'c')
+    if (l->dial != NULL || l->received_connect || in.len == 0 || in.ptr[0] == 'C' || in.ptr[0] == 'c')
         return true;
-    if (l->kind->packs_first && !l->agreed && compression_possible(l->packs) &&
+    if (l->kind->compresses_first && !l->agreed && compression_possible(l->offered_compression) &&
         (in.ptr[0] == 'I' || in.ptr[0] == 'i'))
         return true;
     link_refuse_login(l, SLICE_EMPTY);
@@ -457,8 +458,8 @@ static bool may_speak(struct link *l, slice in)
 /* What stands behind the line that began it is packed. */
 static bool give_to_pack(struct link *l, slice in)
 {
-    l->repacked = false;
-    if (!pack_feed(l->pack, in)) {
+    l->input_is_compressed = false;
+    if (!s2_layer_feed(l->pack, in)) {
         link_close(l, "Read Error");
         return false;
     }
@@ -469,7 +470,7 @@ static bool give_to_pack(struct link *l, slice in)
 /* What the peer has said, but for its secrets. */
 static void trace(const struct link *l, const uint8_t *line, const struct codec_fabric_event *e)
 {
-    if (!log_enabled(l->terms->log, LOG_TRC) || e->kind == CODEC_FABRIC_PAYLOAD)
+    if (!log_enabled(l->params->log, LOG_TRC) || e->kind == CODEC_FABRIC_PAYLOAD)
         return;
     size_t n = 0;
     while (line[n] != '\r' && line[n] != '\n')
@@ -483,7 +484,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
 {
     struct link *l = link_of(conn);
     slice in = all;
-    atomic_store_explicit(&l->last, env_wall_ns(l->terms->env), memory_order_relaxed);
+    atomic_store_explicit(&l->last, env_wall_ns(l->params->env), memory_order_relaxed);
     if (l->raw != NULL) {
         size_t used = l->raw(l, in);
         if (l->raw != NULL || conn->closing || conn->layer != NULL)
@@ -506,7 +507,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         if (begins)
             trace(l, line, &e);
         on_event(l, &e, &in);
-        if (l->repacked && !conn->closing)
+        if (l->input_is_compressed && !conn->closing)
             return give_to_pack(l, in) ? all.len : 0;
     }
     return (size_t)(in.ptr - all.ptr);
@@ -608,7 +609,7 @@ void link_renew(struct link *l, struct touched *t)
 static void on_attention(struct net_conn *conn)
 {
     struct link *l = link_of(conn);
-    const char *reason = atomic_load(&l->asked_to_close);
+    const char *reason = atomic_load(&l->close_requested);
     outbox_lock(&conn->out);
     const char *unwanted = l->unwanted;
     outbox_unlock(&conn->out);
@@ -625,7 +626,7 @@ static void on_attention(struct net_conn *conn)
 static bool is_pinned(const struct link *l)
 {
     char pin[65];
-    const struct link_watch *w = watch_of(l);
+    const struct link_settings *w = watch_of(l);
     if (w->pin_count == 0 || l->to_proxy)
         return true;
     if (l->conn.tls == NULL || !net_tls_peer_pin(l->conn.tls, pin))
@@ -666,7 +667,7 @@ static void on_secured(struct net_conn *conn, const char *error)
     link_log(l, LOG_DBG, "TLS handshake complete");
     link_log(l, LOG_DBG, "TLS version %s, cipher suite %s", net_tls_version(conn->tls),
              net_tls_cipher(conn->tls));
-    if (l->patient)
+    if (l->auth_timeout_tls_only)
         link_authenticated(l);
     if (l->kind->tls_first)
         l->kind->begin(l);
@@ -684,8 +685,8 @@ void link_secure(struct link *l, struct net_tls_context *tls, slice first)
         return;
     }
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(dial_url(l->dial)->host));
-    if (l->terms->tls_name.len > 0 && net_addr_is(name))
-        snprintf(name, sizeof name, "%.*s", LOG_SLICE(l->terms->tls_name));
+    if (l->params->tls_name.len > 0 && net_addr_is(name))
+        snprintf(name, sizeof name, "%.*s", LOG_SLICE(l->params->tls_name));
     net_conn_tls_dial(&l->conn, tls, first, name);
 }
 
@@ -747,42 +748,42 @@ static struct link *make_link(const struct link_kind *kind)
     return l;
 }
 
-static void begin(struct link *l, const struct link_kind *kind, const struct link_terms *terms, void *owner,
+static void begin(struct link *l, const struct link_kind *kind, const struct link_params *params, void *owner,
                   uint64_t number, struct dial *dial)
 {
     struct net_loop *loop = l->conn.loop;
     l->kind = kind;
-    l->terms = terms;
+    l->params = params;
     l->owner = owner;
     l->max_payload = UINT32_MAX;
     l->dial = dial;
     l->websocket = l->conn.layer != NULL;
-    l->packs = l->conn.layer == NULL ? terms->compression.mode : COMPRESSION_UNSUPPORTED;
-    l->compression = terms->compression;
+    l->offered_compression = l->conn.layer == NULL ? params->compression.mode : COMPRESSION_UNSUPPORTED;
+    l->compression = params->compression;
     l->peer.kind = kind->delivery;
     l->peer.number = number;
     l->conn.write_deadline = watch_of(l)->write_deadline;
     l->late_closes = watch_of(l)->late_closes;
-    l->started = env_wall_ns(terms->env);
-    l->pinged = env_mono_ns(terms->env);
+    l->started = env_wall_ns(params->env);
+    l->pinged = env_mono_ns(params->env);
     make_label(l);
     kind->init(l);
-    l->silent = l->silent || compression_possible(l->packs);
-    bool secure = terms->tls != NULL && kind->tls_first;
-    if (secure || !l->patient)
-        net_arm(loop, &l->auth_timer, loop->now + terms->auth_timeout, on_auth_timeout, l);
+    l->silent = l->silent || compression_possible(l->offered_compression);
+    bool secure = params->tls != NULL && kind->tls_first;
+    if (secure || !l->auth_timeout_tls_only)
+        net_arm(loop, &l->auth_timer, loop->now + params->auth_timeout, on_auth_timeout, l);
     if (l->silent)
         arm_ping(l, ping_interval(l) * (watch_of(l)->ping_max + 1));
     else
         begin_pinging(l);
     net_conn_start(&l->conn);
     if (secure)
-        link_secure(l, terms->tls, SLICE_EMPTY);
+        link_secure(l, params->tls, SLICE_EMPTY);
     else
         kind->begin(l);
 }
 
-bool link_begin(const struct link_kind *kind, const struct link_terms *terms, void *owner, uint64_t number,
+bool link_begin(const struct link_kind *kind, const struct link_params *params, void *owner, uint64_t number,
                 struct net_loop *loop, struct env_pipe *pipe, struct dial *dial)
 {
     struct link *l = make_link(kind);
@@ -794,18 +795,18 @@ bool link_begin(const struct link_kind *kind, const struct link_terms *terms, vo
         free(l);
         return false;
     }
-    begin(l, kind, terms, owner, number, dial);
+    begin(l, kind, params, owner, number, dial);
     return true;
 }
 
-bool link_begin_websocket(const struct link_kind *kind, const struct link_terms *terms, void *owner,
-                          uint64_t number, struct websocket_door *d, const struct websocket_request *r)
+bool link_begin_websocket(const struct link_kind *kind, const struct link_params *params, void *owner,
+                          uint64_t number, struct websocket_upgrade *d, const struct websocket_request *r)
 {
     struct link *l = make_link(kind);
-    if (l == NULL || !websocket_enter(d, r, &l->conn, &handler, SIZE_MAX)) {
+    if (l == NULL || !websocket_upgrade_complete(d, r, &l->conn, &handler, SIZE_MAX)) {
         free(l);
         return false;
     }
-    begin(l, kind, terms, owner, number, NULL);
+    begin(l, kind, params, owner, number, NULL);
     return true;
 }

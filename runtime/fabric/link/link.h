@@ -27,7 +27,7 @@ struct link;
 
 /* Keepalive, write deadline and certificate pins for one kind of link. Immutable: a reload replaces it as
  * a whole. */
-struct link_watch {
+struct link_settings {
     struct epoch_node dead;                /* first */
     int64_t ping_interval, write_deadline; /* ns */
     uint32_t ping_max;                     /* unanswered PINGs after which the connection is stale */
@@ -37,18 +37,18 @@ struct link_watch {
 };
 
 /* The parameters of one kind of link. They must outlive the links. */
-struct link_terms {
+struct link_params {
     struct env *env;
     struct log *log;
     struct net_loops *loops;
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
-    const _Atomic uint32_t *dial_reports;      /* the two values of dial_kind.reports */
-    const _Atomic(struct link_watch *) *watch; /* the current settings; never NULL */
-    int64_t auth_timeout;                      /* ns */
-    int32_t max_payload;                       /* bytes of a message; 0 or less: no limit */
-    struct compression compression;            /* all zero: this kind does not support compression */
-    struct net_tls_context *tls;               /* NULL: none */
+    const _Atomic uint32_t *dial_reports;         /* the two values of dial_kind.reports */
+    const _Atomic(struct link_settings *) *watch; /* the current settings; never NULL */
+    int64_t auth_timeout;                         /* ns */
+    int32_t max_payload;                          /* bytes of a message; 0 or less: no limit */
+    struct compression compression;               /* all zero: this kind does not support compression */
+    struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
 };
 
@@ -70,10 +70,10 @@ struct link_kind {
     size_t size;          /* of the struct that begins with a struct link */
     enum codec_fabric_dialect dialect;
     enum delivery_kind delivery;
-    int64_t ping_most; /* upper bound in ns on the configured ping interval; 0: none */
-    bool packs_first;  /* the dialler sends an INFO before CONNECT to negotiate compression */
-    bool asks_less;    /* the acceptor skips PINGs while it receives traffic */
-    bool tls_first;    /* TLS, if configured, precedes the protocol; otherwise link_secure starts it */
+    int64_t ping_interval_max; /* upper bound in ns on the configured ping interval; 0: none */
+    bool compresses_first;     /* the dialler sends an INFO before CONNECT to negotiate compression */
+    bool skips_pings;          /* the acceptor skips PINGs while it receives traffic */
+    bool tls_first; /* TLS, if configured, precedes the protocol; otherwise link_secure starts it */
     /* Initializes the kind's fields. Nothing has been sent yet. */
     void (*init)(struct link *l);
     /* Starts the handshake. With `tls_first` it is called after the TLS handshake. */
@@ -106,26 +106,27 @@ struct link {
     struct net_conn conn;      /* first */
     struct delivery_peer peer; /* the target of its subscriptions */
     const struct link_kind *kind;
-    const struct link_terms *terms;
+    const struct link_params *params;
     void *owner;       /* the kind's context, as given to link_begin */
     struct dial *dial; /* the dial that made the connection; NULL: it was accepted */
     struct codec_fabric parser;
     /* If set, receives input that precedes the protocol and returns the bytes consumed, like net_conn's
      * `bytes`. It clears this field when it is done. */
     size_t (*raw)(struct link *l, slice in);
-    enum compression_mode packs;    /* the mode offered: that of `terms`, or UNSUPPORTED over WebSocket */
-    struct compression compression; /* the settings of `terms`, or those of a later reload */
+    enum compression_mode
+        offered_compression;        /* the mode offered: that of `params`, or UNSUPPORTED over WebSocket */
+    struct compression compression; /* the settings of `params`, or those of a later reload */
     struct link_pending *pending;
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
-    uint32_t max_payload;                 /* a limit in bytes besides the server's; the kind may lower it */
-    bool said_connect;                    /* the acceptor has received CONNECT */
-    bool silent;                          /* no PING may be sent until link_may_ping */
-    bool patient;                         /* the authentication timeout covers only TLS; set by the kind */
-    bool to_proxy;                        /* the TLS handshake is with a proxy; set by the kind */
-    _Atomic(const char *) asked_to_close; /* the reason given to link_ask_to_close, or NULL */
-    atomic_bool renew;                    /* the configuration has changed */
+    uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
+    bool received_connect;                 /* the acceptor has received CONNECT */
+    bool silent;                           /* no PING may be sent until link_may_ping */
+    bool auth_timeout_tls_only;            /* the authentication timeout covers only TLS; set by the kind */
+    bool to_proxy;                         /* the TLS handshake is with a proxy; set by the kind */
+    _Atomic(const char *) close_requested; /* the reason given to link_request_close, or NULL */
+    atomic_bool renew;                     /* the configuration has changed */
     const char *unwanted; /* the reason given to link_replace, or NULL; under the outbox lock */
     bool ended;           /* kind->end was called */
     const char *reason;   /* the close reason, valid during kind->end; NULL: none, as when the loop ends */
@@ -137,28 +138,28 @@ struct link {
     int64_t lively;  /* monotonic ns: when the peer last sent anything but PONG */
     /* The compression mode of the output. It is negotiated from the peer's INFO, which sets `agreed`;
      * nothing is compressed before that. */
-    _Atomic(enum compression_mode) packing;
+    _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack; /* the compression layer; NULL: none */
     bool websocket;         /* the connection was accepted over WebSocket */
-    bool late_closes;       /* copied from the link_watch when the link began */
+    bool late_closes;       /* copied from the link_settings when the link began */
     bool agreed;
-    bool repacked;        /* buffered input after the current line is compressed */
-    _Atomic int64_t rtt;  /* ns; monitoring reads this and the following fields */
-    _Atomic int64_t last; /* ns of Unix time: when input last arrived */
+    bool input_is_compressed; /* buffered input after the current line is compressed */
+    _Atomic int64_t rtt;      /* ns; monitoring reads this and the following fields */
+    _Atomic int64_t last;     /* ns of Unix time: when input last arrived */
     _Atomic uint64_t in_msgs, in_bytes;
 };
 
 /* [loop l] Creates a link on `pipe`, which was accepted (`dial` is NULL) or dialled, and takes ownership
  * of the pipe. `number` is the connection id. Returns false on allocation failure; the pipe is then
  * closed. */
-bool link_begin(const struct link_kind *kind, const struct link_terms *terms, void *owner, uint64_t number,
+bool link_begin(const struct link_kind *kind, const struct link_params *params, void *owner, uint64_t number,
                 struct net_loop *l, struct env_pipe *pipe, struct dial *dial);
 
-struct websocket_door;
+struct websocket_upgrade;
 struct websocket_request;
 /* [loop of `d`] Like link_begin, for a WebSocket upgrade request. On failure `d` keeps the connection. */
-bool link_begin_websocket(const struct link_kind *kind, const struct link_terms *terms, void *owner,
-                          uint64_t number, struct websocket_door *d, const struct websocket_request *r);
+bool link_begin_websocket(const struct link_kind *kind, const struct link_params *params, void *owner,
+                          uint64_t number, struct websocket_upgrade *d, const struct websocket_request *r);
 /* Closes a dialled link and reports it to its dial as a failed attempt. `why` is copied. */
 void link_give_up(struct link *l, const char *why);
 
@@ -168,7 +169,7 @@ __attribute__((format(printf, 3, 4))) void link_log(const struct link *l, enum l
 /* Logs the reason, calls kind->end and closes the connection. Does nothing if it is already closing. */
 void link_close(struct link *l, const char *reason);
 /* [any loop, online] Makes the link's own loop close it after `t` is flushed. `reason` must be static. */
-void link_ask_to_close(struct link *l, struct touched *t, const char *reason);
+void link_request_close(struct link *l, struct touched *t, const char *reason);
 /* Sends a PING. The PONG updates `rtt`. */
 void link_ping(struct link *l);
 /* Starts the PINGs of a `silent` link once the handshake allows them. Without this call the link is closed
@@ -187,13 +188,13 @@ void link_replace(struct link *l, struct touched *t, const char *reason);
  * `first` holds handshake bytes that were already read. */
 void link_secure(struct link *l, struct net_tls_context *tls, slice first);
 /* Negotiates compression from the mode in the peer's INFO. Returns true if both sides compress: the
- * acceptor then calls link_pack before its next protocol line, the dialler after its next one. Returns
- * false if there is no compression, or if the mode is invalid, which closes the link. */
-bool link_agree(struct link *l, slice theirs);
+ * acceptor then calls link_start_compression before its next protocol line, the dialler after its next one.
+ * Returns false if there is no compression, or if the mode is invalid, which closes the link. */
+bool link_negotiate_compression(struct link *l, slice theirs);
 /* Installs the compression layer for both directions. Closes the link on allocation failure. */
-void link_pack(struct link *l);
+void link_start_compression(struct link *l);
 /* Applies reloaded compression settings. Closes the link if both sides must negotiate again. */
-void link_repack(struct link *l, const struct compression *c);
+void link_update_compression(struct link *l, const struct compression *c);
 /* [any loop, online] Makes the link's own loop call kind->renewed after a reload. */
 void link_renew(struct link *l, struct touched *t);
 /* Checks the peer's key against the current pins. If none matches, closes the link and returns false. */
@@ -209,19 +210,19 @@ size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_e
 /* Selects the list that collects the outboxes written while peers are notified of a change. A loop uses
  * its own list, which it flushes at the end of its turn. Another thread, such as that of a reload, uses
  * `own`. */
-struct teller {
+struct notifier {
     struct touched own;
     struct touched *touched;
 };
 /* Sets t->touched for the calling thread. `caller` is that thread's epoch reader, or NULL. */
-static inline void teller_begin(struct teller *t, const struct epoch_reader *caller)
+static inline void notifier_begin(struct notifier *t, const struct epoch_reader *caller)
 {
     struct net_loop *l = caller == NULL ? NULL : caller->owner;
     t->own = (struct touched){0};
     t->touched = l == NULL ? &t->own : &l->touched;
 }
 /* Flushes the outboxes at once if the caller is not a loop. */
-static inline void teller_end(struct teller *t)
+static inline void notifier_end(struct notifier *t)
 {
     if (t->own.head != NULL)
         net_touched_flush(&t->own, NULL);

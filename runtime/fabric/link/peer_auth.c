@@ -45,7 +45,7 @@ static bool certificate_opens(const struct link *l, const struct peer_login *ask
 
 /* ---- passwords ---- */
 
-void peer_weigh(struct peer_check *c, const struct peer_login *asked)
+void peer_check_login(struct peer_check *c, const struct peer_login *asked)
 {
     const struct codec_route_connect *said = &c->connect;
     if (asked->check_hosts || asked->map_user) {
@@ -71,7 +71,7 @@ static void work(void *ctx)
 static void conclude(struct peer_check *c)
 {
     c->link->check = NULL;
-    c->judge(c->link, &c->connect, c->welcome);
+    c->on_result(c->link, &c->connect, c->welcome);
     free(c);
 }
 
@@ -95,8 +95,8 @@ void peer_auth_cancel(struct link *l)
     l->check = NULL;
 }
 
-void peer_authenticate(struct link *l, slice json, void (*weigh)(struct link *l, struct peer_check *c),
-                       void (*judge)(struct link *l, const struct codec_route_connect *c, bool welcome))
+void peer_authenticate(struct link *l, slice json, void (*check_login)(struct link *l, struct peer_check *c),
+                       void (*on_result)(struct link *l, const struct codec_route_connect *c, bool welcome))
 {
     size_t room = 4 * json.len + 1024;
     struct peer_check *c = calloc(1, sizeof *c + room);
@@ -111,9 +111,9 @@ void peer_authenticate(struct link *l, slice json, void (*weigh)(struct link *l,
     }
     c->link = l;
     c->loop = l->conn.loop;
-    c->judge = judge;
+    c->on_result = on_result;
     l->check = c;
-    weigh(l, c);
+    check_login(l, c);
     const struct env_job job = {.work = work, .done = done, .ctx = c};
     if (c->hash[0] != '\0' && env_job(c->loop->el, &job) == 0) {
         net_conn_park(&l->conn);

@@ -11,28 +11,29 @@
 
 enum { PEER_HASH_MAX = 128 };
 
-/* One authentication in progress. peer_authenticate allocates it, and it is freed after `judge` returns. */
+/* One authentication in progress. peer_authenticate allocates it, and it is freed after `on_result` returns.
+ */
 struct peer_check {
     struct link *link; /* NULL: the connection has closed */
     struct net_loop *loop;
     /* the credentials are accepted so far */
     bool welcome;
     char hash[PEER_HASH_MAX]; /* if not empty, a bcrypt hash that the password must also match */
-    void (*judge)(struct link *l, const struct codec_route_connect *c, bool welcome);
+    void (*on_result)(struct link *l, const struct codec_route_connect *c, bool welcome);
     struct codec_route_connect connect; /* its strings follow */
     uint8_t strings[];
 };
 
 /* Compares the CONNECT with the required login `asked`, and sets `welcome` and `hash`. `asked` is used
  * only during the call. */
-void peer_weigh(struct peer_check *c, const struct peer_login *asked);
+void peer_check_login(struct peer_check *c, const struct peer_login *asked);
 
-/* Parses the CONNECT in `json` and authenticates it. `weigh` is called at once and must call peer_weigh.
- * `judge` receives the result, at once or after the job; its CONNECT is valid only during the call. On
- * invalid JSON or allocation failure the link is closed and neither callback runs. */
-void peer_authenticate(struct link *l, slice json, void (*weigh)(struct link *l, struct peer_check *c),
-                       void (*judge)(struct link *l, const struct codec_route_connect *c, bool welcome));
-/* Cancels a pending check when the connection closes, so that `judge` is not called. */
+/* Parses the CONNECT in `json` and authenticates it. `check_login` is called at once and must call
+ * peer_check_login. `on_result` receives the result, at once or after the job; its CONNECT is valid only
+ * during the call. On invalid JSON or allocation failure the link is closed and neither callback runs. */
+void peer_authenticate(struct link *l, slice json, void (*check_login)(struct link *l, struct peer_check *c),
+                       void (*on_result)(struct link *l, const struct codec_route_connect *c, bool welcome));
+/* Cancels a pending check when the connection closes, so that `on_result` is not called. */
 void peer_auth_cancel(struct link *l);
 
 #endif

@@ -35,7 +35,7 @@ static inline bool held_has_room(const struct link *l, const struct held_total *
 {
     if (all->names < HELD_NAMES_MAX && account.len <= HELD_NAME_MAX)
         return true;
-    log_limited_key(l->terms->log, LOG_ERR, SLICE_LIT("held accounts"),
+    log_limited_key(l->params->log, LOG_ERR, SLICE_LIT("held accounts"),
                     "%s - Interest dropped: the peer names too many accounts that cannot be resolved",
                     l->label);
     return false;

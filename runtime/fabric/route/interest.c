@@ -1,8 +1,8 @@
 /* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
 #include "fabric/leaf/leaf_hooks.h"
 
-static void write_line(struct route *r, struct touched *t, const struct account *a, const struct told_key *k,
-                       uint64_t number)
+static void write_line(struct route *r, struct touched *t, const struct account *a,
+                       const struct adverts_key *k, uint64_t number)
 {
     bool leaf = k->origin.len > 0 && (slice_eq_str(k->origin, "_") ? r->unnamed_leafs : r->leafs);
     struct codec_fabric_event e = {
@@ -26,36 +26,37 @@ static void write_line(struct route *r, struct touched *t, const struct account 
 
 /* Tell what differs from what the peer was told, or `again` all that is wanted: what is not to be imported
  * counts as not wanted. The lock of the account's sublist is held. */
-static void tell(struct route *r, struct touched *t, const struct account *a, const struct told_key *key,
+static void tell(struct route *r, struct touched *t, const struct account *a, const struct adverts_key *key,
                  uint64_t number, bool again)
 {
     uint64_t before, now = key->queue.len > 0 || number == 0 ? number : 1;
-    if (!route_may(rights_of(fabric_of(r))->import, key->subject))
+    if (!route_may(route_permissions_of(fabric_of(r))->import, key->subject))
         now = 0;
     pthread_mutex_lock(&r->lock);
-    if (r->tells && told_set(&r->told, key, now, &before) && (before != now || (again && now > 0)))
+    if (r->advertising && adverts_set(&r->adverts, key, now, &before) &&
+        (before != now || (again && now > 0)))
         write_line(r, t, a, key, now);
     pthread_mutex_unlock(&r->lock);
 }
 
 static void tell_all(const struct account_link *at, const struct epoch_reader *caller,
-                     const struct told_key *key, uint64_t number)
+                     const struct adverts_key *key, uint64_t number)
 {
-    struct teller t;
-    teller_begin(&t, caller);
+    struct notifier t;
+    notifier_begin(&t, caller);
     const struct route_set *set = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (pool_serves(set->routes[i], at))
             tell(set->routes[i], t.touched, at->account, key, number, false);
     }
-    teller_end(&t);
+    notifier_end(&t);
 }
 
 void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
                             uint64_t before, uint64_t after)
 {
     const struct account_link *link = ctx;
-    const struct told_key key = {link->account->id, subject, queue, SLICE_EMPTY};
+    const struct adverts_key key = {link->account->id, subject, queue, SLICE_EMPTY};
     (void)before;
     tell_all(link, caller, &key, after);
 }
@@ -63,7 +64,7 @@ void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subjec
 void route_leaf_interest(struct account_link *at, const struct epoch_reader *caller, slice origin,
                          slice subject, slice queue, uint64_t number)
 {
-    const struct told_key key = {at->account->id, subject, queue, origin};
+    const struct adverts_key key = {at->account->id, subject, queue, origin};
     tell_all(at, caller, &key, number);
 }
 
@@ -76,8 +77,8 @@ struct present {
 static void tell_leafs(void *ctx, slice origin, slice subject, slice queue, uint64_t number)
 {
     const struct present *p = ctx;
-    const struct told_key key = {p->account->id, subject, queue, origin};
-    tell(p->route, &p->route->link.conn.loop->touched, p->account, &key, number, p->route->retells);
+    const struct adverts_key key = {p->account->id, subject, queue, origin};
+    tell(p->route, &p->route->link.conn.loop->touched, p->account, &key, number, p->route->readvertises);
 }
 
 static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
@@ -99,11 +100,11 @@ static void replay_some(void *ctx)
     struct net_loop *l = r->link.conn.loop;
     struct account_link *at = r->replay_at;
     if (at == NULL || r->link.conn.closing) {
-        r->retells = false;
+        r->readvertises = false;
         return;
     }
     struct present p = {r, at->account, at};
-    bool removed = accounts_find(accounts_now(r->link.terms->accounts), at->account->name) != at->account;
+    bool removed = accounts_find(accounts_now(r->link.params->accounts), at->account->name) != at->account;
     if (removed || !pool_serves(r, at) ||
         !sublist_replay_step(at->account->sublist, &r->replay, &l->reader, tell_present, &p)) {
         r->replay_at = at->next;
@@ -115,14 +116,14 @@ static void replay_some(void *ctx)
 void route_begin_interest(struct route *r)
 {
     pthread_mutex_lock(&r->lock);
-    r->tells = true;
+    r->advertising = true;
     pthread_mutex_unlock(&r->lock);
-    route_tell_anew(r, false);
+    route_readvertise(r, false);
 }
 
-void route_tell_anew(struct route *r, bool all)
+void route_readvertise(struct route *r, bool all)
 {
-    r->retells = r->retells || all;
+    r->readvertises = r->readvertises || all;
     r->replay_at = fabric_first_link(fabric_of(r));
     r->replay = (struct sublist_scan){0};
     replay_some(r);
@@ -131,7 +132,7 @@ void route_tell_anew(struct route *r, bool all)
 void route_end_interest(struct route *r)
 {
     pthread_mutex_lock(&r->lock);
-    r->tells = false;
-    told_free(&r->told);
+    r->advertising = false;
+    adverts_free(&r->adverts);
     pthread_mutex_unlock(&r->lock);
 }

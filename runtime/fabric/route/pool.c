@@ -7,19 +7,19 @@
 
 bool pool_is_dedicated(const struct fabric *f, slice account)
 {
-    const struct own_accounts *own = pool_own(f);
+    const struct pinned_accounts *own = pool_pinned(f);
     size_t i = 0;
     while (i < own->count && !slice_eq(own->names[i], account))
         i++;
     return i < own->count;
 }
 
-struct own_accounts *pool_own_new(const slice *accounts, size_t count)
+struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count)
 {
     size_t size = count * sizeof(slice);
     for (size_t i = 0; i < count; i++)
         size += accounts[i].len;
-    struct own_accounts *own = malloc(sizeof *own + size);
+    struct pinned_accounts *own = malloc(sizeof *own + size);
     if (own == NULL)
         return NULL;
     uint8_t *at = (uint8_t *)(own->names + count);
@@ -98,7 +98,7 @@ static bool agree_dedicated(struct route *r, slice account)
     return false;
 }
 
-bool pool_agree(struct route *r, const struct codec_info *info)
+bool pool_negotiate(struct route *r, const struct codec_info *info)
 {
     struct fabric *f = fabric_of(r);
     int64_t theirs = info->route_pool_size;
@@ -129,11 +129,11 @@ bool pool_agree(struct route *r, const struct codec_info *info)
 void pool_on_pong(struct link *l)
 {
     struct route *r = route_of(l);
-    if (r->asked_more || l->dial == NULL || !r->registered || !r->pooled || r->account[0] != '\0')
+    if (r->dialled_next || l->dial == NULL || !r->registered || !r->pooled || r->account[0] != '\0')
         return;
-    r->asked_more = true;
+    r->dialled_next = true;
     servers_add_dedicated(r);
     const struct route_set *set = atomic_load_explicit(&fabric_of(r)->routes, memory_order_acquire);
     if (pool_free_slot(set, r) < r->slots)
-        servers_one_more(r);
+        servers_dial_next(r);
 }

@@ -5,24 +5,24 @@
 static void init(struct link *l)
 {
     struct route *r = route_of(l);
-    struct env *env = l->terms->env;
+    struct env *env = l->params->env;
     struct fabric *f = fabric_of(r);
     l->peer.name = r->name;
     l->peer.id = r->id;
     l->compression = fabric_compression(f);
-    l->packs = l->compression.mode;
-    r->rights_number = rights_of(f)->number;
+    l->offered_compression = l->compression.mode;
+    r->permissions_version = route_permissions_of(f)->number;
     pthread_mutex_init(&r->lock, NULL);
     env_random(env, &r->seed, sizeof r->seed);
-    env_random(env, &r->told.table.seed, sizeof r->told.table.seed);
+    env_random(env, &r->adverts.table.seed, sizeof r->adverts.table.seed);
     codec_route_init(&l->parser);
-    l->patient = l->dial != NULL || !route_must_log_in(fabric_of(r));
+    l->auth_timeout_tls_only = l->dial != NULL || !route_must_log_in(fabric_of(r));
 }
 
 static void begin(struct link *l)
 {
     link_log(l, LOG_INF, "Route connection created");
-    route_greet(route_of(l));
+    route_begin_handshake(route_of(l));
 }
 
 static void end(struct link *l)
@@ -43,7 +43,7 @@ static void destroy(struct link *l)
     free(route_of(l)->urls.plain.items);
     free(route_of(l)->urls.websocket.items);
     free(route_of(l)->said);
-    free(atomic_load(&route_of(l)->said_rights));
+    free(atomic_load(&route_of(l)->peer_permissions));
     pthread_mutex_destroy(&route_of(l)->lock);
 }
 
@@ -56,16 +56,16 @@ void route_follow(struct route *r)
         link_close(&r->link, "Client Closed");
         return;
     }
-    const struct compression packs = fabric_compression(f);
-    uint64_t number = rights_of(f)->number;
-    if (!compression_same(&packs, &r->link.compression))
-        link_repack(&r->link, &packs);
-    if (r->link.conn.closing || r->rights_number == number)
+    const struct compression offered_compression = fabric_compression(f);
+    uint64_t number = route_permissions_of(f)->number;
+    if (!compression_same(&offered_compression, &r->link.compression))
+        link_update_compression(&r->link, &offered_compression);
+    if (r->link.conn.closing || r->permissions_version == number)
         return;
-    r->rights_number = number;
+    r->permissions_version = number;
     route_drop_unexported(r);
     route_send_info(r);
-    route_tell_anew(r, false);
+    route_readvertise(r, false);
 }
 
 /* Who has not been let in yet looks when it is. */
@@ -84,7 +84,7 @@ static const struct link_kind kind = {.name = "Route",
                                       .size = sizeof(struct route),
                                       .dialect = CODEC_ROUTE,
                                       .delivery = DELIVERY_ROUTE,
-                                      .ping_most = 30 * INT64_C(1000000000),
+                                      .ping_interval_max = 30 * INT64_C(1000000000),
                                       .begin = begin,
                                       .on_connect = route_on_connect,
                                       .on_info = route_on_info,
@@ -97,7 +97,7 @@ static const struct link_kind kind = {.name = "Route",
 
 static bool take(struct fabric *f, struct net_loop *l, struct env_pipe *pipe, struct dial *d)
 {
-    return link_begin(&kind, atomic_load(&f->terms), f, atomic_fetch_add(&f->next_rid, 1), l, pipe, d);
+    return link_begin(&kind, atomic_load(&f->params), f, atomic_fetch_add(&f->next_rid, 1), l, pipe, d);
 }
 
 void route_accept(struct net_loop *l, struct env_pipe *pipe, void *fabric)

@@ -5,11 +5,11 @@
  *     servers.c      which servers are dialled
  *     pool.c         several connections to one server: which accounts each serves
  *     route.c        the lifecycle of a route
- *     hello.c    the handshake: INFO and CONNECT
+ *     handshake.c    the handshake: INFO and CONNECT
  *     route_login.c  authentication
  *     interest.c     this server's interest
  *     route_subs.c   the peer's interest
- *     carry.c      messages */
+ *     forward.c      messages */
 #ifndef FABRIC_ROUTE_H
 #define FABRIC_ROUTE_H
 
@@ -17,7 +17,7 @@
 #include "client/sid_map.h"
 #include "fabric/fabric.h"
 #include "fabric/route/held_interest.h"
-#include "fabric/link/told.h"
+#include "fabric/link/adverts.h"
 #include "base/names.h"
 #include "net/listener.h"
 #include <midge/route.h>
@@ -31,31 +31,32 @@ enum { GOSSIP_DISABLED = 1, GOSSIP_OVERRIDE = 2 };
 
 struct peer_check;
 struct route_login;
-struct route_said;
+struct route_credentials;
 
 struct route {
-    struct link link;        /* first; its owner is the fabric */
-    struct route_said *said; /* the credentials in its CONNECT, or NULL; set once, before registration */
-    struct names accounts;   /* the peer's interest by account (route_subs.c) */
-    uint64_t seed;           /* hash seed of their maps */
-    struct held_total held;  /* the interest kept for accounts that are not loaded */
+    struct link link; /* first; its owner is the fabric */
+    struct route_credentials
+        *said;              /* the credentials in its CONNECT, or NULL; set once, before registration */
+    struct names accounts;  /* the peer's interest by account (route_subs.c) */
+    uint64_t seed;          /* hash seed of their maps */
+    struct held_total held; /* the interest kept for accounts that are not loaded */
     struct net_timer retry_timer;
     _Atomic uint64_t interests; /* subscriptions in loaded accounts */
     pthread_mutex_t lock;
-    struct told told; /* under the lock */
-    bool tells;       /* under the lock: interest is being advertised */
+    struct adverts adverts; /* under the lock */
+    bool advertising;       /* under the lock: interest is being advertised */
     struct net_timer replay_timer;
     struct sublist_scan replay;     /* position of the walk that advertises existing interest */
     struct account_link *replay_at; /* the account that the walk is in */
-    bool retells;                   /* the walk also repeats interest that was already advertised */
-    uint64_t rights_number;         /* the version of this server's permissions that it applies */
+    bool readvertises;              /* the walk also repeats interest that was already advertised */
+    uint64_t permissions_version;   /* the version of this server's permissions that it applies */
     /* The route's place in the pool (pool.c). Set before registration. */
     bool pooled;
     unsigned slot, slots;     /* its index, and the pool size agreed with the peer */
     unsigned pool_number;     /* fabric.pool_number at that time */
     char account[ROUTE_NAME]; /* the pinned account; empty: it serves the accounts of its slot */
-    bool asked_more;          /* the first PONG has arrived and the pool's next route was dialled */
-    bool heard_info;          /* the peer's own INFO has arrived */
+    bool dialled_next;        /* the first PONG has arrived and the pool's next route was dialled */
+    bool received_info;       /* the peer's own INFO has arrived */
     uint8_t gossip;           /* the GOSSIP_* mode of that INFO, or 0 */
     bool auth_required;       /* the peer requires routes to authenticate */
     bool registered;          /* it is in fabric.routes */
@@ -64,16 +65,17 @@ struct route {
     atomic_bool forgets_leafs; /* it can remove leaf interest by origin cluster */
     atomic_bool unnamed_leafs; /* it also does so for leaf nodes without a cluster */
     char id[ROUTE_TEXT], name[ROUTE_NAME];
-    char address[300];                         /* the peer's route address */
-    char gateway_url[300];                     /* its gateway address; empty: none */
-    _Atomic(struct said_rights *) said_rights; /* set before it is registered, replaced as a whole */
-    char leaf_url[300];                        /* its leaf node address; empty: none or not advertised */
+    char address[300];     /* the peer's route address */
+    char gateway_url[300]; /* its gateway address; empty: none */
+    _Atomic(struct peer_permissions *)
+        peer_permissions; /* set before it is registered, replaced as a whole */
+    char leaf_url[300];   /* its leaf node address; empty: none or not advertised */
     int64_t port;
     struct client_places urls; /* its client URLs; each list is one allocation */
 };
 
 /* This server's route permissions; NULL allows all. Immutable, replaced as a whole. */
-struct route_rights {
+struct route_permissions {
     struct epoch_node dead; /* first */
     uint64_t number;
     const struct codec_permission *import, *export;
@@ -82,7 +84,7 @@ struct route_rights {
 };
 
 /* The peer's route permissions as JSON from its INFO; empty allows all. */
-struct said_rights {
+struct peer_permissions {
     struct epoch_node dead; /* first */
     slice import, export;
     uint8_t json[];
@@ -124,9 +126,9 @@ struct known_server {
 };
 
 /* The route parameters after a reload. They are kept, because links refer to them while they live. */
-struct route_terms {
-    struct link_terms terms;
-    struct route_terms *before;
+struct route_params {
+    struct link_params params;
+    struct route_params *before;
     uint8_t tls_name[];
 };
 
@@ -140,7 +142,7 @@ struct route_address {
 };
 
 /* The pinned accounts. Immutable, replaced as a whole. */
-struct own_accounts {
+struct pinned_accounts {
     struct epoch_node dead; /* first */
     size_t count;
     slice names[]; /* the texts follow */
@@ -148,18 +150,18 @@ struct own_accounts {
 
 struct fabric {
     struct fabric_options options;
-    _Atomic(struct own_accounts *) own;       /* never NULL */
-    atomic_uint pool_number;                  /* grows when the pool or `own` changes */
-    _Atomic(const struct link_terms *) terms; /* for new connections: those of `options` or of `made` */
-    struct route_terms *made;                 /* first loop */
+    _Atomic(struct pinned_accounts *) own;      /* never NULL */
+    atomic_uint pool_number;                    /* grows when the pool or `own` changes */
+    _Atomic(const struct link_params *) params; /* for new connections: those of `options` or of `made` */
+    struct route_params *made;                  /* first loop */
     struct net_listener *listener;
     atomic_int port;
     _Atomic(struct route_set *) routes;
-    _Atomic(struct route_rights *) rights;   /* never NULL */
-    _Atomic(struct route_address *) address; /* never NULL */
-    atomic_uint retries;                     /* of options, as a reload may have changed it */
-    pthread_mutex_t lock;                    /* guards the following fields and changes to `routes` */
-    struct compression compression;          /* of connections from now on */
+    _Atomic(struct route_permissions *) permissions; /* never NULL */
+    _Atomic(struct route_address *) address;         /* never NULL */
+    atomic_uint retries;                             /* of options, as a reload may have changed it */
+    pthread_mutex_t lock;                            /* guards the following fields and changes to `routes` */
+    struct compression compression;                  /* of connections from now on */
     atomic_uint pool_size;
     atomic_bool advertises; /* client URLs are exchanged */
     struct account_link *links;
@@ -176,9 +178,9 @@ struct fabric {
 
 /* ---- route_login.c ---- */
 
-/* [its loop] Keeps the credentials of the CONNECT and checks them with peer_weigh against the current
+/* [its loop] Keeps the credentials of the CONNECT and checks them with peer_check_login against the current
  * login. A dialled route is always accepted. */
-void route_weigh(struct link *l, struct peer_check *c);
+void route_check_login(struct link *l, struct peer_check *c);
 /* [its loop, after registration] Returns whether the route is still authorized, as a reload may have
  * intervened. */
 bool route_may_stay(struct route *r);
@@ -224,9 +226,9 @@ void servers_set(struct fabric *f, const struct fabric_url *urls, size_t count);
 /* Frees the known servers after the loops have ended. */
 void servers_free(struct fabric *f);
 /* [the route's loop] Dials a server that `by` has gossiped, for a pinned account or (empty) for the pool. */
-void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
+void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] Dials another pool connection to the server of the dialled route `r`. */
-void servers_one_more(struct route *r);
+void servers_dial_next(struct route *r);
 /* [first loop, for a dialled route] Dials the missing routes of pinned accounts to the same server, where
  * gossip will not announce them. */
 void servers_add_dedicated(struct route *r);
@@ -241,12 +243,12 @@ static inline unsigned pool_size(const struct fabric *f)
 /* [online] Returns whether the account is pinned. */
 bool pool_is_dedicated(const struct fabric *f, slice account);
 /* [online] Returns the pinned accounts, valid for this turn. */
-static inline const struct own_accounts *pool_own(const struct fabric *f)
+static inline const struct pinned_accounts *pool_pinned(const struct fabric *f)
 {
     return atomic_load_explicit(&f->own, memory_order_acquire);
 }
 /* Returns a copy of the names in one allocation, or NULL on allocation failure. */
-struct own_accounts *pool_own_new(const slice *accounts, size_t count);
+struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count);
 /* Returns whether the route serves an account that is still pinned. Such a route survives a pool change. */
 bool pool_keeps(const struct route *r);
 /* Returns whether the route fits the current pool configuration. */
@@ -260,7 +262,7 @@ bool pool_has(const struct route_set *set, const struct route *r);
 /* Returns the lowest slot without a route to r's server, or r->slots if there is none. */
 unsigned pool_free_slot(const struct route_set *set, const struct route *r);
 /* [the route's loop] Negotiates pooling from the peer's first INFO. Returns false if it closed the link. */
-bool pool_agree(struct route *r, const struct codec_info *info);
+bool pool_negotiate(struct route *r, const struct codec_info *info);
 /* [the route's loop] At the first PONG of a dialled pool route, dials the next one and the pinned
  * accounts. */
 void pool_on_pong(struct link *l);
@@ -271,39 +273,40 @@ void pool_on_pong(struct link *l);
  * route. */
 void route_follow(struct route *r);
 
-/* ---- rights.c: docs/spec/fabric.md 3.11 ---- */
+/* ---- permissions.c: docs/spec/fabric.md 3.11 ---- */
 
 /* Returns whether `p` (may be NULL) allows the subject. Wildcards in it are treated as literal tokens. */
 bool route_may(const struct codec_permission *p, slice subject);
 /* Returns whether the deny list blocks a message, although a wider interest was accepted. */
 bool route_denies(const struct codec_permission *p, slice subject);
 /* Returns a copy of the permissions in one allocation, or NULL on allocation failure. */
-struct route_rights *rights_new(const struct codec_permission *import, const struct codec_permission *export);
+struct route_permissions *route_permissions_new(const struct codec_permission *import,
+                                                const struct codec_permission *export);
 /* [any loop, online] Returns the current permissions, valid for this turn. */
-static inline const struct route_rights *rights_of(const struct fabric *f)
+static inline const struct route_permissions *route_permissions_of(const struct fabric *f)
 {
-    return atomic_load_explicit(&f->rights, memory_order_acquire);
+    return atomic_load_explicit(&f->permissions, memory_order_acquire);
 }
 /* [the route's loop] Stores the permissions in the peer's INFO. Returns true if the peer may now accept
  * more interest, so that all of ours must be advertised again. */
-bool route_hear_rights(struct route *r, const struct codec_info *info);
+bool route_store_permissions(struct route *r, const struct codec_info *info);
 
 /* [loop l] Create a route on an accepted or a dialled pipe, and take ownership of the pipe. */
 void route_accept(struct net_loop *l, struct env_pipe *pipe, void *fabric);
 bool route_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe);
 
-/* ---- hello.c ---- */
+/* ---- handshake.c ---- */
 
 /* [its loop] Starts the handshake: sends CONNECT if this side dialled, and INFO unless that is deferred. */
-void route_greet(struct route *r);
+void route_begin_handshake(struct route *r);
 void route_send_info(struct route *r);
 /* [under the fabric's lock] Sends a deferred INFO, before anything else can be written to the route. */
-void route_introduce(struct route *r);
+void route_send_deferred_info(struct route *r);
 /* [any loop] Sends an INFO that announces lame duck mode. */
-void route_tell_lame_duck(struct route *r, struct touched *t);
+void route_send_lame_duck(struct route *r, struct touched *t);
 /* [any loop] Sends `to` an INFO about the server of `of`. `gossip` (GOSSIP_* or 0) says whether to pass it
  * on. */
-void route_tell_of(struct route *to, const struct route *of, uint8_t gossip, struct touched *t);
+void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip, struct touched *t);
 /* The link_kind callbacks for CONNECT and INFO. */
 void route_on_connect(struct link *l, slice json);
 void route_on_info(struct link *l, slice json);
@@ -314,7 +317,7 @@ void route_on_info(struct link *l, slice json);
 void route_begin_interest(struct route *r);
 /* [the route's loop] After permissions have changed, advertises missing interest and withdraws what is no
  * longer allowed. With `all`, also repeats what was advertised. */
-void route_tell_anew(struct route *r, bool all);
+void route_readvertise(struct route *r, bool all);
 /* Stops advertising interest on a route that is closing. */
 void route_end_interest(struct route *r);
 
@@ -342,7 +345,7 @@ void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subjec
 void route_leaf_interest(struct account_link *at, const struct epoch_reader *caller, slice origin,
                          slice subject, slice queue, uint64_t number);
 
-/* ---- carry.c ---- */
+/* ---- forward.c ---- */
 
 /* The link_kind callback that publishes a message from the peer. One for an unknown account is dropped. */
 void route_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);

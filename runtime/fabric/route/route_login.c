@@ -14,7 +14,7 @@ struct route_login {
 };
 
 /* What a route has said, and under which login it has come in. */
-struct route_said {
+struct route_credentials {
     uint64_t number;
     slice user, password;
     uint8_t text[];
@@ -48,7 +48,7 @@ static bool by_certificate(const struct peer_login *asked)
 static bool is_welcome(const struct fabric *f, const struct route *r)
 {
     const struct peer_login *asked = &f->login->asked;
-    const struct route_said *said = r->said;
+    const struct route_credentials *said = r->said;
     return asked->user.len == 0 || by_certificate(asked) ||
            (said != NULL &&
             (said->number == f->login->number ||
@@ -72,11 +72,11 @@ bool route_must_log_in(struct fabric *f)
     return must;
 }
 
-void route_weigh(struct link *l, struct peer_check *c)
+void route_check_login(struct link *l, struct peer_check *c)
 {
     struct route *r = route_of(l);
     struct fabric *f = l->owner;
-    struct route_said *said =
+    struct route_credentials *said =
         r->said != NULL ? NULL : malloc(sizeof *said + c->connect.user.len + c->connect.pass.len);
     if (said != NULL) {
         uint8_t *at = said->text;
@@ -86,7 +86,7 @@ void route_weigh(struct link *l, struct peer_check *c)
     }
     pthread_mutex_lock(&f->lock);
     if (l->dial == NULL)
-        peer_weigh(c, &f->login->asked);
+        peer_check_login(c, &f->login->asked);
     else
         c->welcome = true; /* this server has chosen it */
     if (said != NULL)
@@ -109,7 +109,7 @@ bool fabric_set_login(struct fabric *f, const struct peer_login *asked)
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route *r = set->routes[i];
         if (r->link.dial == NULL && !is_welcome(f, r))
-            link_replace(&r->link, &f->options.terms.loops->loops[0].touched, "Authorization Violation");
+            link_replace(&r->link, &f->options.params.loops->loops[0].touched, "Authorization Violation");
     }
     pthread_mutex_unlock(&f->lock);
     free(old);

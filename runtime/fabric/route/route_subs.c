@@ -105,8 +105,8 @@ static void retry(void *ctx)
     bool missing = false;
     for (size_t i = 0; r->held.names > 0 && i < r->accounts.count; i++) {
         const struct route_account *a = r->accounts.items[i].value;
-        if (a->account == NULL && accounts_can_load(r->link.terms->accounts, a->name)) {
-            accounts_lookup(r->link.terms->accounts, a->name);
+        if (a->account == NULL && accounts_can_load(r->link.params->accounts, a->name)) {
+            accounts_lookup(r->link.params->accounts, a->name);
             missing = true;
         }
     }
@@ -138,7 +138,7 @@ static void unbind_account(struct route *r, struct route_account *a)
 
 static struct route_account *add_account(struct route *r, slice name)
 {
-    struct account *account = accounts_lookup(r->link.terms->accounts, name);
+    struct account *account = accounts_lookup(r->link.params->accounts, name);
     if (account == NULL && !held_has_room(&r->link, &r->held, name))
         return NULL;
     struct route_account *a = calloc(1, sizeof *a + name.len);
@@ -166,7 +166,7 @@ static void remove_account(struct route *r, struct route_account *a)
  * closed the route. */
 static bool follow_account(struct route *r, struct route_account *a)
 {
-    struct account *now = accounts_find(accounts_now(r->link.terms->accounts), a->name);
+    struct account *now = accounts_find(accounts_now(r->link.params->accounts), a->name);
     if (now == a->account)
         return true;
     if (now != NULL && a->held.incomplete) {
@@ -204,7 +204,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
         link_log(l, LOG_DBG, "interest in an invalid subject was ignored");
         return;
     }
-    if (gained && !route_may(rights_of(fabric_of(r))->export, in.subject)) {
+    if (gained && !route_may(route_permissions_of(fabric_of(r))->export, in.subject)) {
         link_log(l, LOG_DBG, "interest in \"%.*s\" was ignored: it is not exported", LOG_SLICE(in.subject));
         return;
     }
@@ -226,7 +226,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
 
 void route_drop_unexported(struct route *r)
 {
-    const struct codec_permission *export = rights_of(fabric_of(r))->export;
+    const struct codec_permission *export = route_permissions_of(fabric_of(r))->export;
     for (size_t i = 0; i < r->accounts.count; i++) {
         struct route_account *a = r->accounts.items[i].value;
         size_t at = 0;

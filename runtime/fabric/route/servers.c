@@ -53,7 +53,7 @@ static void prune(struct fabric *f)
         struct known_server *s = *at;
         if (s->dial.over && !s->dial.busy) {
             *at = s->next;
-            epoch_retire(&f->options.terms.loops->loops[0].reader, &s->dead, free_server);
+            epoch_retire(&f->options.params.loops->loops[0].reader, &s->dead, free_server);
         } else {
             at = &s->next;
         }
@@ -97,7 +97,7 @@ static void add_explicit(struct fabric *f, const struct fabric_url *url, slice a
         return;
     s = new_server(f, url, account);
     if (s == NULL) {
-        log_err(f->options.terms.log, "out of memory for a route");
+        log_err(f->options.params.log, "out of memory for a route");
         return;
     }
     s->explicit = true;
@@ -109,7 +109,7 @@ static void add_explicit(struct fabric *f, const struct fabric_url *url, slice a
  */
 static void add_configured(struct fabric *f, const struct fabric_url *url)
 {
-    const struct own_accounts *own = pool_own(f);
+    const struct pinned_accounts *own = pool_pinned(f);
     for (size_t k = 0; pool_size(f) > 0 && k < own->count; k++)
         add_explicit(f, url, own->names[k]);
     add_explicit(f, url, SLICE_EMPTY);
@@ -118,10 +118,10 @@ static void add_configured(struct fabric *f, const struct fabric_url *url)
 void servers_start(struct fabric *f)
 {
     const struct fabric_options *o = &f->options;
-    f->dialling = (struct dial_kind){.env = o->terms.env,
-                                     .log = o->terms.log,
-                                     .loops = o->terms.loops,
-                                     .reports = o->terms.dial_reports,
+    f->dialling = (struct dial_kind){.env = o->params.env,
+                                     .log = o->params.log,
+                                     .loops = o->params.loops,
+                                     .reports = o->params.dial_reports,
                                      .error = "Error trying to connect to route",
                                      .trying = "Trying to connect to route on",
                                      .wait = SECOND,
@@ -149,8 +149,8 @@ static void remove_others(struct fabric *f, const struct fabric_url *urls, size_
         dial_stop(&s->dial);
         for (size_t k = 0; set != NULL && k < set->count; k++) {
             if (set->routes[k]->link.dial == &s->dial)
-                link_ask_to_close(&set->routes[k]->link, &f->options.terms.loops->loops[0].touched,
-                                  "Route Removed");
+                link_request_close(&set->routes[k]->link, &f->options.params.loops->loops[0].touched,
+                                   "Route Removed");
         }
     }
 }
@@ -211,7 +211,7 @@ static void post(struct known_server *s)
     net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
 }
 
-void servers_heard_of(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip)
+void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip)
 {
     struct fabric *f = fabric_of(by);
     const struct fabric_url url = {.host = host, .port = port};
@@ -227,18 +227,18 @@ void servers_add_dedicated(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     const struct known_server *s = server_of(r->link.dial);
-    const struct own_accounts *own = pool_own(f);
+    const struct pinned_accounts *own = pool_pinned(f);
     for (size_t i = 0; !s->extra && !s->dial.over && !f->stopped && i < own->count; i++) {
         if (fabric_knows(f, r->id, own->names[i]))
             continue;
         if (s->explicit) /* it was given up if the server had no pool before its restart */
             add_explicit(f, &s->url, own->names[i]);
         else if (s->unpooled)
-            servers_heard_of(r, s->url.host, s->url.port, own->names[i], s->gossip);
+            servers_discovered(r, s->url.host, s->url.port, own->names[i], s->gossip);
     }
 }
 
-void servers_one_more(struct route *r)
+void servers_dial_next(struct route *r)
 {
     struct known_server *s = new_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
     if (s != NULL) {

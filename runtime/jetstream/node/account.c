@@ -69,13 +69,13 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     describe(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);
-    enum delivery_verdict v = letterbox_ops.take(d, from, a->enqueue_sub, m);
+    enum delivery_verdict v = internal_sub_ops.take(d, from, a->enqueue_sub, m);
     m->shown = shown;
     free(json.ptr);
     return v;
 }
 
-static bool read_request(struct letterbox *box, const struct letter *l)
+static bool read_request(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_account *a = (struct js_account *)box;
     if (a->state == JS_ACCOUNT_LOADING || a->state == JS_ACCOUNT_PURGING)
@@ -232,7 +232,7 @@ static struct js_account *add(struct js_node *n, struct account *account)
     a->node = n;
     a->ingress.take = on_request;
     a->account = account_ref(account);
-    letterbox_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
+    internal_sub_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
     a->next = n->accounts;
     n->accounts = a;
     return a;
@@ -278,7 +278,7 @@ void js_accounts_apply_config(struct js_node *n)
 
 /* ---- the end ---- */
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the end */
 }
@@ -287,7 +287,7 @@ void js_account_close(struct js_account *a, struct net_loop *l)
 {
     JS_ASSERT_API_LOOP(a->node);
     leave(a);
-    letterbox_close(&a->box, box_gone);
+    internal_sub_close(&a->box, box_gone);
     account_unref(a->account, &l->reader);
 }
 

@@ -9,7 +9,7 @@
 #define JETSTREAM_NODE_ACCOUNT_H
 
 #include "base/names.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "store/store.h"
 
 struct js_node;
@@ -24,7 +24,7 @@ enum js_account_state {
 };
 
 struct js_account {
-    struct letterbox box; /* must be first; the queue of API requests */
+    struct internal_sub box; /* must be first; the queue of API requests */
     /* The subscriber for $JS.API.>. It runs on the requester's loop and queues the request in `box`. */
     struct delivery_service ingress;
     struct js_node *node;

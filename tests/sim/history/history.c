@@ -177,7 +177,7 @@ static const char *play(const struct history_target *t, const struct history *h,
     return failed(&p) ? p.failure : NULL;
 }
 
-const char *history_play(const struct history_target *t, uint64_t seed, FILE *log)
+const char *history_run(const struct history_target *t, uint64_t seed, FILE *log)
 {
     struct history h;
     make(&h, seed);

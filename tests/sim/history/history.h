@@ -38,7 +38,7 @@ struct history_target {
 
 /* Runs the history of a seed. Returns the first disagreement, valid until the next call, or NULL. `log` may
  * be NULL; it gets each request and delivery. */
-const char *history_play(const struct history_target *, uint64_t seed, FILE *log);
+const char *history_run(const struct history_target *, uint64_t seed, FILE *log);
 
 /* Drops steps from a failing history for as long as it still fails, and runs the rest into `log`. Returns the
  * number of steps left. */

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/table.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "jetstream/cluster/groups/manager.h"
 #include "raft/log.h"
 #include <midge/json.h>
@@ -21,7 +21,7 @@ struct traffic;   /* a group and the account that carries its traffic (traffic_a
 struct js_group_load;
 
 struct js_wire {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct js_cluster *cluster;
     struct delivery *delivery;
     struct account *account;       /* a reference to the system account */

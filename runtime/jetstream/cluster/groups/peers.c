@@ -31,7 +31,7 @@ struct known {
 };
 
 struct peer_table {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct js_cluster *cluster;
     struct account *account;
     struct sub *subs[TAGS];
@@ -138,7 +138,7 @@ static bool same_domain(const struct peer_table *b, slice domain)
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
-static void on_stats(struct peer_table *b, const struct letter *l)
+static void on_stats(struct peer_table *b, const struct internal_msg *l)
 {
     struct peer_event *told = peer_event_read(l->data, false);
     if (told == NULL || !same_domain(b, told->doc.server.domain)) {
@@ -199,7 +199,7 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
     }
 }
 
-static void on_gone(struct peer_table *b, const struct letter *l)
+static void on_gone(struct peer_table *b, const struct internal_msg *l)
 {
     struct peer_event *told = peer_event_read(l->data, true);
     if (told == NULL)
@@ -208,7 +208,7 @@ static void on_gone(struct peer_table *b, const struct letter *l)
     peer_event_free(told);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct peer_table *b = CONTAINER_OF(box, struct peer_table, box);
     if (l->tag == TAG_STATS)
@@ -258,7 +258,7 @@ static bool listen_to_servers(struct peer_table *b)
         [TAG_DUCK] = "$SYS.SERVER.*.LAMEDUCK",
     };
     for (uint32_t i = 0; i < TAGS; i++) {
-        b->subs[i] = letterbox_subscribe(&b->box, b->account, slice_str(subjects[i]), SLICE_EMPTY, i);
+        b->subs[i] = internal_sub_subscribe(&b->box, b->account, slice_str(subjects[i]), SLICE_EMPTY, i);
         if (b->subs[i] == NULL)
             return false;
     }
@@ -281,13 +281,13 @@ bool js_peers_listen(struct peer_table *b, struct account *system)
 {
     struct net_loop *api_loop = b->cluster->api_loop;
     b->account = account_ref(system);
-    letterbox_init(&b->box, delivery_on(b->cluster->options.delivery, api_loop), LETTERS_MAX, LETTERS_BYTES,
-                   read_letter);
+    internal_sub_init(&b->box, delivery_on(b->cluster->options.delivery, api_loop), LETTERS_MAX,
+                      LETTERS_BYTES, on_internal_msg);
     net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
     return listen_to_servers(b);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the end */
 }
@@ -299,9 +299,9 @@ void js_peers_close(struct peer_table *b)
     net_disarm(b->cluster->api_loop, &b->check);
     for (size_t i = 0; i < TAGS; i++) {
         if (b->subs[i] != NULL)
-            letterbox_unsubscribe(&b->box, b->account, b->subs[i]);
+            internal_sub_unsubscribe(&b->box, b->account, b->subs[i]);
     }
-    letterbox_close(&b->box, box_gone);
+    internal_sub_close(&b->box, box_gone);
     account_unref(b->account, &b->cluster->api_loop->reader);
     b->account = NULL;
 }

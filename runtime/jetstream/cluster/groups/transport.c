@@ -59,7 +59,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
 {
     uint32_t i = take_unused(w);
     struct account *a = i == NONE ? NULL : account_ref(js_wire_account(w, g));
-    struct sub *sub = a == NULL ? NULL : letterbox_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
+    struct sub *sub = a == NULL ? NULL : internal_sub_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
     if (sub != NULL) {
         uint32_t *first = &w->groups[bucket_of(g)];
         w->subs[i] = (struct group_sub){sub, a, g, *first};
@@ -84,7 +84,7 @@ static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
             continue;
         }
         *at = e->next;
-        letterbox_unsubscribe(&w->box, e->account, e->sub);
+        internal_sub_unsubscribe(&w->box, e->account, e->sub);
         account_unref(e->account, &w->delivery->loop->reader);
         put_back(w, i);
     }
@@ -137,7 +137,7 @@ static bool wire_lags(void *ctx, int64_t since)
 
 const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire_forget, wire_lags};
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_wire *w = CONTAINER_OF(box, struct js_wire, box);
     const struct group_sub *e = l->tag < w->count ? &w->subs[l->tag] : NULL;
@@ -194,12 +194,12 @@ bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
     if (system == NULL)
         return false;
     w->account = account_ref(system);
-    letterbox_init(&w->box, w->delivery, LETTERS_MAX, LETTERS_BYTES, read_letter);
+    internal_sub_init(&w->box, w->delivery, LETTERS_MAX, LETTERS_BYTES, on_internal_msg);
     w->open = true;
     return true;
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the end */
 }
@@ -209,7 +209,7 @@ void js_wire_close(struct js_wire *w)
     if (!w->open)
         return;
     w->open = false;
-    letterbox_close(&w->box, box_gone);
+    internal_sub_close(&w->box, box_gone);
     account_unref(w->account, &w->delivery->loop->reader);
 }
 

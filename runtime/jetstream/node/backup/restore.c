@@ -53,7 +53,7 @@ struct unpacker {
 };
 
 struct js_restore {
-    struct letterbox box; /* first: chunks */
+    struct internal_sub box; /* first: chunks */
     struct js_node *node;
     struct js_account *account;
     struct js_restore *next;
@@ -200,7 +200,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     epoch_retire(&l->reader, &r->dead, free_restore);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct js_restore *r = (struct js_restore *)box;
     r->last.fn = run_last;
@@ -219,7 +219,7 @@ static void cleaned(void *ctx)
     free(r->last_reply.ptr);
     free(r->client.ptr);
     free(r->unpacker.meta.ptr);
-    letterbox_close(&r->box, box_gone);
+    internal_sub_close(&r->box, box_gone);
 }
 
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
@@ -239,7 +239,7 @@ static void release(struct js_restore *r)
     if (*at == r)
         *at = r->next;
     if (r->sub != NULL)
-        letterbox_unsubscribe(&r->box, r->account->account, r->sub);
+        internal_sub_unsubscribe(&r->box, r->account->account, r->sub);
     r->sub = NULL;
     net_disarm(r->node->api_loop, &r->stall);
     run_job(r, clean, cleaned);
@@ -435,7 +435,7 @@ static void begin_job(struct js_restore *r)
     run_job(r, work, job_done);
 }
 
-static bool read_chunk(struct letterbox *box, const struct letter *l)
+static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_restore *r = (struct js_restore *)box;
     if (r->over || r->complete || r->sub == NULL)
@@ -534,7 +534,7 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
     codec_out_put(&r->client, t->client);
     snprintf(r->name, sizeof r->name, "%.*s", LOG_SLICE(t->stream));
     js_id(&sink, r->id);
-    letterbox_init(&r->box, n->api_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
+    internal_sub_init(&r->box, n->api_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
     r->next = n->restores;
     n->restores = r;
     return r;
@@ -553,7 +553,7 @@ void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t
         slice to = slice_make(subject, (size_t)len);
         codec_quote(&quoted, to);
         if (codec_out_ok(&quoted))
-            r->sub = letterbox_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
+            r->sub = internal_sub_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
     }
     bool ok = r != NULL && r->sub != NULL;
     if (!ok)
@@ -581,7 +581,7 @@ void js_restores_stop(struct js_node *n)
         n->restores = r->next;
         r->over = r->stopped = true;
         if (r->sub != NULL)
-            letterbox_unsubscribe(&r->box, r->account->account, r->sub);
+            internal_sub_unsubscribe(&r->box, r->account->account, r->sub);
         net_disarm(n->api_loop, &r->stall);
         if (r->busy)
             continue;

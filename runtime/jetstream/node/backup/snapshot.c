@@ -22,7 +22,7 @@
 #define WHY_MAX (2 * JS_NAME_MAX + 64)
 
 struct js_snapshot {
-    struct letterbox box; /* first: acks */
+    struct internal_sub box; /* first: acks */
     struct js_snapshot *next;
     struct hosted_stream *stream;
     struct js_saved_consumer *consumers;
@@ -105,7 +105,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
         epoch_retire(&l->reader, &s->dead, free_snapshot);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct js_snapshot *s = (struct js_snapshot *)box;
     s->last.fn = run_last;
@@ -119,7 +119,7 @@ static void release(struct js_snapshot *s)
         at = &(*at)->next;
     *at = s->next;
     if (s->acks != NULL)
-        letterbox_unsubscribe(&s->box, s->stream->account, s->acks);
+        internal_sub_unsubscribe(&s->box, s->stream->account, s->acks);
     net_disarm(s->stream->shard->loop, &s->look);
     backup_free(s->backup);
     js_saved_free(s->consumers);
@@ -128,7 +128,7 @@ static void release(struct js_snapshot *s)
     free(s->client.ptr);
     free(s->deliver.ptr);
     s->backup = NULL;
-    letterbox_close(&s->box, box_gone);
+    internal_sub_close(&s->box, box_gone);
 }
 
 static bool publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
@@ -240,7 +240,7 @@ static void run(struct net_task *task, struct net_loop *l)
     end(s, NULL, NULL);
 }
 
-static bool read_ack(struct letterbox *box, const struct letter *l)
+static bool read_ack(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_snapshot *s = (struct js_snapshot *)box;
     (void)l;
@@ -432,7 +432,7 @@ static bool subscribe_acks(struct js_snapshot *s)
     int n =
         snprintf(subject, sizeof subject, "$JS.SNAPSHOT.ACK.%s.%.*s.>", s->stream->name, JS_ID_LEN, s->id);
     s->acks =
-        letterbox_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, 0);
+        internal_sub_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, 0);
     return s->acks != NULL;
 }
 
@@ -461,7 +461,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     codec_out_put(&s->client, t->client);
     codec_out_put(&s->deliver, r->deliver_subject);
     js_id(&sink, s->id);
-    letterbox_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
+    internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
     bool ok = codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&

@@ -16,7 +16,7 @@
 #ifndef JETSTREAM_NODE_CLUSTERED_H
 #define JETSTREAM_NODE_CLUSTERED_H
 
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
 #include "jetstream/node/node_state.h"
 
@@ -30,7 +30,7 @@ struct js_task;
 enum { CLUSTERED_SUBS = 6, CLUSTERED_TOKEN = 8 };
 
 struct js_clustered {
-    struct letterbox box; /* must be first; the queue of messages from the system account */
+    struct internal_sub box; /* must be first; the queue of messages from the system account */
     struct js_node *node;
     struct account *system; /* a counted reference */
     struct sub *subs[CLUSTERED_SUBS];

@@ -15,13 +15,13 @@
 
 struct held_request {
     struct held_request *next;
-    struct letter letter; /* its slices lie in `bytes` */
+    struct internal_msg letter; /* its slices lie in `bytes` */
     uint8_t bytes[];
 };
 
 /* An account that is being fetched for requests. */
 struct awaited_account {
-    struct account_wish wish; /* first */
+    struct account_load_request wish; /* first */
     struct js_clustered *clustered;
     struct held_request *first, **last;
     size_t bytes;
@@ -83,7 +83,7 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
     return NULL;
 }
 
-static bool hold(struct js_clustered *c, struct awaited_account *a, const struct letter *l)
+static bool hold(struct js_clustered *c, struct awaited_account *a, const struct internal_msg *l)
 {
     size_t size = sizeof(struct held_request) + l->subject.len + l->reply.len + l->hdr.len + l->data.len;
     bool fits =
@@ -92,7 +92,7 @@ static bool hold(struct js_clustered *c, struct awaited_account *a, const struct
     if (r == NULL)
         return false;
     uint8_t *to = r->bytes;
-    r->letter = (struct letter){.tag = l->tag, .from = l->from, .client = l->client, .came = l->came};
+    r->letter = (struct internal_msg){.tag = l->tag, .from = l->from, .client = l->client, .came = l->came};
     r->letter.subject = bytes_keep(&to, l->subject);
     r->letter.reply = bytes_keep(&to, l->reply);
     r->letter.hdr = bytes_keep(&to, l->hdr);
@@ -104,7 +104,7 @@ static bool hold(struct js_clustered *c, struct awaited_account *a, const struct
     return true;
 }
 
-bool js_clustered_hold_request(struct js_clustered *c, slice account, const struct letter *l)
+bool js_clustered_hold_request(struct js_clustered *c, slice account, const struct internal_msg *l)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct awaited_account *a = names_get(&c->fetching, account);

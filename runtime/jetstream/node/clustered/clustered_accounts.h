@@ -13,7 +13,7 @@
 
 /* Returns true if the request's account has to be fetched first; js_clustered_request then gets a copy later.
  * Beyond 8 MiB for one account, 64 MiB in all or 1,024 accounts, the request is logged and dropped. */
-bool js_clustered_hold_request(struct js_clustered *, slice account, const struct letter *);
+bool js_clustered_hold_request(struct js_clustered *, slice account, const struct internal_msg *);
 /* Returns true, and requests the account, if an assignment has to wait for it. */
 bool js_clustered_lacks_account(struct js_clustered *, slice account);
 /* [after the loops have ended] Frees the held requests. */

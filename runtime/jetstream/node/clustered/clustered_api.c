@@ -141,7 +141,7 @@ static bool has_leafs(const struct js_clustered *c, slice account)
     return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
 }
 
-void js_clustered_request(struct js_clustered *c, const struct letter *l, bool may_wait)
+void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, bool may_wait)
 {
     JS_ASSERT_API_LOOP(c->node);
     uint8_t room[CLIENT_INFO_ROOM];
@@ -173,7 +173,7 @@ void js_clustered_request(struct js_clustered *c, const struct letter *l, bool m
     tick(c);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_clustered *c = (struct js_clustered *)box;
     if (c->expelled)
@@ -220,9 +220,10 @@ bool js_clustered_listen(struct js_clustered *c)
     if (system == NULL)
         return false;
     c->system = account_ref(system);
-    letterbox_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_letter);
+    internal_sub_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES,
+                      on_internal_msg);
     for (uint32_t i = 0; i < CLUSTERED_SUBS; i++) {
-        c->subs[i] = letterbox_subscribe(&c->box, c->system, slice_str(subjects[i]), SLICE_EMPTY, i);
+        c->subs[i] = internal_sub_subscribe(&c->box, c->system, slice_str(subjects[i]), SLICE_EMPTY, i);
         if (c->subs[i] == NULL)
             return false;
     }
@@ -230,7 +231,7 @@ bool js_clustered_listen(struct js_clustered *c)
     return true;
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     (void)box; /* its memory stays until the end */
 }
@@ -253,8 +254,8 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
         return;
     for (size_t i = 0; i < CLUSTERED_SUBS; i++) {
         if (c->subs[i] != NULL)
-            letterbox_unsubscribe(&c->box, c->system, c->subs[i]);
+            internal_sub_unsubscribe(&c->box, c->system, c->subs[i]);
     }
-    letterbox_close(&c->box, box_gone);
+    internal_sub_close(&c->box, box_gone);
     account_unref(c->system, &l->reader);
 }

@@ -16,7 +16,7 @@ bool js_clustered_listen(struct js_clustered *);
 /* Unsubscribes, stops all timers of this directory, and drops the waiting requests without a reply. */
 void js_clustered_end(struct js_clustered *, struct net_loop *);
 /* Serves an API request. With `may_wait`, a copy is held first if its account has to be fetched. */
-void js_clustered_request(struct js_clustered *, const struct letter *, bool may_wait);
+void js_clustered_request(struct js_clustered *, const struct internal_msg *, bool may_wait);
 /* Publishes a message in the system account. Does nothing after js_clustered_end. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
 

@@ -212,7 +212,7 @@ static bool split(slice subject, bool consumer, slice part[3])
     return true;
 }
 
-void js_clustered_on_query(struct js_clustered *c, const struct letter *l, bool consumer)
+void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l, bool consumer)
 {
     JS_ASSERT_API_LOOP(c->node);
     slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};

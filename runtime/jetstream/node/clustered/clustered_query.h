@@ -28,7 +28,7 @@ void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_T
 void js_clustered_on_reply(struct js_clustered *, slice subject, slice body);
 /* Serves another server's query about a stream or a `consumer`. Only the leader replies with the info, but
  * every replica replies to a query for its state. */
-void js_clustered_on_query(struct js_clustered *, const struct letter *, bool consumer);
+void js_clustered_on_query(struct js_clustered *, const struct internal_msg *, bool consumer);
 /* Drops the waiting tasks without completing them, when the API loop stops. */
 void js_clustered_drop_queries(struct js_clustered *);
 

@@ -237,7 +237,7 @@ static void advise_rescue(const struct js_clustered *c, slice id, int64_t before
 }
 
 /* false: see the failure. */
-static bool rescue(struct js_clustered *c, const struct letter *l, int64_t *before, int64_t *now,
+static bool rescue(struct js_clustered *c, const struct internal_msg *l, int64_t *before, int64_t *now,
                    struct js_failure *why)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -265,7 +265,7 @@ static bool rescue(struct js_clustered *c, const struct letter *l, int64_t *befo
     return true;
 }
 
-void js_clustered_rescue(struct js_clustered *c, const struct letter *l)
+void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};

@@ -17,7 +17,7 @@ bool js_clustered_step_down(struct js_cluster *, struct raft_group *, const stru
  * An evacuation keeps the server in the meta group, and completes the task at once. */
 void js_clustered_remove_server(struct js_clustered *, struct js_task *);
 /* Serves $JS.API.META.RESCUE: lowers the meta group's quorum on this server for five minutes, and replies. */
-void js_clustered_rescue(struct js_clustered *, const struct letter *);
+void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
 /* Handles the committed removal of a server: the meta leader reassigns its assets, and the removed server
  * disables JetStream. The ID 0 means that this server is not the leader any more, and fails a waiting
  * removal. */

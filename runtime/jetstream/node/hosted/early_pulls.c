@@ -1,7 +1,7 @@
 #include "jetstream/node/hosted/early_pulls.h"
 
 #include "codec/bytes.h"
-#include "delivery/way_back.h"
+#include "delivery/mapped_reply.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -27,7 +27,7 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
     struct account *a = c->stream->account;
     struct delivery *d = c->stream->shard->delivery;
     return sublist_has_interest(a->sublist, subject, d->scratch) ||
-           ways_back_find(d, &from, a, subject).len > 0;
+           reply_map_find(d, &from, a, subject).len > 0;
 }
 
 /* A route keeps subscriptions and messages in order, but may forward what came by a gateway or a leaf node.
@@ -69,7 +69,7 @@ static void poll_interest(void *ctx)
         net_arm(s->loop, &c->early.timer, s->loop->now + POLL, poll_interest, c);
 }
 
-bool early_pulls_hold(struct hosted_consumer *c, const struct letter *l)
+bool early_pulls_hold(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct net_loop *loop = c->stream->shard->loop;
     size_t size = sizeof(struct early_pull) + l->subject.len + l->reply.len + l->hdr.len + l->data.len;

@@ -9,7 +9,7 @@
 #ifndef JETSTREAM_NODE_EARLY_PULLS_H
 #define JETSTREAM_NODE_EARLY_PULLS_H
 
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 
 #define EARLY_PULLS_BYTES ((size_t)256 << 10)
 
@@ -25,7 +25,7 @@ struct early_pulls {
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
-bool early_pulls_hold(struct hosted_consumer *, const struct letter *);
+bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Drops the requests that wait. */
 void early_pulls_close(struct hosted_consumer *);
 

@@ -114,7 +114,7 @@ static bool open_inbox(struct hosted_consumer *c)
     env_random(c->stream->shard->loop->env, id, sizeof id);
     snprintf(subject, sizeof subject, "_INBOX.%016" PRIx64 "%016" PRIx64 ".*", id[0], id[1]);
     c->subs[TAG_DEAD_LETTER] =
-        letterbox_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, TAG_DEAD_LETTER);
+        internal_sub_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, TAG_DEAD_LETTER);
     return c->subs[TAG_DEAD_LETTER] != NULL;
 }
 
@@ -358,7 +358,7 @@ static void reset(struct hosted_consumer *c, const struct consumer_request *r, i
     reply_when_safe(c, r->reply, text);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_consumer *c = (struct hosted_consumer *)box;
     const struct consumer_request r = {
@@ -390,7 +390,7 @@ static bool subscribe(struct hosted_consumer *c, enum tag tag, const char *befor
     int n =
         snprintf(subject, sizeof subject, "%s%s.%.*s%s", before, c->stream->name, LOG_SLICE(name), behind);
     c->subs[tag] =
-        letterbox_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, tag);
+        internal_sub_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, tag);
     return c->subs[tag] != NULL;
 }
 
@@ -518,7 +518,7 @@ static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
         c->instance = *past->instance;
     c->run.fn = run_engine;
     c->heard.fn = heard;
-    letterbox_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, read_letter);
+    internal_sub_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
     if ((past->replica != NULL || past->instance != NULL ||
          consumer_instance_open(&c->instance, s, name, config, created, why)) &&
         start_engine(c, name, config, created, past->replica != NULL ? past->state : c->instance.state,
@@ -607,7 +607,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
         epoch_retire(&l->reader, &c->dead, free_hosted);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct hosted_consumer *c = (struct hosted_consumer *)box;
     c->last.fn = run_last;
@@ -625,7 +625,7 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
     unwatch(c);
     for (size_t i = 0; i < sizeof c->subs / sizeof c->subs[0]; i++) {
         if (c->subs[i] != NULL)
-            letterbox_unsubscribe(&c->box, s->account, c->subs[i]);
+            internal_sub_unsubscribe(&c->box, s->account, c->subs[i]);
     }
     consumer_instance_leave(&c->instance, s, why == CONSUMER_DELETED);
     if (c->engine != NULL) {
@@ -640,6 +640,6 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
     net_disarm(l, &c->timer);
     net_disarm(l, &c->retry);
     early_pulls_close(c);
-    letterbox_close(&c->box, box_gone);
+    internal_sub_close(&c->box, box_gone);
     return rc;
 }

@@ -36,7 +36,7 @@ struct consumer_waiter {
 };
 
 struct hosted_consumer {
-    struct letterbox box; /* must be first; the queue of pull requests, acks and flow control replies */
+    struct internal_sub box; /* must be first; the queue of pull requests, acks and flow control replies */
     struct hosted_stream *stream;
     struct consumer_replica *replica;  /* NULL for an R1 consumer */
     struct consumer *engine;           /* NULL while it is STARTING or CLOSED */

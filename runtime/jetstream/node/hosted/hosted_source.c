@@ -25,7 +25,7 @@
 #define SAVED_EVERY   INT64_C(120000000000) /* ns */
 
 struct hosted_source {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct hosted_stream *stream;
     struct origin_client who;
     struct sourcing *engine; /* NULL: it has ended */
@@ -84,9 +84,9 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
     struct account *a = s->stream->account;
     if (!has_room(s))
         return NULL;
-    struct sub *sub = letterbox_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
-    if (sub != NULL && !letterbox_follow(&s->box, a, sub)) {
-        letterbox_unsubscribe(&s->box, a, sub);
+    struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
+    if (sub != NULL && !internal_sub_follow(&s->box, a, sub)) {
+        internal_sub_unsubscribe(&s->box, a, sub);
         return NULL;
     }
     if (sub != NULL)
@@ -103,7 +103,7 @@ static void unsubscribe(void *ctx, void *sub)
             break;
         }
     }
-    letterbox_unsubscribe(&s->box, s->stream->account, sub);
+    internal_sub_unsubscribe(&s->box, s->stream->account, sub);
 }
 
 void hosted_source_reload(struct hosted_stream *h)
@@ -111,8 +111,8 @@ void hosted_source_reload(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
-        if (!letterbox_follow(&s->box, h->account,
-                              s->subs[i])) /* it then receives nothing, and requests a new consumer */
+        if (!internal_sub_follow(&s->box, h->account,
+                                 s->subs[i])) /* it then receives nothing, and requests a new consumer */
             log_err(h->shard->node->options.log, "out of memory: stream %s misses its origin", h->name);
     }
 }
@@ -145,7 +145,7 @@ static void log_line(void *ctx, int level, const char *line)
 /* ---- incoming messages ---- */
 
 /* Serves a direct get that is addressed to the origin. A subject may follow the origin's name. */
-static void direct_get(struct hosted_source *s, const struct letter *l, int64_t now)
+static void direct_get(struct hosted_source *s, const struct internal_msg *l, int64_t now)
 {
     size_t skip = sizeof "$JS.API.DIRECT.GET." + strlen(s->origin);
     slice subject = l->subject.len > skip ? slice_from(l->subject, skip) : SLICE_EMPTY;
@@ -154,7 +154,7 @@ static void direct_get(struct hosted_source *s, const struct letter *l, int64_t 
     stream_direct_get(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, now);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
@@ -180,7 +180,7 @@ static void stand_back(struct hosted_source *s)
 {
     for (int i = 0; i < 2; i++) {
         if (s->direct[i] != NULL)
-            letterbox_unsubscribe(&s->box, s->stream->account, s->direct[i]);
+            internal_sub_unsubscribe(&s->box, s->stream->account, s->direct[i]);
         s->direct[i] = NULL;
     }
 }
@@ -193,8 +193,8 @@ static void stand_in(struct hosted_source *s, const struct stream_config *c)
     for (int i = 0; i < 2; i++) {
         int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", s->origin, i == 0 ? "" : ".>");
         if (s->direct[i] == NULL)
-            s->direct[i] = letterbox_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n),
-                                               SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
+            s->direct[i] = internal_sub_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n),
+                                                  SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
     }
 }
 
@@ -287,7 +287,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
         return NULL;
     s->stream = h;
     s->who.tell = tell;
-    letterbox_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, read_letter);
+    internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
     read_identity(s);
     const struct sourcing_options o = {.stream = h->engine,
                                        .account = h->account->name,
@@ -419,7 +419,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     epoch_retire(&l->reader, &s->dead, free_source);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct hosted_source *s = (struct hosted_source *)box;
     s->last.fn = run_last;
@@ -449,5 +449,5 @@ void hosted_source_close(struct hosted_stream *h)
     net_disarm(h->shard->loop, &s->timer);
     net_disarm(h->shard->loop, &s->timeout);
     net_disarm(h->shard->loop, &s->poll);
-    letterbox_close(&s->box, box_gone);
+    internal_sub_close(&s->box, box_gone);
 }

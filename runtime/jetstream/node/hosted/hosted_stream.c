@@ -177,7 +177,7 @@ void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, 
     hosted_stream_get_as(h, m, GET_CURRENT, now);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
     if (h->engine == NULL) {
@@ -216,7 +216,7 @@ static void unsubscribe(struct hosted_stream *h, struct sub **subs, size_t count
 {
     for (size_t i = 0; i < count; i++) {
         if (subs[i] != NULL)
-            letterbox_unsubscribe(&h->box, h->account, subs[i]);
+            internal_sub_unsubscribe(&h->box, h->account, subs[i]);
         subs[i] = NULL;
     }
 }
@@ -268,8 +268,8 @@ static bool subscribe_direct(struct hosted_stream *h, const struct stream_config
     for (int i = 0; i < 2; i++) {
         int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", h->name, i == 0 ? "" : ".>");
         if (h->direct[i] == NULL)
-            h->direct[i] = letterbox_subscribe(&h->box, h->account, slice_make(subject, (size_t)n),
-                                               SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
+            h->direct[i] = internal_sub_subscribe(&h->box, h->account, slice_make(subject, (size_t)n),
+                                                  SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
         if (h->direct[i] == NULL)
             return false;
     }
@@ -295,7 +295,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
         subs[i] = take_known(known, known_count, subject);
         if (subs[i] == NULL)
             subs[i] = js_ingest_subscribe(h, subject);
-        ok = ok && subs[i] != NULL && letterbox_follow(&h->box, h->account, subs[i]);
+        ok = ok && subs[i] != NULL && internal_sub_follow(&h->box, h->account, subs[i]);
     }
     for (size_t i = 0; i < known_count; i++)
         unsubscribe(h, &known[i].sub, 1);
@@ -322,7 +322,7 @@ void hosted_stream_reload(struct hosted_stream *h)
     if (h->engine != NULL)
         stream_limit_batches(h->engine, batch_limits(h->shard->node));
     for (size_t i = 0; i < h->sub_count; i++) {
-        if (h->subs[i] != NULL && !letterbox_follow(&h->box, h->account, h->subs[i]))
+        if (h->subs[i] != NULL && !internal_sub_follow(&h->box, h->account, h->subs[i]))
             log_err(h->shard->node->options.log, "out of memory: stream %s misses imported messages",
                     h->name);
     }
@@ -347,8 +347,8 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->turn.fn = run_turn;
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
     const struct js_node_options *o = &s->node->options;
-    letterbox_init(&h->box, s->delivery, o->max_buffered_msgs + GETS_MSGS,
-                   2 * o->max_buffered_size + GETS_BYTES, read_letter);
+    internal_sub_init(&h->box, s->delivery, o->max_buffered_msgs + GETS_MSGS,
+                      2 * o->max_buffered_size + GETS_BYTES, on_internal_msg);
     return h;
 }
 
@@ -556,7 +556,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     epoch_retire(&l->reader, &h->dead, free_hosted);
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
     h->last.fn = run_last;
@@ -614,5 +614,5 @@ void hosted_stream_release(struct hosted_stream *h)
         list_remove(h);
     }
     set_state(h, HOSTED_STREAM_RELEASED);
-    letterbox_close(&h->box, box_gone);
+    internal_sub_close(&h->box, box_gone);
 }

@@ -15,7 +15,7 @@
 #define JETSTREAM_NODE_HOSTED_STREAM_H
 
 #include "base/names.h"
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/stream.h"
@@ -49,7 +49,7 @@ enum hosted_stream_state {
 };
 
 struct hosted_stream {
-    struct letterbox box; /* must be first; the queue of publishes and direct gets */
+    struct internal_sub box; /* must be first; the queue of publishes and direct gets */
 
     /* Publishers use these fields on their own loops; ingest.h. */
     struct delivery_service ingress; /* the subscriber for the stream's subjects */

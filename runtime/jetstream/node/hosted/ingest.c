@@ -38,7 +38,7 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
 static bool post(struct hosted_stream *h, struct delivery *d, struct origin *from, struct message *m)
 {
     m->traced = d->trace != NULL ? msg_trace_part_new(d->trace) : NULL;
-    bool taken = letterbox_ops.take(d, from, h->enqueue_sub, m) == DELIVERY_YES;
+    bool taken = internal_sub_ops.take(d, from, h->enqueue_sub, m) == DELIVERY_YES;
     if (!taken && m->traced != NULL)
         msg_trace_part_end(m->traced, d, SLICE_EMPTY);
     m->traced = NULL;
@@ -101,7 +101,7 @@ struct sub *js_ingest_subscribe(struct hosted_stream *h, slice subject)
     return NULL;
 }
 
-void js_ingest_dequeued(struct hosted_stream *h, const struct letter *l)
+void js_ingest_dequeued(struct hosted_stream *h, const struct internal_msg *l)
 {
     uncount(h, l->subject.len + l->reply.len + l->hdr.len + l->data.len);
 }

@@ -11,10 +11,10 @@
 /* [API loop] Initializes the ingress of a new stream. Returns false on allocation failure. */
 bool js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subscribes the ingress to a subject. Returns the subscription, which the caller ends with
- * letterbox_unsubscribe on the stream's `box`, or NULL on allocation failure. */
+ * internal_sub_unsubscribe on the stream's `box`, or NULL on allocation failure. */
 struct sub *js_ingest_subscribe(struct hosted_stream *, slice subject);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
-void js_ingest_dequeued(struct hosted_stream *, const struct letter *);
+void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);
 
 #endif

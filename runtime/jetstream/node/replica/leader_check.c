@@ -15,7 +15,7 @@ struct waiter_queue {
 };
 
 struct leader_check {
-    struct letterbox box; /* first */
+    struct internal_sub box; /* first */
     struct js_shard *shard;
     const struct raft_group *group; /* NULL: it is closed */
     slice group_name;
@@ -98,7 +98,7 @@ static void advance(void *ctx)
     }
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct leader_check *c = (struct leader_check *)box;
     if (c->group != NULL) {
@@ -117,7 +117,7 @@ static struct leader_check *check_new(struct js_shard *s, const struct raft_grou
     c->group = g;
     c->group_name = group_name;
     c->probe = (struct term_probe){.shard = s, .box = &c->box};
-    letterbox_init(&c->box, s->delivery, REPLIES_MAX, REPLIES_BYTES, read_letter);
+    internal_sub_init(&c->box, s->delivery, REPLIES_MAX, REPLIES_BYTES, on_internal_msg);
     return c;
 }
 
@@ -142,7 +142,7 @@ static void free_check(struct epoch_node *n)
     free(CONTAINER_OF(n, struct leader_check, dead));
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     epoch_retire(&box->mail.owner->reader, &((struct leader_check *)box)->dead, free_check);
 }
@@ -158,5 +158,5 @@ void leader_check_close(struct leader_check **check)
     term_probe_close(&c->probe);
     call_all(&c->asked, LEADER_CLOSED);
     call_all(&c->later, LEADER_CLOSED);
-    letterbox_close(&c->box, box_gone);
+    internal_sub_close(&c->box, box_gone);
 }

@@ -51,7 +51,7 @@ static const struct js_state states[] = {
 };
 
 struct replica {
-    struct letterbox box; /* must be first; the queue of messages from the system account */
+    struct internal_sub box; /* must be first; the queue of messages from the system account */
     struct hosted_stream *stream;
     struct account *system;
     struct link_sub *subs;
@@ -111,11 +111,11 @@ static void link_subscribe(void *ctx, slice subject, bool on)
     struct link_sub *s = on ? malloc(sizeof *s) : *at;
     if (!on) {
         *at = s->next;
-        letterbox_unsubscribe(&r->box, r->system, s->sub);
+        internal_sub_unsubscribe(&r->box, r->system, s->sub);
         free(s);
         return;
     }
-    struct sub *sub = s == NULL ? NULL : letterbox_subscribe(&r->box, r->system, subject, SLICE_EMPTY, 0);
+    struct sub *sub = s == NULL ? NULL : internal_sub_subscribe(&r->box, r->system, subject, SLICE_EMPTY, 0);
     if (sub == NULL) {
         free(s); /* nothing comes, and it is tried again */
         log_err(node_of(r)->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
@@ -143,7 +143,7 @@ static void link_log(void *ctx, int level, const char *line)
     js_shard_log(((struct replica *)ctx)->stream->shard, level, line);
 }
 
-static bool read_letter(struct letterbox *box, const struct letter *l)
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct replica *r = (struct replica *)box;
     if (l->tag == REPAIR_TAG)
@@ -683,7 +683,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     r->regrouped = true;
     r->awaited = c->consumers;
     r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;
-    letterbox_init(&r->box, h->shard->delivery, LETTERS_MAX, LETTERS_BYTES, read_letter);
+    internal_sub_init(&r->box, h->shard->delivery, LETTERS_MAX, LETTERS_BYTES, on_internal_msg);
     atomic_store(&h->leads, false);
     return r;
 }
@@ -767,7 +767,7 @@ static void free_replica(struct epoch_node *n)
     free(CONTAINER_OF(n, struct replica, dead));
 }
 
-static void box_gone(struct letterbox *box)
+static void box_gone(struct internal_sub *box)
 {
     struct replica *r = (struct replica *)box;
     epoch_retire(&box->mail.owner->reader, &r->dead, free_replica);
@@ -811,5 +811,5 @@ void replica_close(struct hosted_stream *h, bool destroy)
     js_waiters_free(&r->waiters);
     account_unref(r->system, &h->shard->loop->reader);
     h->replica = NULL;
-    letterbox_close(&r->box, box_gone);
+    internal_sub_close(&r->box, box_gone);
 }

@@ -115,7 +115,7 @@ static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READ
     if (r->answers == NULL) {
         js_inbox_token(r->stream->shard, name);
         snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%.8s.*", name);
-        r->answers = letterbox_subscribe(r->box, r->system, slice_str(r->inbox), SLICE_EMPTY, TAG_ANSWER);
+        r->answers = internal_sub_subscribe(r->box, r->system, slice_str(r->inbox), SLICE_EMPTY, TAG_ANSWER);
     }
     snprintf(reply, READS_INBOX, "%.15s.%" PRIu32, r->inbox, number);
     return r->answers != NULL;
@@ -203,7 +203,7 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
     }
 }
 
-void reads_receive(struct replica_reads *r, const struct letter *l)
+void reads_receive(struct replica_reads *r, const struct internal_msg *l)
 {
     if (r->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
         return;
@@ -334,10 +334,10 @@ void reads_lead(struct replica_reads *r, bool on)
     char subject[32];
     int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
     if (on && r->leader_sub == NULL && r->name[0] != 0) {
-        r->leader_sub = letterbox_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
-                                            TAG_ASKED); /* if not, the others ask as they ask Go servers */
+        r->leader_sub = internal_sub_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
+                                               TAG_ASKED); /* if not, the others ask as they ask Go servers */
     } else if (!on && r->leader_sub != NULL) {
-        letterbox_unsubscribe(r->box, r->system, r->leader_sub);
+        internal_sub_unsubscribe(r->box, r->system, r->leader_sub);
         r->leader_sub = NULL;
     }
 }
@@ -357,6 +357,6 @@ void reads_close(struct replica_reads *r, bool answer)
     reads_lead(r, false);
     term_probe_close(&r->terms);
     if (r->answers != NULL)
-        letterbox_unsubscribe(r->box, r->system, r->answers);
+        internal_sub_unsubscribe(r->box, r->system, r->answers);
     r->answers = NULL;
 }

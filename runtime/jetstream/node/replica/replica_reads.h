@@ -37,7 +37,7 @@ struct held_gets {
 /* Part of a replica, which zeroes it and fills in `terms` and the fields up to `name`. */
 struct replica_reads {
     struct hosted_stream *stream;
-    struct letterbox *box;
+    struct internal_sub *box;
     struct account *system;
     struct raft_group *group; /* NULL before the replica has joined, and after it has closed */
     struct stream_group *engine;
@@ -68,7 +68,7 @@ void reads_turn(struct replica_reads *, int64_t now);
 /* Returns the latest time for the next reads_turn, or STORE_TIME_NONE if it needs no timer. */
 int64_t reads_at(const struct replica_reads *);
 /* Handles an internal message with one of the tags above. */
-void reads_receive(struct replica_reads *, const struct letter *);
+void reads_receive(struct replica_reads *, const struct internal_msg *);
 /* Starts or stops serving the ReadIndex requests of followers, when this server gains or loses leadership. */
 void reads_lead(struct replica_reads *, bool on);
 /* Unsubscribes and empties the queue. With `answer`, for a stream that continues as R1, it serves the reads;

@@ -53,13 +53,13 @@ static void on_subscribe(void *ctx, slice subject, bool on)
     for (size_t i = 0; i < sizeof r->subs / sizeof r->subs[0]; i++) {
         if (on && r->subs[i] == NULL) {
             r->subs[i] =
-                letterbox_subscribe(r->reads->box, r->reads->system, subject, SLICE_EMPTY, REPAIR_TAG);
+                internal_sub_subscribe(r->reads->box, r->reads->system, subject, SLICE_EMPTY, REPAIR_TAG);
             if (r->subs[i] == NULL)
                 on_log(r, 3, "cannot listen for repairs: out of memory");
             return;
         }
         if (!on && r->subs[i] != NULL && slice_eq(sub_subject(r->subs[i]), subject)) {
-            letterbox_unsubscribe(r->reads->box, r->reads->system, r->subs[i]);
+            internal_sub_unsubscribe(r->reads->box, r->reads->system, r->subs[i]);
             r->subs[i] = NULL;
         }
     }
@@ -255,7 +255,7 @@ void replica_repair_after(struct replica_repair *r)
         net_arm(loop_of(r), &r->timer, at, on_time, r);
 }
 
-void replica_repair_receive(struct replica_repair *r, const struct letter *l)
+void replica_repair_receive(struct replica_repair *r, const struct internal_msg *l)
 {
     if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
         return;

@@ -39,7 +39,7 @@ bool replica_repair_before(struct replica_repair *);
 /* Runs the engine. Call it after the stream's turn. */
 void replica_repair_after(struct replica_repair *);
 /* Handles an internal message with REPAIR_TAG. */
-void replica_repair_receive(struct replica_repair *, const struct letter *);
+void replica_repair_receive(struct replica_repair *, const struct internal_msg *);
 /* Calls stream_group_on_leader_change, but delays an election that this server won (`we`) while the replica
  * is blocked. */
 void replica_repair_led(struct replica_repair *, bool we, uint64_t term);

@@ -18,7 +18,7 @@ void js_inbox_token(struct js_shard *s, char out[8])
 void term_probe_close(struct term_probe *p)
 {
     if (p->sub != NULL)
-        letterbox_unsubscribe(p->box, p->account, p->sub);
+        internal_sub_unsubscribe(p->box, p->account, p->sub);
     account_unref(p->account, &p->shard->loop->reader);
     p->sub = NULL;
     p->account = NULL;
@@ -35,7 +35,7 @@ static void subscribe(struct term_probe *p, struct account *traffic)
     size_t len = raft_wire_subject(inbox, SLICE_EMPTY, subject);
     snprintf(p->inbox, sizeof p->inbox, "%.*s", (int)len, subject);
     p->account = account_ref(traffic);
-    p->sub = letterbox_subscribe(p->box, traffic, slice_str(p->inbox), SLICE_EMPTY, p->tag);
+    p->sub = internal_sub_subscribe(p->box, traffic, slice_str(p->inbox), SLICE_EMPTY, p->tag);
 }
 
 void term_probe_send(struct term_probe *p, const struct raft_group *group, slice group_name, bool new_inbox)
@@ -56,7 +56,7 @@ void term_probe_send(struct term_probe *p, const struct raft_group *group, slice
     js_shard_send(p->shard, p->account, &out);
 }
 
-void term_probe_receive(const struct term_probe *p, const struct letter *l, struct read_index *point)
+void term_probe_receive(const struct term_probe *p, const struct internal_msg *l, struct read_index *point)
 {
     struct raft_msg m;
     struct raft_wire_entries none = {0};

@@ -8,15 +8,15 @@
 #ifndef JETSTREAM_NODE_TERM_PROBE_H
 #define JETSTREAM_NODE_TERM_PROBE_H
 
-#include "delivery/letters.h"
+#include "delivery/internal_sub.h"
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/replication/read_index.h"
 #include "jetstream/node/shard.h"
 
 struct term_probe {
     struct js_shard *shard;
-    struct letterbox *box; /* receives the replies */
-    uint32_t tag;          /* of their internal messages */
+    struct internal_sub *box; /* receives the replies */
+    uint32_t tag;             /* of their internal messages */
 
     struct sub *sub;
     struct account *account; /* of the subscription; a reference */
@@ -26,7 +26,7 @@ struct term_probe {
 /* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
 void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool new_inbox);
 /* Passes an internal message with the probe's tag on to the read point. */
-void term_probe_receive(const struct term_probe *, const struct letter *, struct read_index *);
+void term_probe_receive(const struct term_probe *, const struct internal_msg *, struct read_index *);
 /* Unsubscribes. The probe may be used again. */
 void term_probe_close(struct term_probe *);
 

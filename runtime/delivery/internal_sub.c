@@ -1,0 +1,130 @@
+#include "delivery/internal_sub.h"
+
+#include "base/container_of.h"
+#include "delivery/msg_trace.h"
+
+static uint8_t *copy(uint8_t *to, slice *s)
+{
+    if (s->len > 0)
+        memcpy(to, s->ptr, s->len);
+    s->ptr = to;
+    return to + s->len;
+}
+
+/* Large payloads are shared; the rest stands behind the letter. */
+static size_t room_for(const struct message *m, const struct body *shared)
+{
+    return sizeof(struct internal_msg) + m->subject.len + m->shown.len + m->reply.len +
+           (shared != NULL ? 0 : message_size(m));
+}
+
+static void write_letter(struct internal_msg *l, const struct message *m, struct body *shared)
+{
+    l->subject = m->subject;
+    l->shown = m->shown;
+    l->reply = m->reply;
+    l->hdr = m->hdr;
+    l->data = m->data;
+    uint8_t *at = copy(copy(copy((uint8_t *)(l + 1), &l->subject), &l->shown), &l->reply);
+    if (shared != NULL)
+        l->body = body_ref(shared);
+    else
+        copy(copy(at, &l->hdr), &l->data);
+}
+
+static enum delivery_verdict letter_take(struct delivery *d, struct origin *from, struct sub *sub,
+                                         struct message *m)
+{
+    struct internal_sub *box = (struct internal_sub *)sub->target;
+    if ((from->self == box && from->no_echo) || sub_closed(sub) || (box->wants != NULL && !box->wants(m)))
+        return DELIVERY_NO;
+    struct body *shared = message_share(m);
+    struct internal_msg *l = mailbox_room(&box->mail, room_for(m, shared));
+    if (l == NULL)
+        return DELIVERY_NO;
+    *l =
+        (struct internal_msg){.tag = sub->max, .from = from->from, .came = d->loop->now, .traced = m->traced};
+    if (from->client != NULL)
+        l->client = from->client->cid;
+    write_letter(l, m, shared);
+    mailbox_put(&box->mail, &d->loop->touched);
+    return DELIVERY_YES;
+}
+
+const struct delivery_ops internal_sub_ops = {.take = letter_take};
+
+/* ---- the owner ---- */
+
+static struct internal_sub *box_of(struct mailbox *m)
+{
+    return CONTAINER_OF(m, struct internal_sub, mail);
+}
+
+static void run(struct mailbox *m)
+{
+    struct internal_sub *box = box_of(m);
+    for (unsigned n = 0; n < INTERNAL_MSGS_PER_TURN; n++) {
+        struct internal_msg *l = box->held != NULL ? box->held : mailbox_next(m);
+        box->held = NULL;
+        if (l == NULL)
+            return;
+        if (!box->read(box, l)) {
+            box->held = l;
+            break;
+        }
+        body_drop(l->body);
+    }
+    mailbox_again(m);
+}
+
+void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t max_count, size_t max_bytes,
+                       bool (*read)(struct internal_sub *box, const struct internal_msg *l))
+{
+    *box = (struct internal_sub){.delivery = owner, .read = read};
+    mailbox_init(&box->mail, owner->loop, max_count, max_bytes, run);
+}
+
+struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
+                                   uint32_t tag)
+{
+    struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)box);
+    if (sub == NULL)
+        return NULL;
+    sub->max = tag;
+    delivery_set_kind(sub, DELIVERY_MAILBOX);
+    sub->born = sub_time(box->mail.owner->now);
+    if (sublist_insert(a->sublist, &box->mail.owner->reader, sub) < 0) {
+        sub_free(sub);
+        return NULL;
+    }
+    return sub;
+}
+
+bool internal_sub_follow(struct internal_sub *box, struct account *a, struct sub *sub)
+{
+    return shadows_follow(&box->shadows, a, sub, &box->mail.owner->reader);
+}
+
+void internal_sub_unsubscribe(struct internal_sub *box, struct account *a, struct sub *sub)
+{
+    shadows_leave(&box->shadows, sub, &box->mail.owner->reader);
+    sublist_remove(a->sublist, &box->mail.owner->reader, sub);
+}
+
+static void gone(struct mailbox *m)
+{
+    struct internal_sub *box = box_of(m);
+    struct internal_msg *l = box->held != NULL ? box->held : mailbox_next(m);
+    for (; l != NULL; l = mailbox_next(m)) {
+        if (l->traced != NULL)
+            msg_trace_part_end(l->traced, box->delivery, SLICE_EMPTY);
+        body_drop(l->body);
+    }
+    box->gone(box);
+}
+
+void internal_sub_close(struct internal_sub *box, void (*after)(struct internal_sub *box))
+{
+    box->gone = after;
+    mailbox_close(&box->mail, gone);
+}

@@ -1,0 +1,58 @@
+/* internal_sub.h: internal subscriptions, through which streams, consumers and services receive messages.
+ *
+ * An internal subscription is a bounded queue (net/mailbox.h) owned by one loop, and may subscribe to several
+ * subjects. Publishers on any loop copy matching messages into it. A full queue refuses a message as a closed
+ * client does: the publisher sees no receiver, or another member of the queue group is tried. */
+#ifndef DELIVERY_INTERNAL_SUB_H
+#define DELIVERY_INTERNAL_SUB_H
+
+#include "delivery/import_stream.h"
+#include "net/mailbox.h"
+
+enum { INTERNAL_MSGS_PER_TURN = 256 }; /* messages read before the loop does other work */
+
+/* A queued message. It is valid until the next one is taken. */
+struct internal_msg {
+    uint32_t tag; /* of the subscription that matched */
+    enum delivery_from from;
+    uint64_t client; /* cid of the publisher on this server; 0: none */
+    int64_t came;    /* arrival time in monotonic ns */
+    slice subject, shown, reply, hdr, data;
+    struct msg_trace_part *traced; /* `read` ends it before it returns true (msg_trace.h); NULL: none */
+    struct body *body;             /* private */
+};
+
+struct internal_sub {
+    struct mailbox mail;       /* first */
+    struct delivery *delivery; /* of the owner */
+    bool (*read)(struct internal_sub *box, const struct internal_msg *l);
+    void (*gone)(struct internal_sub *box);
+    /* [any loop] An optional filter that returns whether to queue the message. It must be pure. */
+    bool (*wants)(const struct message *m);
+    struct internal_msg *held; /* the message that `read` deferred; it is offered first */
+    struct shadows shadows;    /* of subscriptions that follow imported streams */
+};
+
+/* Initializes a queue that holds up to `max_count` messages and `max_bytes` bytes. `read` is called on the
+ * owner's loop for each message, in arrival order. If it returns false, the message is offered again in the
+ * next turn. */
+void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t max_count, size_t max_bytes,
+                       bool (*read)(struct internal_sub *box, const struct internal_msg *l));
+
+/* [owner] Subscribes in account `a`; the resulting messages carry `tag`. Returns the subscription, to be
+ * ended with internal_sub_unsubscribe, or NULL on allocation failure. */
+struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
+                                   uint32_t tag);
+/* [owner] Extends `sub` to the account's stream imports. Call it again after a reload. Returns false on
+ * allocation failure. */
+bool internal_sub_follow(struct internal_sub *box, struct account *a, struct sub *sub);
+/* [owner] Removes the subscription. Messages that are already queued are still read. */
+void internal_sub_unsubscribe(struct internal_sub *box, struct account *a, struct sub *sub);
+
+/* [owner] Closes the queue after all its subscriptions were removed, and drops unread messages. `gone` must
+ * retire the memory by epoch, because a concurrent match may still see the queue. */
+void internal_sub_close(struct internal_sub *box, void (*gone)(struct internal_sub *box));
+
+extern const struct delivery_ops internal_sub_ops; /* the delivery operations for DELIVERY_MAILBOX */
+
+#endif

@@ -1,0 +1,176 @@
+#include "delivery/msg_trace_request.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#define VERSION "NATS/1.0\r\n"
+
+enum {
+    VERSION_LEN = sizeof VERSION - 1,
+    FIELDS_MAX = 4096, /* shown: a loop has other things to do than to sort a megabyte of headers */
+};
+
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t';
+}
+
+static bool same_letters(slice text, const char *want)
+{
+    return text.len == strlen(want) && strncasecmp((const char *)text.ptr, want, text.len) == 0;
+}
+
+bool msg_trace_may_be_requested(slice hdr, bool external)
+{
+    slice rest = hdr;
+    const uint8_t *eol;
+    while ((eol = memchr(rest.ptr, '\n', rest.len)) != NULL) {
+        rest = slice_from(rest, (size_t)(eol + 1 - rest.ptr));
+        if (slice_starts(rest, SLICE_LIT(MSG_TRACE_DEST)) ||
+            (external && rest.len > 11 && same_letters(slice_first(rest, 11), "traceparent")))
+            return true;
+        if (rest.len == 0)
+            break;
+    }
+    return false;
+}
+
+/* ---- fields ---- */
+
+struct field {
+    slice name, value;
+    size_t at; /* which one it is */
+};
+
+/* The CR of the first CR LF. */
+static const uint8_t *find_eol(slice text)
+{
+    const uint8_t *at = text.ptr, *end = text.ptr + text.len;
+    while (at < end && (at = memchr(at, '\n', (size_t)(end - at))) != NULL) {
+        if (at > text.ptr && at[-1] == '\r')
+            return at - 1;
+        at++;
+    }
+    return NULL;
+}
+
+/* The next header that has a name and a value; lines without a colon belong to the name behind them. */
+static bool next_field(slice hdr, size_t *at, struct field *f)
+{
+    while (*at < hdr.len) {
+        slice rest = slice_from(hdr, *at);
+        const uint8_t *colon = memchr(rest.ptr, ':', rest.len);
+        if (colon == NULL)
+            return false;
+        f->name = slice_first(rest, (size_t)(colon - rest.ptr));
+        f->value = slice_from(rest, f->name.len + 1);
+        while (f->value.len > 0 && is_blank(f->value.ptr[0]))
+            f->value = slice_from(f->value, 1);
+        const uint8_t *eol = find_eol(f->value);
+        if (eol == NULL)
+            return false;
+        f->at = *at;
+        *at = (size_t)(eol + 2 - hdr.ptr);
+        f->value = slice_first(f->value, (size_t)(eol - f->value.ptr));
+        while (f->value.len > 0 && is_blank(f->value.ptr[f->value.len - 1]))
+            f->value.len--;
+        if (f->name.len > 0 && f->value.len > 0)
+            return true;
+    }
+    return false;
+}
+
+/* ---- what they ask ---- */
+
+static int hex(uint8_t c)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char *at = c == '\0' ? NULL : strchr(digits, c >= 'A' && c <= 'F' ? c + ('a' - 'A') : c);
+    return at == NULL ? -1 : (int)(at - digits);
+}
+
+/* Four parts, of which the last one has two digits with bit 0 set (and bit 7 clear, for the Go server). */
+static bool is_sampled(slice value)
+{
+    int dashes = 0;
+    for (size_t i = 0; i < value.len; i++)
+        dashes += value.ptr[i] == '-';
+    if (dashes != 3 || value.len < 3 || value.ptr[value.len - 3] != '-')
+        return false;
+    int high = hex(value.ptr[value.len - 2]), low = hex(value.ptr[value.len - 1]);
+    return high >= 0 && high < 8 && low >= 0 && (low & 1) != 0;
+}
+
+static bool is_yes(slice value)
+{
+    return slice_eq_str(value, "1") || same_letters(value, "true") || same_letters(value, "on");
+}
+
+/* The first value counts. */
+static void keep_first(slice *to, const struct field *f, const char *name)
+{
+    if (to->len == 0 && slice_eq_str(f->name, name))
+        *to = f->value;
+}
+
+bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
+{
+    struct field f;
+    slice only = SLICE_EMPTY, accepted = SLICE_EMPTY;
+    bool sampled = false;
+    *out = (struct msg_trace_request){.only = false};
+    if (!slice_starts(hdr, SLICE_LIT(VERSION)))
+        return false;
+    for (size_t at = VERSION_LEN; next_field(hdr, &at, &f);) {
+        keep_first(&out->dest, &f, MSG_TRACE_DEST);
+        keep_first(&out->obsolete, &f, "Nats-Trace-Origin-Account");
+        keep_first(&out->hop, &f, MSG_TRACE_HOP);
+        keep_first(&only, &f, "Nats-Trace-Only");
+        keep_first(&accepted, &f, "Accept-Encoding");
+        sampled = sampled || (same_letters(f.name, "traceparent") && is_sampled(f.value));
+    }
+    if (out->hop.len > MSG_TRACE_HOP_MAX)
+        out->hop = SLICE_EMPTY; /* the trace would have it again for each server that the message goes to */
+    out->only = out->dest.len > 0 && is_yes(only);
+    out->encoding = encoding_accepted(accepted);
+    return out->dest.len > 0 ? !slice_eq_str(out->dest, MSG_TRACE_DISABLED) : sampled;
+}
+
+/* ---- all of them ---- */
+
+static int compare(const void *a, const void *b)
+{
+    const struct field *x = a, *y = b;
+    int order = slice_cmp(x->name, y->name);
+    return order != 0 ? order : x->at < y->at ? -1 : 1;
+}
+
+static void put_fields(struct codec_json_writer *w, const struct field *fields, size_t count)
+{
+    codec_json_object(w);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || !slice_eq(fields[i].name, fields[i - 1].name)) {
+            codec_json_key(w, fields[i].name);
+            codec_json_array(w);
+        }
+        codec_json_string(w, fields[i].value);
+        if (i + 1 == count || !slice_eq(fields[i].name, fields[i + 1].name))
+            codec_json_array_end(w);
+    }
+    codec_json_object_end(w);
+}
+
+void msg_trace_put_headers(struct codec_json_writer *w, slice hdr)
+{
+    struct field f;
+    size_t count = 0, i = 0;
+    for (size_t at = VERSION_LEN; count < FIELDS_MAX && next_field(hdr, &at, &f);)
+        count++;
+    struct field *all = calloc(count + 1, sizeof *all);
+    for (size_t at = VERSION_LEN; all != NULL && i < count && next_field(hdr, &at, &all[i]);)
+        i++;
+    if (i > 0)
+        qsort(all, i, sizeof *all, compare);
+    put_fields(w, all, i);
+    free(all);
+}

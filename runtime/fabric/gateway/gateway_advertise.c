@@ -1,0 +1,329 @@
+/* What another cluster hears of this one: docs/spec/fabric.md 4.7 and 4.8.
+ *
+ * It is told of each account once, and then of each change: first of all queue groups, then account by
+ * account of the rest, between two commands. What the whole cluster wants counts: clients here, the other
+ * servers and leaf nodes; not what other clusters want. */
+#include "fabric/gateway/gateway_private.h"
+#include "fabric/gateway/gateway_view.h"
+
+#include <stdlib.h>
+
+#define STRANGERS_MAX 10000
+#define PAGES         16 /* of one turn */
+
+/* How far an account has come; kept in `adverts` under the account's id and no subject. */
+enum stage { NOT_BEGUN, GROUPS, ALL, NOBODY /* the peer was told that nobody is here (A-) */ };
+
+static struct adverts_key stage_key(const struct account_link *at)
+{
+    return (struct adverts_key){at->account->id, SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
+}
+
+static enum stage stage_of(const struct gateway *g, const struct account_link *at)
+{
+    const struct adverts_key key = stage_key(at);
+    return (enum stage)adverts_get(&g->adverts, &key);
+}
+
+static bool set_stage(struct gateway *g, const struct account_link *at, enum stage stage)
+{
+    const struct adverts_key key = stage_key(at);
+    uint64_t before;
+    return adverts_set(&g->adverts, &key, stage, &before);
+}
+
+/* ---- lines ---- */
+
+static void write_event(struct gateway *g, struct touched *t, const struct codec_fabric_event *e, size_t room)
+{
+    struct outbox *o = &g->link.conn.out;
+    outbox_lock(o);
+    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
+    if (at != NULL)
+        outbox_put(o, codec_fabric_encode(CODEC_GATEWAY, e, at, room), t);
+    outbox_unlock(o);
+}
+
+static void write_interest(struct gateway *g, struct touched *t, slice account, slice subject, slice queue,
+                           bool wanted)
+{
+    const struct codec_fabric_event e = {
+        .kind = wanted ? CODEC_FABRIC_SUB : CODEC_FABRIC_UNSUB,
+        .verb = wanted ? CODEC_VERB_RS_ADD : CODEC_VERB_RS_DEL,
+        .interest = {.account = account, .subject = subject, .queue = queue, .weight = 1}};
+    write_event(g, t, &e, account.len + subject.len + queue.len + 32);
+}
+
+static void write_account(struct gateway *g, struct touched *t, slice account, bool wanted)
+{
+    const struct codec_fabric_event e = {.kind = wanted ? CODEC_FABRIC_ACCOUNT_ADD : CODEC_FABRIC_ACCOUNT_DEL,
+                                         .verb = wanted ? CODEC_VERB_A_ADD : CODEC_VERB_A_DEL,
+                                         .text = account};
+    write_event(g, t, &e, account.len + 32);
+}
+
+static void write_command(struct gateway *g, struct touched *t, slice account, uint8_t command)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    const struct codec_info info = {
+        .gateway = gateways_of(g)->options.name, .gateway_cmd = command, .gateway_cmd_payload = account};
+    codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
+    if (codec_out_ok(&out))
+        outbox_append(&g->link.conn.out, codec_out_slice(&out), t);
+    free(out.ptr);
+}
+
+/* ---- changes ---- */
+
+/* The locks of the account's sublist and of the gateway are held. */
+static void tell_locked(struct gateway *g, struct touched *t, const struct account_link *at, slice subject,
+                        slice queue, bool wanted)
+{
+    enum stage stage = stage_of(g, at);
+    const struct adverts_key key = {at->account->id, subject, queue, SLICE_EMPTY};
+    uint64_t before;
+    bool back = stage == NOBODY && wanted && set_stage(g, at, ALL);
+    if (back) { /* the peer has forgotten the account: all that is wanted in it is this one subject */
+        if (queue.len == 0)
+            write_account(g, t, at->account->name, true);
+        write_command(g, t, at->account->name, GATEWAY_ALL_BEGIN);
+    }
+    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) &&
+        adverts_set(&g->adverts, &key, wanted, &before) && before != wanted)
+        write_interest(g, t, at->account->name, subject, queue, wanted);
+    if (back)
+        write_command(g, t, at->account->name, GATEWAY_ALL_END);
+}
+
+static void tell(struct gateway *g, struct touched *t, const struct account_link *at, slice subject,
+                 slice queue, bool wanted)
+{
+    pthread_mutex_lock(&g->lock);
+    tell_locked(g, t, at, subject, queue, wanted);
+    pthread_mutex_unlock(&g->lock);
+}
+
+static void tell_all(const struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
+                     bool wanted)
+{
+    const struct gateway_set *set = gateways_now(at->fabric->gateways);
+    struct notifier t;
+    notifier_begin(&t, caller);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (!gateway_outbound(set->gateways[i]))
+            tell(set->gateways[i], t.touched, at, subject, queue, wanted);
+    }
+    notifier_end(&t);
+}
+
+static uint64_t count_others(const struct account_link *at, slice subject, slice queue)
+{
+    const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
+    return adverts_get(&at->gateways->others, &key);
+}
+
+void gateway_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject,
+                              slice queue, uint64_t before, uint64_t after)
+{
+    if ((before > 0) != (after > 0) && count_others(at, subject, queue) == 0)
+        tell_all(at, caller, subject, queue, after > 0);
+}
+
+void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller, const struct sub *sub,
+                            bool came, uint64_t local)
+{
+    struct gateway_account *a = at->gateways;
+    const struct adverts_key key = {0, sub_subject(sub), sub_queue(sub), SLICE_EMPTY};
+    if (delivery_kind(sub) == DELIVERY_SERVICE_IMPORT)
+        return; /* the other cluster imports for itself */
+    const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
+    if (peer->kind == DELIVERY_GATEWAY) {
+        atomic_fetch_add_explicit(&at->account->abroad, came ? 1 : UINT64_MAX, memory_order_relaxed);
+        return;
+    }
+    if (peer->spoke)
+        return; /* the other cluster asks that hub itself, or all of it would come there twice */
+    uint64_t before = adverts_get(&a->others, &key);
+    uint64_t after = came ? before + 1 : before > 0 ? before - 1 : 0;
+    if (adverts_set(&a->others, &key, after, &before) && (before > 0) != (after > 0) && local == 0)
+        tell_all(at, caller, key.subject, key.queue, after > 0);
+}
+
+struct gateway_account *gateway_account_new(struct env *env)
+{
+    struct gateway_account *a = calloc(1, sizeof *a);
+    if (a != NULL)
+        env_random(env, &a->others.table.seed, sizeof a->others.table.seed);
+    return a;
+}
+
+void gateway_account_free(struct gateway_account *a)
+{
+    if (a != NULL)
+        adverts_free(&a->others);
+    free(a);
+}
+
+/* ---- what is there already ---- */
+
+static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
+                         uint64_t after)
+{
+    struct gateway *g = ctx;
+    (void)caller;
+    (void)before;
+    if (g->replay_plain || queue.len > 0)
+        tell(g, &g->link.conn.loop->touched, g->replay_at, subject, queue,
+             after + count_others(g->replay_at, subject, queue) > 0);
+}
+
+/* false: this walk has nothing to say of the account. */
+static bool enter_account(struct gateway *g)
+{
+    const struct account_link *at = g->replay_at;
+    slice name = at->account->name;
+    enum stage stage = g->replay_plain ? ALL : GROUPS;
+    if (accounts_find(accounts_now(g->link.params->accounts), name) != at->account)
+        return false; /* a reload has removed it */
+    pthread_mutex_lock(&g->lock);
+    bool enter = stage_of(g, at) < stage && set_stage(g, at, stage);
+    if (enter && g->replay_plain)
+        write_command(g, &g->link.conn.loop->touched, name, GATEWAY_ALL_BEGIN);
+    pthread_mutex_unlock(&g->lock);
+    return enter;
+}
+
+static void leave_account(struct gateway *g)
+{
+    if (g->replay_within && g->replay_plain)
+        write_command(g, &g->link.conn.loop->touched, g->replay_at->account->name, GATEWAY_ALL_END);
+    g->replay_within = false;
+    g->replay = (struct sublist_scan){0};
+    g->replay_at = g->replay_at->next;
+}
+
+static struct account_link *first_account(const struct gateway *g)
+{
+    struct fabric *f = gateways_of(g)->fabric;
+    pthread_mutex_lock(&f->lock);
+    struct account_link *first = f->links;
+    pthread_mutex_unlock(&f->lock);
+    return first;
+}
+
+static void begin_walk(struct gateway *g, bool plain)
+{
+    g->replay_plain = plain;
+    g->replay_first = g->replay_at = first_account(g);
+}
+
+static void tell_of_cluster(void *ctx, const struct codec_info *info)
+{
+    struct gateway *g = ctx;
+    struct codec_out out = {.grow = delivery_text_grow};
+    if (!slice_eq_str(info->gateway, g->name))
+        codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
+    if (codec_out_ok(&out) && out.len > 0)
+        net_conn_send(&g->link.conn, codec_out_slice(&out));
+    free(out.ptr);
+}
+
+/* It should know all clusters that this one knows. */
+static void greet(struct gateway *g)
+{
+    struct gateways *gs = gateways_of(g);
+    const struct codec_info like = {.server_id = gs->options.info.server_id, .gateway_cmd = GATEWAY_GOSSIP};
+    if (!g->greeted)
+        clusters_each(gs, &like, tell_of_cluster, g);
+    g->greeted = true;
+}
+
+/* One page of an account's interest. false: all was told. */
+static bool replay_page(struct gateway *g)
+{
+    struct net_loop *l = g->link.conn.loop;
+    if (g->replay_at == NULL && !g->replay_plain) {
+        greet(g);
+        begin_walk(g, true);
+    } else if (g->replay_at == NULL) {
+        if (g->replay_first == first_account(g))
+            return false; /* no others have come meanwhile */
+        begin_walk(g, false);
+    }
+    if (g->replay_at == NULL)
+        return true;
+    g->replay_within = g->replay_within || enter_account(g);
+    if (!g->replay_within ||
+        !sublist_replay_step(g->replay_at->account->sublist, &g->replay, &l->reader, tell_present, g))
+        leave_account(g);
+    return true;
+}
+
+/* A few pages a turn: a million subscriptions hold up nobody, and small accounts are told of at once. */
+static void replay_some(void *ctx)
+{
+    struct gateway *g = ctx;
+    struct net_loop *l = g->link.conn.loop;
+    for (int i = 0; i < PAGES; i++) {
+        if (g->link.conn.closing || !replay_page(g))
+            return;
+    }
+    net_arm(l, &g->replay_timer, l->now, replay_some, g);
+}
+
+void gateway_begin_advertising(struct gateway *g)
+{
+    if (g->replay_at != NULL)
+        return; /* it looks for others at its end */
+    begin_walk(g, false);
+    replay_some(g);
+}
+
+void gateway_end_advertising(struct gateway *g)
+{
+    net_disarm(g->link.conn.loop, &g->replay_timer);
+    pthread_mutex_lock(&g->lock);
+    adverts_free(&g->adverts);
+    pthread_mutex_unlock(&g->lock);
+}
+
+/* ---- where nobody is ---- */
+
+static bool is_empty(const struct account_link *at)
+{
+    return sublist_count(at->account->sublist) <=
+           atomic_load_explicit(&at->account->abroad, memory_order_relaxed);
+}
+
+void gateway_send_no_interest(struct gateway *g, slice account, const struct account_link *at)
+{
+    const struct adverts_key stranger = {0, account, SLICE_EMPTY, SLICE_EMPTY};
+    uint64_t before = 0;
+    bool tell;
+    pthread_mutex_lock(&g->lock);
+    if (at != NULL) {
+        tell = stage_of(g, at) == ALL && is_empty(at) && set_stage(g, at, NOBODY);
+    } else {
+        tell = (g->strangers < STRANGERS_MAX || adverts_get(&g->adverts, &stranger) > 0) &&
+               adverts_set(&g->adverts, &stranger, 1, &before) && before == 0;
+        g->strangers += tell;
+    }
+    if (tell)
+        write_account(g, &g->link.conn.loop->touched, account, false);
+    pthread_mutex_unlock(&g->lock);
+}
+
+void gateway_each_advertised(struct gateway *g, slice name,
+                             void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx)
+{
+    static const char *const modes[] = {
+        [GROUPS] = "Optimistic", [ALL] = "Interest-Only", [NOBODY] = "Optimistic"};
+    for (const struct account_link *at = first_account(g); at != NULL; at = at->next) {
+        pthread_mutex_lock(&g->lock);
+        enum stage stage = stage_of(g, at);
+        pthread_mutex_unlock(&g->lock);
+        const struct gateway_account_view a = {.name = at->account->name, .mode = modes[stage]};
+        if (stage != NOT_BEGUN && (name.len == 0 || slice_eq(name, a.name)))
+            fn(ctx, &a);
+    }
+}

@@ -1,0 +1,165 @@
+/* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
+#include "fabric/link/frame.h"
+#include "fabric/gateway/gateway_private.h"
+#include "fabric/leaf/leaf_hooks.h"
+#include "fabric/traced.h"
+
+#include "account/loader.h"
+
+#include <stdlib.h>
+
+#define RECENT (2 * INT64_C(1000000000)) /* ns until other clusters have heard of a subscription */
+
+/* ---- to the peer ---- */
+
+static bool is_new(const struct sub *s, uint32_t now)
+{
+    return s->born != 0 && (int32_t)(now - s->born) < (int32_t)sub_time(RECENT);
+}
+
+/* Has the other cluster perhaps not heard yet who wants the answer? */
+static bool is_recent(struct delivery *d, struct account *a, slice reply)
+{
+    uint32_t now = sub_time(d->loop->now);
+    bool recent = false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return false;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, reply);
+    for (uint32_t i = 0; !recent && i < r->plain_count; i++)
+        recent = is_new(r->plain[i], now);
+    for (uint32_t i = 0; !recent && i < r->group_count; i++) {
+        for (uint32_t k = 0; !recent && k < r->groups[i].count; k++)
+            recent = is_new(r->groups[i].members[k], now);
+    }
+    d->depth--;
+    return recent;
+}
+
+/* The reply with its way back; made->ptr is freed by the caller. */
+static void make_mapped_reply(const struct gateways *gs, struct message *m, struct codec_out *made)
+{
+    codec_out_put(made, SLICE_LIT(MAPPED_REPLY_PREFIX));
+    codec_out_put(made, slice_str(gs->cluster.text));
+    codec_out_put(made, SLICE_LIT("."));
+    codec_out_put(made, slice_str(gs->server.text));
+    codec_out_put(made, SLICE_LIT("."));
+    codec_out_put(made, m->reply);
+    if (codec_out_ok(made))
+        m->mapped_reply = codec_out_slice(made);
+}
+
+static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
+                    slice via, struct message *whole)
+{
+    message_share(whole); /* once for all peers */
+    struct message copy = *whole, *m = &copy;
+    struct codec_out reply = {.grow = delivery_text_grow};
+    if (!g->headers)
+        m->hdr = SLICE_EMPTY;
+    if (m->reply.len > 0 && m->mapped_reply.len == 0 && is_recent(d, a, m->reply))
+        make_mapped_reply(gateways_of(g), m, &reply);
+    struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
+                                   .msg = {.account = a->name}};
+    struct frame_texts texts;
+    bool sent = frame_fill(&e, &texts, to, via, m) && link_send(&g->link, d, &e, m);
+    frame_texts_free(&texts);
+    free(reply.ptr);
+    if (sent)
+        frame_count_out(d, a, ACCOUNT_GATEWAYS, m);
+    return sent;
+}
+
+/* An answer goes to the cluster that it names. */
+static bool send_answer(const struct gateways *gs, struct delivery *d, struct account *a,
+                        const struct delivery_frame *to, struct message *m)
+{
+    const struct gateway_set *set = gateways_now(gs);
+    slice hash = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct gateway *g = set->gateways[i];
+        if (gateway_outbound(g) && slice_eq_str(hash, g->hash.text))
+            return send_to(g, d, a, to, SLICE_EMPTY, m);
+    }
+    return false;
+}
+
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *m)
+{
+    bool by_leaf = from->from == FROM_LEAF && !from->imported;
+    slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
+    if (to->peer->answers)
+        return send_answer(d->host->gateways_ctx, d, a, to, m);
+    return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, via, m);
+}
+
+const struct delivery_ops gateway_delivery_ops = {.send = send_message};
+
+/* ---- answers that come home ---- */
+
+static struct route *route_to(const struct gateways *gs, slice hash, const struct account_link *at)
+{
+    const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && at != NULL && i < set->count; i++) {
+        struct route *r = set->routes[i];
+        if (pool_serves(r, at) && slice_eq_str(hash, gateway_hash_of(slice_str(r->id)).text))
+            return r;
+    }
+    return NULL;
+}
+
+bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct origin *from,
+                                 struct account *a, struct message *m)
+{
+    if (gs == NULL || !is_mapped_reply(m->subject))
+        return false;
+    slice cluster = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
+    slice server = slice_make(m->subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);
+    if (!slice_eq_str(cluster, gs->cluster.text))
+        return true; /* it has lost its way */
+    struct route *route = from->from != FROM_GATEWAY || slice_eq_str(server, gs->server.text)
+                              ? NULL
+                              : route_to(gs, server, fabric_account(gs->fabric, a));
+    if (route != NULL) {
+        delivery_send(d, from, a, &route->link.peer, m);
+        return true;
+    }
+    m->subject = slice_from(m->subject, MAPPED_REPLY_LEN);
+    from->answer = true;
+    delivery_publish(d, from, a, m);
+    return true;
+}
+
+/* ---- from the peer ---- */
+
+void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
+{
+    struct gateway *g = gateway_of(l);
+    struct gateways *gs = gateways_of(g);
+    struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
+    struct account *a = g->registered ? accounts_lookup(l->params->accounts, in->account) : NULL;
+    struct origin from = {.from = FROM_GATEWAY, .self = &l->peer};
+    struct frame_message f;
+    struct traced t;
+    if (gateway_outbound(g)) {
+        link_close(l, "Protocol Violation"); /* messages come from who has called */
+        return;
+    }
+    if (!g->registered)
+        return;
+    if (a == NULL) {
+        link_log(l, LOG_DBG, "Unknown account \"%.*s\" for gateway message on subject: \"%.*s\"",
+                 LOG_SLICE(in->account), LOG_SLICE(in->subject));
+        gateway_send_no_interest(g, in->account, NULL);
+        return;
+    }
+    if (!frame_read(&f, &from, in, payload, body))
+        return;
+    frame_count_in(d, a, ACCOUNT_GATEWAYS, &f.message);
+    if (traced_begin(&t, l, d, a, &f.message) && !gateways_route_mapped_reply(gs, d, &from, a, &f.message) &&
+        delivery_publish(d, &from, a, &f.message) == 0)
+        gateway_send_no_interest(g, a->name, fabric_account(gs->fabric, a));
+    traced_end(&t, d);
+    frame_read_free(&f, &from);
+}

@@ -1,0 +1,166 @@
+/* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
+#include "fabric/link/frame.h"
+#include "fabric/leaf/leaf_private.h"
+#include "fabric/traced.h"
+
+#include <stdlib.h>
+
+/* ---- to the peer ---- */
+
+/* It may answer this one, if its user is allowed to answer. */
+static void note_reply(struct leaf *f, const struct leaf_rules *rules, slice reply, int64_t now)
+{
+    if (reply.len == 0 || !permissions_tracks_replies(leaf_rules_user(rules)))
+        return;
+    outbox_lock(&f->link.conn.out);
+    principal_note_reply(&f->principal, reply, now);
+    outbox_unlock(&f->link.conn.out);
+}
+
+/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does. */
+static bool wants_literally(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+{
+    bool found = false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return false;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; !found && i < r->plain_count; i++)
+        found = leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject);
+    d->depth--;
+    return found;
+}
+
+/* The groups of a frame have passed `accepts`; the first one stands for all. */
+static bool may_get(struct delivery *d, struct account *a, const struct delivery_frame *to,
+                    const struct message *m)
+{
+    struct leaf *f = leaf_of(link_of_peer(to->peer));
+    const struct leaf_rules *rules = leaf_rules_of(f);
+    slice topic = leaf_rules_topic(m);
+    return leaf_rules_to_peer(rules, m->subject, to->group_count > 0 ? to->groups[0] : SLICE_EMPTY, topic) ||
+           (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
+            leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject));
+}
+
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *whole)
+{
+    struct leaf *f = leaf_of(link_of_peer(to->peer));
+    const struct leaf_rules *rules = leaf_rules_of(f);
+    if (!may_get(d, a, to, whole))
+        return false;
+    message_share(whole);
+    struct message copy = *whole, *m = &copy;
+    struct codec_out hdr = {.grow = delivery_text_grow};
+    if (!f->headers)
+        m->hdr = SLICE_EMPTY;
+    bool known = leaf_rename_requestor(f, m, &hdr);
+    struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
+    struct frame_texts texts;
+    note_reply(f, rules, m->reply, d->loop->now);
+    bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
+                link_send(&f->link, d, &e, m);
+    frame_texts_free(&texts);
+    if (sent)
+        frame_count_out(d, a, ACCOUNT_LEAFS, m);
+    free(hdr.ptr);
+    return sent;
+}
+
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+{
+    (void)d;
+    return leaf_rules_to_peer(leaf_rules_of(leaf_of(link_of_peer(to))), subject, queue, SLICE_EMPTY);
+}
+
+const struct delivery_ops leaf_delivery_ops = {.send = send_message, .accepts = accepts};
+
+/* ---- from the peer ---- */
+
+static bool is_allowed(struct leaf *f, const struct message *m)
+{
+    struct link *l = &f->link;
+    enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), m->subject, leaf_rules_topic(m));
+    if (v == LEAF_BAD_TOPIC)
+        log_limited_key(
+            l->params->log, LOG_WRN, slice_str(l->label),
+            "%s - Publish Violation: an MQTT message was dropped, its user may not publish to the topic",
+            l->label);
+    if (v != LEAF_VIOLATION)
+        return v == LEAF_ALLOW;
+    if (principal_may_respond(&f->principal, &l->conn.out, m->subject, l->conn.loop->now, true))
+        return true;
+    leaf_permission_violation(f, true, m->subject);
+    return false;
+}
+
+/* Returns whether the mark names this server or another one of its cluster (frame.h). */
+static bool is_from_own_cluster(const struct leaf *f, slice via)
+{
+    const struct fabric *fabric = leaf_nodes_of(f)->fabric;
+    const struct route_set *set = atomic_load_explicit(&fabric->routes, memory_order_acquire);
+    slice id = slice_from(via, sizeof FRAME_VIA - 1);
+    if (id.len != FRAME_VIA_ID)
+        return false;
+    bool own = slice_starts(leaf_nodes_of(f)->options.info.server_id, id);
+    for (size_t i = 0; !own && set != NULL && i < set->count; i++)
+        own = slice_starts(slice_str(set->routes[i]->id), id);
+    return own;
+}
+
+static bool allows(void *leaf, slice subject)
+{
+    return leaf_rules_from_peer(leaf_rules_of(leaf), subject, SLICE_EMPTY) == LEAF_ALLOW;
+}
+
+static void publish(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
+{
+    const struct delivery_publisher p = {f->principal.perms, allows, f};
+    uint32_t takers;
+    if (!delivery_screens(d, m->subject) || !d->host->screen(d, from, f->principal.account, m, &p, &takers))
+        delivery_publish(d, from, f->principal.account, m);
+}
+
+void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
+{
+    struct leaf *f = leaf_of(l);
+    struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
+    struct origin from = {.from = l->peer.spoke ? FROM_SPOKE : FROM_LEAF,
+                          .self = &l->peer,
+                          .cluster = l->peer.cluster,
+                          .client = &f->who};
+    struct frame_message m;
+    struct traced t;
+    if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
+        return;
+    if (!is_allowed(f, &m.message)) {
+        frame_read_free(&m, &from);
+        return;
+    }
+    slice via = frame_via(&from);
+    from.requeued = via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via);
+    frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
+    if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
+        slice before = m.message.subject;
+        delivery_map(d, f->principal.account, &m.message);
+        from.mapped = from.group_count == (via.len > 0 ? 1 : 0) && !from.requeued &&
+                      !slice_eq(before, m.message.subject);
+        if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
+            msg_trace_mapped(&t.trace, d, m.message.subject);
+        if (m.message.subject.len > 0)
+            publish(f, d, &from, &m.message);
+    }
+    traced_end(&t, d);
+    frame_read_free(&m, &from);
+}
+
+slice leaf_via(struct link *l)
+{
+    return slice_str(leaf_of(l)->via);
+}
+
+bool leaf_peer_may_publish(struct link *l, slice subject)
+{
+    return leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), subject, SLICE_EMPTY) == LEAF_ALLOW;
+}

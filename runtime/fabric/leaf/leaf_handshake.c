@@ -1,0 +1,451 @@
+/* INFO and CONNECT between a leaf node and its hub: docs/spec/fabric.md 5.3. */
+#include "fabric/link/frame.h"
+#include "fabric/leaf/leaf_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ANSWER        (2 * INT64_C(1000000000)) /* ns for a hub to answer CONNECT */
+#define STRINGS(json) (4 * (json).len + 1024)   /* room for the strings of a document */
+
+static void keep(char *to, size_t size, slice text)
+{
+    snprintf(to, size, "%.*s", LOG_SLICE(text));
+}
+
+static void say(struct leaf *f, struct codec_out *out)
+{
+    if (codec_out_ok(out))
+        net_conn_send(&f->link.conn, codec_out_slice(out));
+    free(out->ptr);
+}
+
+/* ---- what this side says ---- */
+
+static void make_nonce(struct leaf *f)
+{
+    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    env_random(f->link.params->env, f->nonce, sizeof f->nonce);
+    for (size_t i = 0; i < sizeof f->nonce; i++)
+        f->nonce[i] = (uint8_t)letters[f->nonce[i] % 64];
+}
+
+/* What its user may do, if it is limited. */
+static void put_rights(const struct leaf *f, struct codec_info *info)
+{
+    const struct leaf_rules *r = leaf_rules_of(f);
+    if (r == NULL || leaf_rules_user(r) == NULL)
+        return;
+    info->may_import = *leaf_rules_gets(r);
+    info->may_export = *leaf_rules_sends(r);
+    info->has_import = info->may_import.allow.count + info->may_import.deny.count > 0;
+    info->has_export = info->may_export.allow.count + info->may_export.deny.count > 0;
+}
+
+/* This server's cluster. A name that may still change is not told: then it is `otherwise`. */
+static slice cluster_now(const struct leaf *f, char name[ROUTE_NAME], slice otherwise)
+{
+    bool dynamic;
+    fabric_cluster(leaf_nodes_of(f)->fabric, name, &dynamic);
+    return dynamic || name[0] == '\0' ? otherwise : slice_str(name);
+}
+
+/* The first one, or the one that answers CONNECT. */
+static void send_info(struct leaf *f, bool answer)
+{
+    char cluster[ROUTE_NAME];
+    const struct leaf_nodes *n = leaf_nodes_of(f);
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_info info = n->options.info;
+    char ip[300];
+    void *urls = leaf_put_urls(n, &info);
+    if (!n->options.advertised)
+        info.port = leaf_nodes_port(n);
+    snprintf(ip, sizeof ip, "%.*s:%d", LOG_SLICE(info.host), (int)info.port);
+    info.ip = slice_str(ip);
+    info.cluster = cluster_now(f, cluster, SLICE_EMPTY);
+    info.client_id = f->link.peer.number;
+    info.auth_required = true;
+    info.tls_required = f->link.params->tls != NULL;
+    info.info_on_connect = true;
+    info.connect_info = answer;
+    if (answer) {
+        info.remote_account = f->principal.account->name;
+        info.acc_is_sys = atomic_load(&f->principal.account->system);
+        put_rights(f, &info);
+    } else {
+        info.nonce = slice_make(f->nonce, sizeof f->nonce);
+        info.compression = link_compression(&f->link);
+    }
+    codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    free(urls);
+    say(f, &out);
+}
+
+/* All that a hub wants of an INFO: who dials is named by CONNECT. */
+static void send_compression(struct leaf *f)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    const struct codec_info info = {.client_id = f->link.peer.number,
+                                    .compression = link_compression(&f->link)};
+    codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    say(f, &out);
+}
+
+static void send_connect(struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    const struct fabric_url *url = dial_url(f->link.dial);
+    char cluster[ROUTE_NAME];
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct leaf_signature s;
+    const char *wrong = leaf_sign(f, &s);
+    if (wrong != NULL) {
+        link_log(&f->link, LOG_ERR, "%s", wrong);
+        link_close(&f->link, "Write Error");
+        return;
+    }
+    struct codec_leaf_connect c = {.version = o->info.version,
+                                   .nkey = s.nkey,
+                                   .jwt = s.jwt,
+                                   .sig = s.sig,
+                                   .user = url->user,
+                                   .pass = url->password,
+                                   .auth_token = url->has_password ? SLICE_EMPTY : url->user,
+                                   .server_id = o->info.server_id,
+                                   .domain = o->info.domain,
+                                   .name = o->info.server_name,
+                                   .is_hub = remote->hub,
+                                   .cluster = cluster_now(f, cluster, o->cluster),
+                                   .headers = o->info.headers,
+                                   .jetstream = o->info.jetstream,
+                                   .deny_pub = remote->deny_imports,
+                                   .isolate = remote->request_isolation,
+                                   .compress_mode =
+                                       compression_text(atomic_load(&f->link.effective_compression)),
+                                   .remote_account = f->principal.account->name,
+                                   .protocol = LINK_TRACES};
+    codec_leaf_connect_write(&out, &c);
+    say(f, &out);
+    f->sent_connect = true;
+    leaf_await(f, ANSWER);
+}
+
+void leaf_send_first_info(struct leaf *f)
+{
+    if (f->link.dial != NULL || f->greeted)
+        return;
+    f->greeted = true;
+    make_nonce(f);
+    send_info(f, false);
+}
+
+/* ---- the peer is who it says ---- */
+
+static void know_peer(struct leaf *f, slice cluster, slice name)
+{
+    keep(f->cluster, sizeof f->cluster, cluster);
+    f->link.peer.cluster = slice_str(f->cluster);
+    keep(f->name, sizeof f->name, name);
+}
+
+/* It counts as a connection and as a leaf node of its account. */
+static bool join(struct leaf *f, struct account *a)
+{
+    if (!ledger_reserve(&a->leafnodes, 1))
+        return false;
+    if (!account_bind(a)) {
+        ledger_release(&a->leafnodes, 1);
+        return false;
+    }
+    f->principal.account = a;
+    leaf_apply_limits(f);
+    return true;
+}
+
+static bool has_room(struct leaf *f, struct account *a)
+{
+    static const char full[] = "maximum account active connections exceeded";
+    if (join(f, a))
+        return true;
+    link_refuse(&f->link, "Maximum Account Connections Exceeded", "%s", full);
+    return false;
+}
+
+/* ---- the acceptor: CONNECT ---- */
+
+static bool refuse_stranger(struct leaf *f, const struct codec_leaf_connect *c)
+{
+    struct link *l = &f->link;
+    char name[ROUTE_NAME];
+    slice cluster = cluster_now(f, name, SLICE_EMPTY);
+    if (c->lang.len > 0)
+        link_refuse(l, "Incorrect Port", "attempted to connect to leaf node port");
+    else if (c->cluster.len > 0 && memchr(c->cluster.ptr, ' ', c->cluster.len) != NULL)
+        link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
+    else if (slice_eq_str(c->cluster, "_"))
+        link_refuse(l, "Protocol Violation", "cluster name is reserved");
+    else if (cluster.len > 0 && slice_eq(c->cluster, cluster))
+        link_refuse(l, "Cluster Names Identical", "remote leafnode has same cluster name");
+    else if (c->gateway.len > 0)
+        link_refuse(l, "Wrong Gateway", "Rejecting connection from gateway \"%.*s\" on the leafnode port",
+                    LOG_SLICE(c->gateway));
+    else
+        return false;
+    return true;
+}
+
+/* The first three numbers of a version, as one. */
+static uint64_t version_number(slice text)
+{
+    uint64_t parts[3] = {0};
+    size_t at = 0;
+    for (size_t i = text.len > 0 && text.ptr[0] == 'v'; i < text.len && at < 3; i++) {
+        if (text.ptr[i] == '.')
+            at++;
+        else if (text.ptr[i] < '0' || text.ptr[i] > '9')
+            break;
+        else if (parts[at] < 100000)
+            parts[at] = 10 * parts[at] + (uint64_t)(text.ptr[i] - '0');
+    }
+    return parts[0] << 40 | parts[1] << 20 | parts[2];
+}
+
+static bool is_too_old(struct leaf *f, const struct codec_leaf_connect *c)
+{
+    slice least = leaf_nodes_of(f)->options.min_version;
+    if (least.len == 0 || version_number(c->version) >= version_number(least))
+        return false;
+    send_info(f, true);
+    link_refuse(&f->link, "Minimum Version Required",
+                "connection rejected since minimum version required is \"%.*s\"", LOG_SLICE(least));
+    return true;
+}
+
+void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct account *a)
+{
+    struct link *l = &f->link;
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    l->received_connect = true;
+    if (l->pack == NULL)
+        atomic_store(&l->effective_compression,
+                     c->compress_mode.len == 0 || slice_eq_str(c->compress_mode, "not supported")
+                         ? COMPRESSION_UNSUPPORTED
+                         : COMPRESSION_OFF);
+    l->agreed = true;
+    if (refuse_stranger(f, c) || !has_room(f, a))
+        return;
+    l->peer.spoke = c->is_hub;
+    f->headers = c->headers && o->info.headers;
+    l->peer.traces = c->protocol >= LINK_TRACES;
+    f->isolated = o->isolate || c->isolate;
+    know_peer(f, c->cluster, c->name);
+    if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
+        codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
+        snprintf(f->via, sizeof f->via, FRAME_VIA "%.*s", FRAME_VIA_ID, (const char *)c->server_id.ptr);
+    keep(f->version, sizeof f->version, c->version);
+    keep(f->remote_account, sizeof f->remote_account, c->remote_account);
+    if (is_too_old(f, c))
+        return;
+    if (!leaf_set_rules(f, NULL, c, c->domain)) {
+        link_close(l, "Protocol Violation");
+        return;
+    }
+    link_authenticated(l);
+    link_may_ping(l);
+    send_info(f, true);
+    if (!leaf_begin_interest(f))
+        link_close(l, "Missing Account");
+    else
+        leaf_report(f, CLIENT_LEAF);
+}
+
+void leaf_on_connect(struct link *l, slice json)
+{
+    struct leaf *f = leaf_of(l);
+    size_t room = STRINGS(json);
+    struct leaf_check *check = calloc(1, sizeof *check + room);
+    struct codec_arena arena =
+        codec_arena_on(check == NULL ? NULL : check->strings, check == NULL ? 0 : room);
+    struct codec_json_error error;
+    if (check == NULL || l->dial != NULL || !codec_leaf_connect_read(&check->connect, json, &arena, &error))
+        link_close(l, "Protocol Violation");
+    else if (l->received_connect && check->connect.name.len > 0)
+        link_refuse(l, LEAF_DUPLICATE, LEAF_DUPLICATE);
+    else if (l->received_connect && f->at != NULL) { /* who has no name can not be taken for another one */
+        send_info(f, true);
+        leaf_readvertise(f);
+    } else if (!l->received_connect) {
+        leaf_authenticate(f, check);
+        return;
+    }
+    free(check);
+}
+
+/* ---- the solicitor: INFO ---- */
+
+static void begin(struct leaf *f, const struct codec_info *info)
+{
+    keep(f->remote_account, sizeof f->remote_account, info->remote_account);
+    bool known = leaf_learn_alias(f);
+    net_disarm(f->link.conn.loop, &f->hub_timer);
+    link_authenticated(&f->link);
+    link_may_ping(&f->link);
+    if (!known || !leaf_set_rules(f, info, NULL, info->domain))
+        link_close(&f->link, "Protocol Violation");
+    else if (!leaf_begin_interest(f))
+        link_close(&f->link, "Missing Account");
+    else if (f->at != NULL)
+        leaf_report(f, CLIENT_CAME);
+    leaf_reauthenticate(f); /* its account may have changed during the handshake */
+}
+
+/* The connection is as safe as it will be. */
+static void go_on(struct leaf *f)
+{
+    struct link *l = &f->link;
+    if (link_negotiate_compression(l, slice_str(f->offered_compression))) {
+        send_compression(f);
+        link_start_compression(l); /* the hub says INFO once more, and hears CONNECT then */
+        leaf_await(f, ANSWER);
+    } else if (!l->conn.closing) {
+        send_connect(f);
+    }
+}
+
+void leaf_secured(struct link *l)
+{
+    struct leaf *f = leaf_of(l);
+    if (l->to_proxy) {
+        l->to_proxy = false;
+        leaf_tunnel(f);
+        return;
+    }
+    f->secured = true;
+    if (l->dial == NULL)
+        net_disarm(l->conn.loop, &f->hub_timer); /* of the handshake */
+    if (l->dial == NULL && leaf_inbound_state_of(f)->inbound.tls_map)
+        leaf_store_certificate(f);
+    if (l->dial != NULL && !f->received_info && leaf_is_websocket(leaf_remote_of(f)))
+        leaf_upgrade(f);
+    else if (l->dial == NULL)
+        leaf_send_first_info(f); /* unless it has heard it in clear text */
+    else if (f->received_info)
+        go_on(f);
+}
+
+/* The hub may demand TLS, or the configuration. */
+static bool begin_tls(struct leaf *f, const struct codec_info *info)
+{
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    struct net_tls_context *tls = remote->tls != NULL ? remote->tls : leaf_nodes_of(f)->options.tls_default;
+    if (f->secured || leaf_is_websocket(remote) || (!info->tls_required && remote->tls == NULL))
+        return false;
+    if (remote->proxy.host.len > 0 && remote->tls == NULL) {
+        link_log(
+            &f->link, LOG_ERR, "%s",
+            "TLS configuration mismatch: Hub requires TLS but leafnode remote is not configured for TLS. "
+            "When using a proxy, ensure TLS leafnode configuration matches the Hub requirements.");
+        tls = NULL;
+    }
+    if (tls == NULL)
+        link_close(&f->link, "TLS Handshake Failure");
+    else
+        link_secure(&f->link, tls, SLICE_EMPTY);
+    return true;
+}
+
+static bool is_wrong_port(struct leaf *f, const struct codec_info *info)
+{
+    struct link *l = &f->link;
+    if (info->client_id == 0 || (info->leafnode_urls.count == 0 && !info->info_on_connect)) {
+        link_log(l, LOG_ERR, "attempted to connect to wrong port");
+        link_close(l, "Incorrect Port");
+    } else if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
+        link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
+    } else if (slice_eq_str(info->cluster, "_")) {
+        link_refuse(l, "Protocol Violation", "cluster name is reserved");
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* The first INFO: is this a server that takes leaf nodes? */
+static void meet(struct leaf *f, const struct codec_info *info)
+{
+    struct link *l = &f->link;
+    slice name = leaf_remote_of(f)->account;
+    struct account *a = accounts_lookup(l->params->accounts, name);
+    f->received_info = true;
+    if (is_wrong_port(f, info))
+        return;
+    if (a == NULL) {
+        link_log(l, LOG_ERR, "Unable to lookup account %.*s for solicited leafnode connection: %s",
+                 LOG_SLICE(name), "account missing");
+        link_close(l, "Missing Account");
+        return;
+    }
+    if (!has_room(f, a))
+        return;
+    know_peer(f, info->cluster, info->server_name);
+    f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
+    l->peer.traces = info->proto >= LINK_TRACES;
+    f->isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
+    f->info_on_connect = info->info_on_connect;
+    memcpy(f->nonce, slice_ptr(info->nonce), slice_first(info->nonce, sizeof f->nonce).len);
+    keep(f->offered_compression, sizeof f->offered_compression, info->compression);
+    if (!begin_tls(f, info))
+        go_on(f);
+}
+
+/* What a spoke says of itself in INFO is of no use here but for that. */
+static void hear_spoke(struct leaf *f, const struct codec_info *info)
+{
+    struct link *l = &f->link;
+    if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
+        link_refuse(l, "Protocol Violation", "cluster name cannot contain spaces");
+        return;
+    }
+    if (l->received_connect || l->agreed || !link_negotiate_compression(l, info->compression))
+        return;
+    link_start_compression(l);
+    send_info(f, false);
+}
+
+static void hear(struct leaf *f, const struct codec_info *info)
+{
+    bool first = !f->received_info;
+    if (f->link.dial == NULL) {
+        hear_spoke(f, info);
+        return;
+    }
+    if (first)
+        meet(f, info);
+    else if (f->link.pack != NULL && !f->sent_connect)
+        send_connect(f);
+    if (f->link.conn.closing)
+        return;
+    leaf_store_urls((struct leaf_dial *)f->link.dial, info);
+    if (!f->sent_connect)
+        return;
+    if (f->at == NULL && (info->connect_info || !f->info_on_connect))
+        begin(f, info);
+    else if (f->at != NULL && !first && (info->has_import || info->has_export))
+        leaf_set_rules(f, info, NULL, info->domain);
+}
+
+void leaf_on_info(struct link *l, slice json)
+{
+    size_t room = STRINGS(json);
+    void *strings = malloc(room);
+    struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
+    struct codec_info info = {0};
+    struct codec_json_error error;
+    if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
+        link_close(l, "Protocol Violation");
+    else
+        hear(leaf_of(l), &info);
+    free(strings);
+}

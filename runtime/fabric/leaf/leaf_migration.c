@@ -1,0 +1,46 @@
+/* A hub that is out of reach. With `migrate` other servers of the cluster, which may still reach theirs, lead
+ * the streams of the account until it is there again. [first loop] */
+#include "fabric/leaf/leaf_private.h"
+
+#include "base/container_of.h"
+
+static struct net_loop *loop_of(const struct leaf_nodes *n)
+{
+    return &n->options.params.loops->loops[0];
+}
+
+static void tell(struct leaf_dial *d, bool there)
+{
+    const struct leaf_options *o = &((struct leaf_nodes *)d->dial.owner)->options;
+    d->away = !there;
+    if (o->reached != NULL)
+        o->reached(o->reached_ctx, d->remote.account, there);
+}
+
+static void on_impatient(void *ctx)
+{
+    tell(ctx, false);
+}
+
+/* Without a delay it is said before each attempt but the first; and again, as there may be new streams. */
+bool leaf_next_attempt(struct dial *dial)
+{
+    struct leaf_dial *d = CONTAINER_OF(dial, struct leaf_dial, dial);
+    struct net_loop *l = loop_of(dial->owner);
+    leaf_take_urls(d);
+    accounts_lookup(d->params.accounts, d->remote.account); /* needed when the hub answers */
+    if (!d->remote.migrate)
+        return false;
+    if (d->remote.migrate_delay <= 0 && dial->attempts > 0)
+        tell(d, false);
+    else if (d->remote.migrate_delay > 0 && d->migration_timer.slot == 0)
+        net_arm(l, &d->migration_timer, l->now + d->remote.migrate_delay, on_impatient, d);
+    return false;
+}
+
+void leaf_cancel_migration(struct leaf_dial *d)
+{
+    net_disarm(loop_of(d->dial.owner), &d->migration_timer);
+    if (d->away)
+        tell(d, true);
+}

@@ -1,0 +1,123 @@
+/* Which subjects cross a leaf connection: docs/spec/fabric.md 5.6 and 5.12. */
+#include "fabric/leaf/leaf_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* JetStream of either side is its own: the other one is asked by the name of its domain. */
+static const struct {
+    const char *subject;
+    bool system; /* only between system accounts */
+} own[] = {{"$JS.API.>", false}, {"$KV.>", false}, {"$OBJ.>", false}, {"$JSC.>", true}, {"$NRG.>", true}};
+
+enum { OWN = sizeof own / sizeof own[0] };
+
+struct denied {
+    slice *items;
+    size_t count;
+};
+
+static void add(struct denied *d, slice subject)
+{
+    d->items[d->count++] = subject;
+}
+
+static void add_list(struct denied *d, const struct codec_json_strings *list)
+{
+    for (size_t i = 0; list != NULL && i < list->count; i++)
+        add(d, list->items[i]);
+}
+
+/* Does one JetStream span both sides? Who dials has the last word. */
+static bool extends(const struct leaf *f, slice domain)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    if (!atomic_load(&f->principal.account->system))
+        return false;
+    bool same = slice_eq(o->info.domain, domain) && o->open_account_count == 0 && !o->no_extension;
+    return f->link.dial == NULL || o->joins == NULL ? same : o->joins(o->joins_ctx, same);
+}
+
+/* Is the other side's JetStream that of this account, whatever it is called? */
+static bool is_open(const struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    size_t i = 0;
+    while (i < o->open_account_count && !slice_eq(o->open_accounts[i], f->principal.account->name))
+        i++;
+    return i < o->open_account_count;
+}
+
+static void tell_domains(const struct leaf *f, slice domain, bool extended)
+{
+    slice ours = leaf_nodes_of(f)->options.info.domain;
+    const struct link *l = &f->link;
+    if (is_open(f)) {
+        link_log(l, LOG_DBG, "Skipping deny \"$JS.API.>\" for account \"%.*s\" due to default domain",
+                 LOG_SLICE(f->principal.account->name));
+        return;
+    }
+    if (!atomic_load(&f->principal.account->system)) {
+        if (!slice_eq(ours, domain))
+            link_log(l, LOG_INF, "JetStream using domains: local \"%.*s\", remote \"%.*s\"", LOG_SLICE(ours),
+                     LOG_SLICE(domain));
+        return;
+    }
+    if (leaf_nodes_of(f)->options.open_account_count > 0)
+        link_log(l, LOG_INF,
+                 "Not extending remote JetStream domain \"%.*s\" due to presence of empty default domain",
+                 LOG_SLICE(domain));
+    link_log(l, LOG_INF, "System account connected from %s%s%s", f->name, f->cluster[0] != '\0' ? "/" : "",
+             f->cluster);
+    if (extended)
+        link_log(l, LOG_INF, "Extending JetStream domain \"%.*s\" as System Account connected from server %s",
+                 LOG_SLICE(domain), f->name);
+    else
+        link_log(l, LOG_INF, "JetStream not extended, domains differ");
+}
+
+bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct codec_leaf_connect *c,
+                    slice domain)
+{
+    const struct leaf_remote *remote = leaf_remote_of(f);
+    size_t room = 1 + (size_t)OWN +
+                  (remote == NULL ? 0 : remote->deny_imports.count + remote->deny_exports.count) +
+                  (c == NULL ? 0 : c->deny_pub.count);
+    char own_api[300];
+    bool extended = extends(f, domain);
+    slice *items = calloc(2 * room, sizeof *items);
+    if (items == NULL)
+        return false;
+    struct denied sends = {.items = items}, gets = {.items = items + room};
+    add_list(&sends, remote == NULL ? NULL : &remote->deny_imports);
+    add_list(&gets, remote == NULL ? NULL : &remote->deny_exports);
+    add_list(&gets, c == NULL ? NULL : &c->deny_pub);
+    for (size_t i = 0; i < OWN && !extended && !is_open(f); i++) {
+        if (own[i].system && !atomic_load(&f->principal.account->system))
+            continue;
+        add(&sends, slice_str(own[i].subject));
+        add(&gets, slice_str(own[i].subject));
+    }
+    slice ours = leaf_nodes_of(f)->options.info.domain;
+    if (ours.len > 0 && !slice_eq(ours, domain) && !is_open(f)) { /* it has come from there */
+        snprintf(own_api, sizeof own_api, "$JS.%.*s.API.>", LOG_SLICE(ours));
+        add(&gets, slice_str(own_api));
+    }
+    struct leaf_rules_config config = {.user = f->principal.perms,
+                                       .sends = info != NULL && info->has_import ? &info->may_import : NULL,
+                                       .gets = info != NULL && info->has_export ? &info->may_export : NULL,
+                                       .accepted = remote == NULL,
+                                       .deny_sends = sends.items,
+                                       .deny_sends_count = sends.count,
+                                       .deny_gets = gets.items,
+                                       .deny_gets_count = gets.count};
+    env_random(f->link.params->env, &config.seed, sizeof config.seed);
+    struct leaf_rules *rules = leaf_rules_new(&config);
+    free(items);
+    if (rules == NULL)
+        return false;
+    if (leaf_rules_of(f) == NULL)
+        tell_domains(f, domain, extended);
+    leaf_rules_retire(atomic_exchange(&f->rules, rules), &f->link.conn.loop->reader);
+    return true;
+}

@@ -1,0 +1,92 @@
+#include "fabric/link/adverts.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+struct told_entry {
+    struct table_link link; /* first */
+    uint64_t account, number;
+    uint32_t subject_len, queue_len, origin_len;
+    uint8_t bytes[]; /* subject, queue, origin */
+};
+
+static uint64_t hash_of(const struct adverts *t, const struct adverts_key *k)
+{
+    return hash_bytes(k->subject, t->table.seed ^ k->account) ^
+           (k->queue.len == 0 ? 0 : hash_bytes(k->queue, ~t->table.seed)) ^
+           (k->origin.len == 0 ? 0 : hash_bytes(k->origin, t->table.seed + 1));
+}
+
+static bool is(const struct told_entry *e, const struct adverts_key *k)
+{
+    return e->account == k->account && slice_eq(slice_make(e->bytes, e->subject_len), k->subject) &&
+           slice_eq(slice_make(e->bytes + e->subject_len, e->queue_len), k->queue) &&
+           slice_eq(slice_make(e->bytes + e->subject_len + e->queue_len, e->origin_len), k->origin);
+}
+
+static struct told_entry *find(const struct adverts *t, uint64_t hash, const struct adverts_key *k)
+{
+    struct table_link *link = table_first(&t->table, hash);
+    while (link != NULL && !is(CONTAINER_OF(link, struct told_entry, link), k))
+        link = table_next(link);
+    return CONTAINER_OF(link, struct told_entry, link);
+}
+
+static bool add(struct adverts *t, uint64_t hash, const struct adverts_key *k, uint64_t number)
+{
+    struct told_entry *e = malloc(sizeof *e + k->subject.len + k->queue.len + k->origin.len);
+    if (e == NULL)
+        return false;
+    *e = (struct told_entry){.account = k->account,
+                             .number = number,
+                             .subject_len = (uint32_t)k->subject.len,
+                             .queue_len = (uint32_t)k->queue.len,
+                             .origin_len = (uint32_t)k->origin.len};
+    memcpy(e->bytes, slice_ptr(k->subject), k->subject.len);
+    if (k->queue.len > 0)
+        memcpy(e->bytes + k->subject.len, k->queue.ptr, k->queue.len);
+    if (k->origin.len > 0)
+        memcpy(e->bytes + k->subject.len + k->queue.len, k->origin.ptr, k->origin.len);
+    table_add(&t->table, &e->link, hash);
+    return true;
+}
+
+bool adverts_set(struct adverts *t, const struct adverts_key *k, uint64_t now, uint64_t *before)
+{
+    uint64_t hash = hash_of(t, k);
+    struct told_entry *e = find(t, hash, k);
+    *before = e == NULL ? 0 : e->number;
+    if (e == NULL)
+        return now == 0 || add(t, hash, k, now);
+    e->number = now;
+    if (now == 0) {
+        table_remove(&t->table, &e->link);
+        free(e);
+    }
+    return true;
+}
+
+uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)
+{
+    const struct told_entry *e = find(t, hash_of(t, k), k);
+    return e == NULL ? 0 : e->number;
+}
+
+static bool keep_unless_covered(void *pattern, struct table_link *link)
+{
+    struct told_entry *e = CONTAINER_OF(link, struct told_entry, link);
+    if (!codec_subject_subset(slice_make(e->bytes, e->subject_len), *(const slice *)pattern))
+        return true;
+    free(e);
+    return false;
+}
+
+void adverts_forget(struct adverts *t, slice pattern)
+{
+    table_sweep(&t->table, keep_unless_covered, &pattern);
+}
+
+void adverts_free(struct adverts *t)
+{
+    table_free_items(&t->table);
+}

@@ -1,0 +1,34 @@
+/* adverts.h: records the interest that has been advertised to one peer. Both the account's interest hook and
+ * the initial walk over existing subscriptions consult it, so the peer receives each change once.
+ *
+ * A key is (account, subject, queue, origin). Its value is the number of members of a queue group, or 1
+ * for plain interest. The caller must hold the peer's lock. A zeroed struct with a random table.seed is
+ * empty. */
+#ifndef FABRIC_ADVERTS_H
+#define FABRIC_ADVERTS_H
+
+#include "base/table.h"
+
+#include <midge/slice.h>
+
+struct adverts {
+    struct table table;
+};
+
+struct adverts_key {
+    uint64_t account;
+    slice subject, queue;
+    slice origin; /* routes: the cluster of the leaf nodes with this interest; otherwise empty */
+};
+
+/* Sets the key's value to `now`; 0 removes the key. The key is copied. Stores the previous value, or 0, in
+ * `*before`. Returns false on allocation failure, with nothing changed. */
+bool adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
+/* Returns the key's value, or 0 if it is absent. */
+uint64_t adverts_get(const struct adverts *t, const struct adverts_key *key);
+/* Removes every key whose subject is a subset of `pattern`. */
+void adverts_forget(struct adverts *t, slice pattern);
+/* Frees all entries, but not `t` itself. */
+void adverts_free(struct adverts *t);
+
+#endif

@@ -1,0 +1,159 @@
+/* Messages over a route: docs/spec/fabric.md 3.12. */
+#include "fabric/link/frame.h"
+#include "fabric/gateway/gateway_hooks.h"
+#include "fabric/traced.h"
+
+#include "delivery/peers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The connection to the same server on which the interest of that account is told, if it is open to all. */
+static struct route *beside(struct route *r, const struct account *after)
+{
+    struct fabric *f = fabric_of(r);
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    const struct account_link at = {.account = (struct account *)after,
+                                    .dedicated = pool_is_dedicated(f, after->name),
+                                    .slot = pool_slot(f, after->name)};
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct route *o = set->routes[i];
+        if (o->account[0] == '\0' && strcmp(o->id, r->id) == 0 && pool_serves(o, &at))
+            return o;
+    }
+    return r;
+}
+
+/* What waits long for a route has left the caches when it is written, which then takes twice the time. So a
+ * client that publishes faster than the other server reads rests a moment. Not when that server is far
+ * behind: then it would only hold up whoever else gets these messages. */
+#define AHEAD_FROM ((size_t)512 << 10)
+#define AHEAD_TO   ((size_t)16 << 20)
+#define AHEAD_SIZE 256 /* smaller messages cost more than their bytes */
+
+static void pace(struct origin *from, size_t waits, const struct message *m)
+{
+    if (from->from == FROM_CLIENT && from->stall == 0 && message_size(m) >= AHEAD_SIZE &&
+        waits >= AHEAD_FROM && waits < AHEAD_TO)
+        from->stall = ORIGIN_PACING_NS;
+}
+
+/* `mark` goes before the queue groups; it may be empty. */
+static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
+                       const struct delivery_frame *to, struct message *whole)
+{
+    struct route *r = route_of(link_of_peer(to->peer));
+    if (from->after != NULL)
+        r = beside(r, from->after);
+    if (route_denies(route_permissions_of(fabric_of(r))->export, whole->subject))
+        return false;
+    message_share(whole); /* once for all peers */
+    struct message bare, *m = whole;
+    if (!r->headers && whole->hdr.len > 0) {
+        bare = *whole;
+        bare.hdr = SLICE_EMPTY;
+        m = &bare;
+    }
+    bool leaf = from->cluster.len > 0 && !from->imported && r->leafs;
+    struct codec_fabric_event e = {.verb = leaf             ? CODEC_VERB_LMSG
+                                           : m->hdr.len > 0 ? CODEC_VERB_HMSG
+                                                            : CODEC_VERB_RMSG,
+                                   .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
+                                           .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
+    struct frame_texts texts;
+    size_t waits = frame_fill(&e, &texts, to, mark, m) ? link_send(&r->link, d, &e, m) : 0;
+    frame_texts_free(&texts);
+    pace(from, waits, m);
+    if (waits > 0)
+        frame_count_out(d, a, ACCOUNT_ROUTES, m);
+    return waits > 0;
+}
+
+#define MARK_MAX (sizeof PEERS_TRIED + ROUTE_TEXT)
+
+static slice own_mark(const struct delivery_frame *to, char text[MARK_MAX])
+{
+    snprintf(text, MARK_MAX, PEERS_TRIED "%.*s",
+             LOG_SLICE(fabric_of(route_of(link_of_peer(to->peer)))->options.info.server_id));
+    return slice_str(text);
+}
+
+/* Returns whether the publisher is itself a member of a queue group for the subject. */
+static bool is_member(struct delivery *d, const struct origin *from, struct account *a, slice subject)
+{
+    bool found = false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return true;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; !found && i < r->group_count; i++) {
+        for (uint32_t k = 0; !found && k < r->groups[i].count; k++)
+            found = (const void *)r->groups[i].members[k]->target == from->self;
+    }
+    d->depth--;
+    return found;
+}
+
+/* Sends a message that no queue member here has taken, with the servers that have failed so far (peers.h). */
+static bool requeue(struct delivery *d, struct origin *from, struct account *a,
+                    const struct delivery_frame *to, struct message *m)
+{
+    char own[MARK_MAX];
+    struct delivery_frame marked = *to;
+    slice *groups = malloc((to->group_count + from->group_count + 1) * sizeof *groups);
+    if (groups == NULL)
+        return false;
+    memcpy(groups, to->groups, to->group_count * sizeof *groups);
+    for (size_t i = 0; i < from->group_count; i++) {
+        if (peers_is_tried_mark(from->groups[i]))
+            groups[marked.group_count++] = from->groups[i];
+    }
+    groups[marked.group_count++] = own_mark(to, own);
+    marked.groups = groups;
+    bool sent = send_frame(d, from, a, frame_via(from), &marked, m);
+    free(groups);
+    return sent;
+}
+
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *m)
+{
+    char own[MARK_MAX];
+    bool marks = to->group_count > 0 && atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
+    if (marks && from->from == FROM_ROUTE && !to->plain)
+        return requeue(d, from, a, to, m);
+    /* A message that came back would no longer be known as the publisher's own, which wants no echo. A mark
+     * at the start of the list keeps it away without making the frame a requeued one. */
+    if (marks && from->no_echo && is_member(d, from, a, m->subject))
+        return send_frame(d, from, a, own_mark(to, own), to, m);
+    return send_frame(d, from, a, frame_via(from), to, m);
+}
+
+static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
+{
+    (void)d;
+    (void)queue;
+    return !route_denies(route_permissions_of(fabric_of(route_of(link_of_peer(to))))->export, subject);
+}
+
+const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts = accepts};
+
+void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
+{
+    struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
+    const struct route *r = route_of(l);
+    slice name = r->account[0] != '\0' ? slice_str(r->account) : in->account;
+    struct account *a = accounts_find(accounts_now(l->params->accounts), name);
+    struct origin from = {.from = FROM_ROUTE, .self = &l->peer, .cluster = in->origin};
+    struct frame_message f;
+    struct traced t;
+    if (a == NULL || !frame_read(&f, &from, in, payload, body))
+        return;
+    frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
+    from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
+    if (traced_begin(&t, l, d, a, &f.message) &&
+        !gateways_route_mapped_reply(fabric_of(r)->gateways, d, &from, a, &f.message))
+        delivery_publish(d, &from, a, &f.message);
+    traced_end(&t, d);
+    frame_read_free(&f, &from);
+}

@@ -1,0 +1,148 @@
+/* What crosses routes: docs/spec/fabric.md 3.11. */
+#include "fabric/route/route.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+static bool any_matches(const struct codec_json_strings *patterns, slice subject)
+{
+    size_t i = 0;
+    while (i < patterns->count && !codec_subject_matches(patterns->items[i], subject))
+        i++;
+    return i < patterns->count;
+}
+
+bool route_denies(const struct codec_permission *p, slice subject)
+{
+    return p != NULL && any_matches(&p->deny, subject);
+}
+
+bool route_may(const struct codec_permission *p, slice subject)
+{
+    return p == NULL ||
+           ((p->allow.count == 0 || any_matches(&p->allow, subject)) && !route_denies(p, subject));
+}
+
+/* ---- ours ---- */
+
+static size_t size_of(const struct codec_json_strings *from)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < from->count; i++)
+        size += sizeof(slice) + from->items[i].len;
+    return size;
+}
+
+/* Slices grow from the front of the room, their texts from behind. */
+static struct codec_json_strings put_copy(const struct codec_json_strings *from, slice **items, uint8_t **end)
+{
+    struct codec_json_strings to = {.items = *items, .count = from->count};
+    for (size_t i = 0; i < from->count; i++) {
+        slice s = from->items[i];
+        *end -= s.len;
+        if (s.len > 0)
+            memcpy(*end, s.ptr, s.len);
+        *(*items)++ = slice_make(*end, s.len);
+    }
+    return to;
+}
+
+struct route_permissions *route_permissions_new(const struct codec_permission *import,
+                                                const struct codec_permission *export)
+{
+    static const struct codec_permission none;
+    const struct codec_permission *in = import == NULL ? &none : import,
+                                  *out = export == NULL ? &none : export;
+    size_t size = size_of(&in->allow) + size_of(&in->deny) + size_of(&out->allow) + size_of(&out->deny);
+    struct route_permissions *r = malloc(sizeof *r + size);
+    if (r == NULL)
+        return NULL;
+    slice *items = r->room;
+    uint8_t *end = (uint8_t *)r->room + size;
+    *r = (struct route_permissions){
+        .in = {.allow = put_copy(&in->allow, &items, &end), .deny = put_copy(&in->deny, &items, &end)},
+        .out = {.allow = put_copy(&out->allow, &items, &end), .deny = put_copy(&out->deny, &items, &end)}};
+    r->import = import == NULL ? NULL : &r->in;
+    r->export = export == NULL ? NULL : &r->out;
+    return r;
+}
+
+static void free_permissions(struct epoch_node *n)
+{
+    free(n);
+}
+
+static bool strings_eq(const struct codec_json_strings *a, const struct codec_json_strings *b)
+{
+    bool same = a->count == b->count;
+    for (size_t i = 0; same && i < a->count; i++)
+        same = slice_eq(a->items[i], b->items[i]);
+    return same;
+}
+
+static bool permission_eq(const struct codec_permission *a, const struct codec_permission *b)
+{
+    if (a == NULL || b == NULL)
+        return a == b;
+    return strings_eq(&a->allow, &b->allow) && strings_eq(&a->deny, &b->deny);
+}
+
+bool fabric_set_permissions(struct fabric *f, const struct codec_permission *import,
+                            const struct codec_permission *export)
+{
+    struct net_loop *l = &f->options.params.loops->loops[0];
+    struct route_permissions *old = atomic_load_explicit(&f->permissions, memory_order_relaxed);
+    if (permission_eq(import, old->import) && permission_eq(export, old->export))
+        return true;
+    struct route_permissions *new = route_permissions_new(import, export);
+    if (new == NULL)
+        return false;
+    new->number = old->number + 1;
+    atomic_store_explicit(&f->permissions, new, memory_order_release);
+    epoch_retire(&l->reader, &old->dead, free_permissions);
+    fabric_renew_routes(f);
+    return true;
+}
+
+/* ---- the peer's ---- */
+
+static void put(struct codec_out *to, bool has, const struct codec_permission *p)
+{
+    struct codec_json_writer w = codec_json_writer_on(to);
+    to->grow = delivery_text_grow;
+    if (has)
+        codec_json_write(&w, &codec_permission_table, p);
+}
+
+static struct peer_permissions *new_said(const struct codec_info *info)
+{
+    struct codec_out import = {0}, export = {0};
+    put(&import, info->has_import, &info->may_import);
+    put(&export, info->has_export, &info->may_export);
+    struct peer_permissions *s =
+        !codec_out_ok(&import) || !codec_out_ok(&export) ? NULL : malloc(sizeof *s + import.len + export.len);
+    if (s != NULL) {
+        if (import.len > 0)
+            memcpy(s->json, import.ptr, import.len);
+        if (export.len > 0)
+            memcpy(s->json + import.len, export.ptr, export.len);
+        s->import = slice_make(s->json, import.len);
+        s->export = slice_make(s->json + import.len, export.len);
+    }
+    free(import.ptr);
+    free(export.ptr);
+    return s;
+}
+
+bool route_store_permissions(struct route *r, const struct codec_info *info)
+{
+    struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
+    struct peer_permissions *new = new_said(info);
+    if (new == NULL) /* no memory: monitoring shows what was */
+        return true;
+    bool more = old != NULL && !slice_eq(old->export, new->export);
+    atomic_store_explicit(&r->peer_permissions, new, memory_order_release);
+    if (old != NULL)
+        epoch_retire(&r->link.conn.loop->reader, &old->dead, free_permissions);
+    return more;
+}

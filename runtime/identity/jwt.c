@@ -1,0 +1,657 @@
+/* The container: three chunks of base64 with dots between, a header, the claims and a signature.
+ *
+ * A token is one block: the struct, the decoded claims that its strings point into, and an arena for what had
+ * to be made. How large that must be is found out by reading once into a scratch that grows. */
+#include "identity/jwt.h"
+
+#include "identity/claims_read_private.h"
+#include "identity/nkey.h"
+#include <midge/base64.h>
+#include <midge/quote.h>
+#include <openssl/evp.h>
+#include <stdalign.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    HEADER_MAX = 1024, /* of its JSON */
+    VERSION = 2,
+    ID_HASH = 32,
+    ID_TEXT = 52, /* of base32 */
+    SHOWN_MAX = 100,
+};
+
+/* ---- errors ---- */
+
+static bool fail(char err[JWT_ERROR_MAX], const char *text)
+{
+    snprintf(err, JWT_ERROR_MAX, "%s", text);
+    return false;
+}
+
+/* "before %q after" */
+static bool fail_with(char err[JWT_ERROR_MAX], const char *before, slice text, const char *after)
+{
+    uint8_t quoted[4 * SHOWN_MAX + 3];
+    struct codec_out out = codec_out_on(quoted, sizeof quoted);
+    codec_quote(&out, slice_first(text, SHOWN_MAX));
+    snprintf(err, JWT_ERROR_MAX, "%s%.*s%s", before, (int)codec_out_slice(&out).len, (const char *)quoted,
+             after);
+    return false;
+}
+
+static bool fail_json(char err[JWT_ERROR_MAX], const struct codec_json_error *error, slice text)
+{
+    char why[CODEC_JSON_ERROR_MAX];
+    codec_json_error_text(error, text, why);
+    return fail(err, why);
+}
+
+/* ---- chunks ---- */
+
+struct chunks {
+    slice header, payload, sig;
+    slice signed_v2;
+};
+
+static bool split(slice text, struct chunks *c, char err[JWT_ERROR_MAX])
+{
+    size_t dots = 0, at[2] = {0, 0};
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] == '.' && dots < 2)
+            at[dots] = i;
+        dots += text.ptr[i] == '.';
+    }
+    if (dots != 2)
+        return fail(err, "expected 3 chunks");
+    c->header = slice_first(text, at[0]);
+    c->payload = slice_make(text.ptr + at[0] + 1, at[1] - at[0] - 1);
+    c->sig = slice_from(text, at[1] + 1);
+    c->signed_v2 = slice_first(text, at[1]);
+    return true;
+}
+
+/* `to` has room for 3 bytes of each 4 characters begun. */
+static bool decode(slice chunk, uint8_t *to, size_t *len, char err[JWT_ERROR_MAX])
+{
+    size_t at;
+    if (codec_base64_decode(chunk, CODEC_BASE64_URL_RAW, to, len, &at))
+        return true;
+    snprintf(err, JWT_ERROR_MAX, "illegal base64 data at input byte %zu", at);
+    return false;
+}
+
+static size_t decoded_max(slice chunk)
+{
+    return (chunk.len + 3) / 4 * 3;
+}
+
+static void put_base64(struct codec_out *out, slice bytes)
+{
+    uint8_t *to = codec_out_room(out, codec_base64_size(bytes.len, CODEC_BASE64_URL_RAW));
+    if (to != NULL)
+        codec_base64_encode(bytes, CODEC_BASE64_URL_RAW, to);
+}
+
+/* ---- header ---- */
+
+struct header {
+    slice typ, alg;
+};
+static const struct codec_json_field header_rows[] = {
+    CODEC_JSON_FIELD(struct header, typ, "typ", CODEC_JSON_T_STRING, 0),
+    CODEC_JSON_FIELD(struct header, alg, "alg", CODEC_JSON_T_STRING, 0),
+};
+static const struct codec_json_table header_table =
+    CODEC_JSON_TABLE("jwt.Header", struct header, header_rows);
+
+static bool is_text(slice s, const char *low)
+{
+    size_t i = 0;
+    for (; i < s.len && low[i] != '\0'; i++) {
+        uint8_t c = s.ptr[i];
+        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != (uint8_t)low[i])
+            return false;
+    }
+    return i == s.len && low[i] == '\0';
+}
+
+/* *old: the algorithm of old tokens, by its name. */
+static bool read_header(slice chunk, bool *old, char err[JWT_ERROR_MAX])
+{
+    uint8_t json[HEADER_MAX], room[HEADER_MAX];
+    size_t len = 0;
+    struct header h = {SLICE_EMPTY, SLICE_EMPTY};
+    struct codec_arena arena = codec_arena_on(room, sizeof room);
+    struct codec_json_options options = {.arena = &arena, .borrow = true};
+    struct codec_json_error error;
+    if (decoded_max(chunk) > sizeof json)
+        return fail(err, "token header is too large");
+    if (!decode(chunk, json, &len, err))
+        return false;
+    slice text = slice_make(json, len);
+    if (!codec_json_read(&header_table, &h, text, &options, &error))
+        return fail_json(err, &error, text);
+    if (!is_text(h.typ, "jwt"))
+        return fail_with(err, "not supported type ", h.typ, "");
+    *old = is_text(h.alg, "ed25519");
+    return *old || is_text(h.alg, "ed25519-nkey") || fail_with(err, "unexpected ", h.alg, " algorithm");
+}
+
+/* ---- claims ---- */
+
+/* The members beside `nats`, and what of `nats` tells how to read it. Version 1 had some outside. */
+struct payload {
+    slice aud, jti, iss, name, sub, type, issuer_account;
+    int64_t exp, iat, nbf;
+    struct codec_json_strings tags;
+    slice nats;
+};
+struct inner {
+    slice type;
+    int64_t version;
+    struct codec_json_strings tags;
+};
+
+#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_##kind, 0)
+static const struct codec_json_field payload_rows[] = {
+    ROW(struct payload, aud, "aud", STRING),
+    ROW(struct payload, exp, "exp", INT),
+    ROW(struct payload, jti, "jti", STRING),
+    ROW(struct payload, iat, "iat", INT),
+    ROW(struct payload, iss, "iss", STRING),
+    ROW(struct payload, name, "name", STRING),
+    ROW(struct payload, nbf, "nbf", INT),
+    ROW(struct payload, sub, "sub", STRING),
+    ROW(struct payload, tags, "tags", STRINGS),
+    ROW(struct payload, type, "type", STRING),
+    ROW(struct payload, issuer_account, "issuer_account", STRING),
+    ROW(struct payload, nats, "nats", RAW),
+};
+static const struct codec_json_table payload_table =
+    CODEC_JSON_TABLE("jwt.ClaimsData", struct payload, payload_rows);
+static const struct codec_json_field inner_rows[] = {
+    ROW(struct inner, type, "type", STRING),
+    ROW(struct inner, version, "version", INT),
+    ROW(struct inner, tags, "tags", STRINGS),
+};
+static const struct codec_json_table inner_table =
+    CODEC_JSON_TABLE("jwt.GenericFields", struct inner, inner_rows);
+
+static const struct {
+    const char *name;
+    enum jwt_kind kind;
+    const struct codec_json_table *table;
+    const enum codec_nkey_kind issuers[2];
+    const char *issuers_text; /* as Go prints them */
+} kinds[] = {
+    {"operator",
+     JWT_OPERATOR,
+     &operator_claims_table,
+     {CODEC_NKEY_OPERATOR, CODEC_NKEY_OPERATOR},
+     "operator"},
+    {"account",
+     JWT_ACCOUNT,
+     &account_claims_table,
+     {CODEC_NKEY_ACCOUNT, CODEC_NKEY_OPERATOR},
+     "account operator"},
+    {"user", JWT_USER, &user_claims_table, {CODEC_NKEY_ACCOUNT, CODEC_NKEY_ACCOUNT}, "account"},
+    {"activation",
+     JWT_ACTIVATION,
+     &activation_claims_table,
+     {CODEC_NKEY_ACCOUNT, CODEC_NKEY_OPERATOR},
+     "account operator"},
+    {"authorization_request", JWT_REQUEST, NULL, {CODEC_NKEY_SERVER, CODEC_NKEY_SERVER}, "server"},
+    {"authorization_response",
+     JWT_RESPONSE,
+     &response_claims_table,
+     {CODEC_NKEY_ACCOUNT, CODEC_NKEY_ACCOUNT},
+     "account"},
+};
+enum { KINDS = sizeof kinds / sizeof kinds[0] };
+
+static void *claims_of(struct jwt *t)
+{
+    return &t->generic; /* all of the union */
+}
+
+static bool read_json(const struct codec_json_table *table, void *into, slice text, struct codec_arena *arena,
+                      char err[JWT_ERROR_MAX])
+{
+    struct codec_json_options options = {.arena = arena, .borrow = true};
+    struct codec_json_error error;
+    return codec_json_read(table, into, text, &options, &error) || fail_json(err, &error, text);
+}
+
+static bool judge_kind(struct jwt *t, slice kind, char err[JWT_ERROR_MAX])
+{
+    if (slice_eq_str(kind, "cluster") || slice_eq_str(kind, "server"))
+        return fail(err, kind.ptr[0] == 'c' ? "ClusterClaims are not supported"
+                                            : "ServerClaims are not supported");
+    for (size_t i = 0; i < KINDS; i++) {
+        if (slice_eq_str(kind, kinds[i].name))
+            t->kind = kinds[i].kind;
+    }
+    bool versioned = t->kind >= JWT_OPERATOR && t->kind <= JWT_ACTIVATION;
+    if (versioned && t->version != 1 && t->version != VERSION) {
+        snprintf(err, JWT_ERROR_MAX, "library supports version %d or less - received %d", VERSION,
+                 t->version);
+        return false;
+    }
+    return true;
+}
+
+/* What absent numbers of version 1 mean, and what it had outside of `nats`. */
+static void migrate_before(struct jwt *t)
+{
+    if (t->kind == JWT_USER)
+        t->user.limits.subscriptions = t->user.limits.data = t->user.limits.payload = -1;
+}
+
+static void migrate_after(struct jwt *t, const struct payload *p)
+{
+    static const struct claim_jetstream none = {.memory = 0};
+    t->tags = p->tags;
+    if (t->kind == JWT_USER) {
+        t->user.issuer_account = p->issuer_account;
+        t->user.limits.connection_types = (struct codec_json_strings){NULL, 0};
+    } else if (t->kind == JWT_ACTIVATION) {
+        t->activation.issuer_account = p->issuer_account;
+    } else if (t->kind == JWT_ACCOUNT) {
+        t->account.limits.jetstream = none;
+        t->account.limits.tier_count = 0;
+    }
+}
+
+static bool read_claims(struct jwt *t, slice text, bool generic, struct codec_arena *arena,
+                        char err[JWT_ERROR_MAX])
+{
+    struct payload p = {.aud = SLICE_EMPTY};
+    struct inner in = {.type = SLICE_EMPTY};
+    if (!read_json(&payload_table, &p, text, arena, err))
+        return false;
+    slice nats = p.nats.len == 0 || slice_eq_str(p.nats, "null") ? SLICE_LIT("{}") : p.nats;
+    if (!read_json(&inner_table, &in, nats, arena, err))
+        return false;
+    bool old = p.type.len > 0;
+    int64_t version = old ? 1 : in.version;
+    if (version > VERSION && !generic)
+        return fail(err, "JWT was generated by a newer version ");
+    t->version = version < 0 || version > 1000 ? 0 : (int)version;
+    if (!generic && !judge_kind(t, old ? p.type : in.type, err))
+        return false;
+    t->audience = p.aud;
+    t->id = p.jti;
+    t->issuer = p.iss;
+    t->name = p.name;
+    t->subject = p.sub;
+    t->expires = p.exp;
+    t->issued = p.iat;
+    t->not_before = p.nbf;
+    t->tags = in.tags;
+    if (t->kind == JWT_GENERIC || t->kind == JWT_REQUEST) {
+        t->generic.json = nats;
+        return true;
+    }
+    const struct codec_json_table *table = kinds[t->kind - JWT_OPERATOR].table;
+    if (t->kind == JWT_ACTIVATION && old)
+        table = &activation_claims_v1_table;
+    if (old)
+        migrate_before(t);
+    if (!read_json(table, claims_of(t), nats, arena, err))
+        return false;
+    if (old)
+        migrate_after(t, &p);
+    if (t->kind == JWT_ACCOUNT && t->account.limits.tier_count > 0)
+        t->account.limits.jetstream = (struct claim_jetstream){.memory = 0};
+    return true;
+}
+
+/* ---- the block ---- */
+
+static size_t arena_at(size_t payload)
+{
+    size_t at = sizeof(struct jwt) + payload, align = alignof(max_align_t);
+    return (at + align - 1) / align * align;
+}
+
+/* A token with `room` bytes for what is made; NULL when that is too little (*need says how much) or with an
+ * error. */
+static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, size_t *need,
+                            char err[JWT_ERROR_MAX])
+{
+    size_t payload = decoded_max(c->payload), len = 0;
+    struct jwt *t = malloc(arena_at(payload) + room);
+    *need = 0;
+    if (t == NULL) {
+        fail(err, "out of memory");
+        return NULL;
+    }
+    memset(t, 0, sizeof *t);
+    uint8_t *json = (uint8_t *)t + sizeof *t;
+    struct codec_arena arena = codec_arena_on((uint8_t *)t + arena_at(payload), room);
+    bool ok =
+        decode(c->payload, json, &len, err) && read_claims(t, slice_make(json, len), generic, &arena, err);
+    if (!codec_arena_ok(&arena) || ok)
+        *need = arena.used;
+    if (ok && codec_arena_ok(&arena))
+        return t;
+    free(t);
+    return NULL;
+}
+
+static struct jwt *read_block(const struct chunks *c, bool generic, char err[JWT_ERROR_MAX])
+{
+    size_t most = (c->payload.len + 64) * JWT_GROWTH, room = c->payload.len + 256, need;
+    for (;;) {
+        struct jwt *t = try_read(c, generic, room, &need, err);
+        if (t == NULL && need == 0)
+            return NULL; /* not for want of room */
+        if (t != NULL && need + need / 4 + 64 >= room)
+            return t;
+        if (t != NULL) { /* again, without what it does not need */
+            free(t);
+            room = need;
+            continue;
+        }
+        if (room == most) {
+            fail(err, "token needs too much memory for its size");
+            return NULL;
+        }
+        room = need > room * 2 ? need : room * 2;
+        room = room < most ? room : most;
+    }
+}
+
+/* ---- signature ---- */
+
+static bool check_signature(const struct jwt *t, const struct chunks *c, bool whole, char err[JWT_ERROR_MAX])
+{
+    uint8_t sig[NKEY_SIG + 6], key[CODEC_NKEY_KEY];
+    size_t len = 0;
+    enum codec_nkey_kind kind;
+    char why[64];
+    snprintf(why, sizeof why, "claim failed V%d signature verification", whole ? 2 : 1);
+    if (decoded_max(c->sig) > sizeof sig)
+        return fail(err, why);
+    if (!decode(c->sig, sig, &len, err))
+        return false;
+    return (len == NKEY_SIG && codec_nkey_decode_public(t->issuer, &kind, key) && kind != CODEC_NKEY_CURVE &&
+            nkey_verify(key, whole ? c->signed_v2 : c->payload, sig)) ||
+           fail(err, why);
+}
+
+static bool check_issuer(const struct jwt *t, char err[JWT_ERROR_MAX])
+{
+    if (t->kind == JWT_GENERIC)
+        return true;
+    size_t i = (size_t)t->kind - JWT_OPERATOR;
+    if (codec_nkey_is(t->issuer, kinds[i].issuers[0]) || codec_nkey_is(t->issuer, kinds[i].issuers[1]))
+        return true;
+    snprintf(err, JWT_ERROR_MAX, "unable to validate expected prefixes - [%s]", kinds[i].issuers_text);
+    return false;
+}
+
+static bool check_signer(const struct jwt *t, const struct chunks *c, bool generic, bool old,
+                         char err[JWT_ERROR_MAX])
+{
+    bool whole = generic ? !old : t->version > 1 && t->kind != JWT_GENERIC;
+    return check_signature(t, c, whole, err) && check_issuer(t, err);
+}
+
+/* `known`: it was read before, and its signer was checked then. */
+static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
+{
+    struct chunks c;
+    bool old = false;
+    if (text.len > JWT_MAX) {
+        snprintf(err, JWT_ERROR_MAX, "token size %zu exceeds maximum of %d bytes: token too large", text.len,
+                 JWT_MAX);
+        return NULL;
+    }
+    if (!split(text, &c, err) || !read_header(c.header, &old, err))
+        return NULL;
+    struct jwt *t = read_block(&c, generic, err);
+    if (t == NULL)
+        return NULL;
+    atomic_init(&t->refs, 1);
+    if ((!known && !check_signer(t, &c, generic, old, err)) ||
+        EVP_Digest(text.ptr, text.len, t->hash, NULL, EVP_sha256(), NULL) != 1) {
+        free(t);
+        return NULL;
+    }
+    return t;
+}
+
+struct jwt *jwt_read(slice text, char err[JWT_ERROR_MAX])
+{
+    return read_token(text, false, false, err);
+}
+
+struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX])
+{
+    return read_token(text, true, false, err);
+}
+
+struct jwt *jwt_read_kind(slice text, enum jwt_kind kind, char err[JWT_ERROR_MAX])
+{
+    struct jwt *t = read_token(text, false, false, err);
+    if (t == NULL || t->kind == kind)
+        return t;
+    snprintf(err, JWT_ERROR_MAX, "not %s claim",
+             kind == JWT_USER      ? "user"
+             : kind == JWT_ACCOUNT ? "account"
+                                   : "the expected");
+    jwt_unref(t);
+    return NULL;
+}
+
+struct jwt *jwt_of_bootstrap(slice operator_key, slice account)
+{
+    char json[512], err[JWT_ERROR_MAX];
+    uint8_t text[1024];
+    int n = snprintf(
+        json, sizeof json,
+        "{\"iss\":\"%.*s\",\"sub\":\"%.*s\",\"nats\":{\"type\":\"account\",\"version\":2,\"signing_keys\":"
+        "[\"%.*s\"],\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"leaf\":-1,"
+        "\"imports\":-1,\"exports\":-1,\"wildcards\":true}}}",
+        (int)operator_key.len, (const char *)operator_key.ptr, (int)account.len, (const char *)account.ptr,
+        (int)account.len, (const char *)account.ptr);
+    if (!codec_nkey_is(operator_key, CODEC_NKEY_OPERATOR) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
+        n < 0 || (size_t)n >= sizeof json)
+        return NULL;
+    struct codec_out out = codec_out_on(text, sizeof text);
+    put_base64(&out, slice_make(json, (size_t)n));
+    struct chunks c = {.payload = codec_out_slice(&out)};
+    struct jwt *t = codec_out_ok(&out) ? read_block(&c, false, err) : NULL;
+    if (t != NULL)
+        atomic_init(&t->refs, 1);
+    return t;
+}
+
+struct jwt *jwt_ref(struct jwt *t)
+{
+    atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
+    return t;
+}
+
+void jwt_unref(struct jwt *t)
+{
+    if (t != NULL && atomic_fetch_sub(&t->refs, 1) == 1)
+        free(t);
+}
+
+/* ---- texts ---- */
+
+struct jwt_text *jwt_text_new(slice text)
+{
+    struct jwt_text *t = malloc(sizeof *t + text.len);
+    if (t == NULL)
+        return NULL;
+    atomic_init(&t->refs, 1);
+    t->len = text.len;
+    memcpy(t->bytes, slice_ptr(text), text.len);
+    return t;
+}
+
+struct jwt_text *jwt_text_ref(struct jwt_text *t)
+{
+    atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
+    return t;
+}
+
+void jwt_text_unref(struct jwt_text *t)
+{
+    if (t != NULL && atomic_fetch_sub(&t->refs, 1) == 1)
+        free(t);
+}
+
+struct jwt *jwt_text_read(const struct jwt_text *t)
+{
+    char err[JWT_ERROR_MAX];
+    return read_token(slice_make(t->bytes, t->len), false, true, err);
+}
+
+const char *jwt_time_fault(const struct jwt *t, int64_t now)
+{
+    if (t->expires > 0 && now > t->expires)
+        return "claim is expired";
+    return t->not_before > now ? "claim is not yet valid" : NULL;
+}
+
+/* ---- files ---- */
+
+static bool is_dashes(slice line)
+{
+    size_t n = line.len;
+    return n >= 7 && memcmp(line.ptr, "---", 3) == 0 && memcmp(line.ptr + n - 3, "---", 3) == 0;
+}
+
+static slice next_line(slice *rest)
+{
+    size_t n = 0;
+    while (n < rest->len && rest->ptr[n] != '\n')
+        n++;
+    slice line = slice_first(*rest, n);
+    *rest = slice_from(*rest, n < rest->len ? n + 1 : n);
+    while (line.len > 0 && (line.ptr[line.len - 1] == '\r' || line.ptr[line.len - 1] == ' '))
+        line.len--;
+    return line;
+}
+
+/* The line behind the next line of dashes; its block is closed by another one. */
+static slice next_block(slice *rest)
+{
+    while (rest->len > 0) {
+        if (!is_dashes(next_line(rest)))
+            continue;
+        slice body = next_line(rest);
+        while (body.len == 0 && rest->len > 0)
+            body = next_line(rest);
+        while (rest->len > 0 && !is_dashes(next_line(rest)))
+            ;
+        return body;
+    }
+    return SLICE_EMPTY;
+}
+
+slice jwt_in_file(slice text, slice *seed)
+{
+    slice rest = text, token = next_block(&rest);
+    slice second = token.len == 0 ? SLICE_EMPTY : next_block(&rest);
+    if (seed != NULL)
+        *seed = second;
+    if (token.len > 0)
+        return token;
+    while (text.len > 0 && strchr(" \t\r\n", text.ptr[0]) != NULL)
+        text = slice_from(text, 1);
+    while (text.len > 0 && strchr(" \t\r\n", text.ptr[text.len - 1]) != NULL)
+        text.len--;
+    return text;
+}
+
+/* ---- writing ---- */
+
+static void put_string(struct codec_json_writer *w, const char *key, slice value)
+{
+    if (value.len > 0)
+        codec_json_put_string(w, key, value);
+}
+
+static void put_int(struct codec_json_writer *w, const char *key, int64_t value)
+{
+    if (value != 0)
+        codec_json_put_int(w, key, value);
+}
+
+static void put_claims(struct codec_out *out, const struct jwt_head *h, slice issuer, slice id, slice nats)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    put_string(&w, "aud", h->audience);
+    put_int(&w, "exp", h->expires);
+    put_string(&w, "jti", id);
+    put_int(&w, "iat", h->issued);
+    put_string(&w, "iss", issuer);
+    put_string(&w, "name", h->name);
+    put_int(&w, "nbf", h->not_before);
+    put_string(&w, "sub", h->subject);
+    if (nats.len > 0) {
+        codec_json_key(&w, SLICE_LIT("nats"));
+        codec_json_raw(&w, nats);
+    }
+    codec_json_object_end(&w);
+}
+
+static void base32(const uint8_t *bytes, size_t len, char *to)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+    unsigned held = 0, bits = 0;
+    for (size_t i = 0; i < len; i++) {
+        held = held << 8 | bytes[i];
+        for (bits += 8; bits >= 5; bits -= 5)
+            *to++ = digits[held >> (bits - 5) & 31];
+    }
+    if (bits > 0)
+        *to = digits[held << (5 - bits) & 31];
+}
+
+static bool make_id(slice claims, char id[ID_TEXT])
+{
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    if (EVP_Digest(claims.ptr, claims.len, hash, NULL, EVP_sha512_256(), NULL) != 1)
+        return false;
+    base32(hash, ID_HASH, id);
+    return true;
+}
+
+bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
+               const uint8_t seed[CODEC_NKEY_KEY])
+{
+    uint8_t key[CODEC_NKEY_KEY], sig[NKEY_SIG];
+    char issuer[CODEC_NKEY_PUBLIC], id[ID_TEXT];
+    size_t room = 6 * (head->audience.len + head->name.len + head->subject.len) + nats.len + 1024;
+    uint8_t *json = malloc(room);
+    if (json == NULL || !nkey_public_of_seed(seed, key)) {
+        free(json);
+        return false;
+    }
+    codec_nkey_encode_public(kind, key, issuer);
+    slice iss = slice_make(issuer, sizeof issuer);
+    struct codec_out claims = codec_out_on(json, room);
+    put_claims(&claims, head, iss, SLICE_EMPTY, SLICE_EMPTY);
+    bool ok = codec_out_ok(&claims) && make_id(codec_out_slice(&claims), id);
+    claims.len = 0;
+    put_claims(&claims, head, iss, slice_make(id, sizeof id), nats);
+    size_t from = out->len;
+    codec_out_put(out, SLICE_LIT("eyJ0eXAiOiJKV1QiLCJhbGciOiJlZDI1NTE5LW5rZXkifQ."));
+    if (ok && codec_out_ok(&claims))
+        put_base64(out, codec_out_slice(&claims));
+    ok = ok && codec_out_ok(&claims) && codec_out_ok(out) &&
+         nkey_sign(seed, slice_make(out->ptr + from, out->len - from), sig);
+    free(json);
+    codec_out_byte(out, '.');
+    if (ok)
+        put_base64(out, slice_make(sig, sizeof sig));
+    return ok;
+}

@@ -1,0 +1,111 @@
+/* jwt.h: reads and writes the JWTs of operators, accounts and users. A struct jwt is a parsed JWT.
+ *
+ * jwt_read decodes the text, verifies the signature with the key that the JWT names as its issuer, and
+ * parses the claims. It does not check that the issuer is trusted (trust.h), the validity period
+ * (jwt_time_fault) or the consistency of the claims (check.h).
+ *
+ * A token is immutable and reference-counted, and any thread may use it. A function that creates one gives
+ * the caller one reference. Reading takes at least 0.06 ms, so do it in a background job except at startup
+ * and in tests.
+ *
+ * Limits: JWT_MAX bytes of text, and JWT_GROWTH times the text's size in memory for the claims. JSON
+ * is parsed without recursion, to the depth limit of midge/json.h. See docs/spec/accounts-auth.md, section
+ * 3. */
+#ifndef IDENTITY_JWT_H
+#define IDENTITY_JWT_H
+
+#include "identity/claims.h"
+#include <midge/nkeys.h>
+#include <stdatomic.h>
+
+enum {
+    JWT_MAX = 1 << 20,
+    JWT_GROWTH = 16,
+    JWT_ERROR_MAX = 1200, /* bytes of an error message */
+    JWT_HASH = 32,
+};
+
+enum jwt_kind {
+    JWT_GENERIC,
+    JWT_OPERATOR,
+    JWT_ACCOUNT,
+    JWT_USER,
+    JWT_ACTIVATION,
+    JWT_REQUEST, /* an auth callout request; its claims are left in `generic` */
+    JWT_RESPONSE,
+};
+
+struct jwt {
+    _Atomic int64_t refs; /* private */
+    enum jwt_kind kind;
+    int version;
+    uint8_t hash[JWT_HASH]; /* SHA-256 of the text */
+    slice audience, id, issuer, name, subject;
+    int64_t expires, issued, not_before; /* Unix seconds; 0: absent */
+    struct codec_json_strings tags;
+    union {
+        struct operator_claims operator;
+        struct account_claims account;
+        struct user_claims user;
+        struct activation_claims activation;
+        struct response_claims response;
+        struct generic_claims generic;
+    };
+};
+
+/* Parses and verifies a JWT; the token keeps no pointer into `text`. On failure returns NULL and writes
+ * the Go server's message to `err`, NUL-terminated and free of secrets. */
+struct jwt *jwt_read(slice text, char err[JWT_ERROR_MAX]);
+/* Like jwt_read, but fails unless the JWT is of that kind. */
+struct jwt *jwt_read_kind(slice text, enum jwt_kind kind, char err[JWT_ERROR_MAX]);
+/* Like jwt_read, but leaves the claims generic whatever the kind, for code that only stores JWTs. */
+struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX]);
+
+/* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
+ * available. The account's key may sign users. Returns NULL for an invalid key or on allocation failure. */
+struct jwt *jwt_of_bootstrap(slice operator_key, slice account);
+
+/* Adds a reference and returns `t`. */
+struct jwt *jwt_ref(struct jwt *t);
+void jwt_unref(struct jwt *t); /* Drops a reference; the last one frees the token. NULL is allowed. */
+
+/* The text of a JWT that has already been verified. It takes half the memory of a token, which matters
+ * when thousands are kept unused. Immutable and reference-counted. */
+struct jwt_text {
+    _Atomic int64_t refs; /* private */
+    size_t len;
+    uint8_t bytes[];
+};
+
+/* Copies `text`, which the caller must have verified. Returns one reference, or NULL on allocation
+ * failure. */
+struct jwt_text *jwt_text_new(slice text);
+struct jwt_text *jwt_text_ref(struct jwt_text *t);
+void jwt_text_unref(struct jwt_text *t); /* NULL is allowed */
+/* Parses the text into a new token without verifying the signature again, in 0.01 ms. Returns NULL on
+ * allocation failure. */
+struct jwt *jwt_text_read(const struct jwt_text *t);
+
+/* Returns NULL if the JWT is valid at `now` (Unix seconds), otherwise "claim is expired" or "claim is not
+ * yet valid". */
+const char *jwt_time_fault(const struct jwt *t, int64_t now);
+
+/* Returns the JWT in a file's contents: the first block between lines of dashes, or else the whole trimmed
+ * text. `*seed`, unless `seed` is NULL, receives the second block of a credentials file, or an empty
+ * slice. Both point into `text`. */
+slice jwt_in_file(slice text, slice *seed);
+
+/* ---- writing ---- */
+
+/* The standard claims of a JWT to write. jwt_write derives the issuer and the id. */
+struct jwt_head {
+    slice audience, name, subject;
+    int64_t expires, issued, not_before;
+};
+
+/* Appends a JWT to `out`, signed with `seed`, an NKey of that kind. `nats` is the JSON of its `nats`
+ * object. Returns false if allocation or signing fails. The caller must also check codec_out_ok(out). */
+bool jwt_write(struct codec_out *out, const struct jwt_head *head, slice nats, enum codec_nkey_kind kind,
+               const uint8_t seed[CODEC_NKEY_KEY]);
+
+#endif

@@ -1,0 +1,248 @@
+#include "websocket/upgrade.h"
+
+#include "base/container_of.h"
+#include "base/time_text.h"
+#include "net/addr.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HEAD_MAX    65536
+#define BEGIN_MAX   4096 /* bytes of a head that are read before it is whole */
+#define ANSWER_MAX  65536
+#define MAX_PENDING ((size_t)1 << 20)
+#define LINGER_NS   INT64_C(1000000000)
+
+struct websocket_upgrade {
+    struct net_conn conn; /* first */
+    const struct websocket_upgrade_host *host;
+    struct net_timer timer;
+    size_t seen; /* bytes of the head that were looked at */
+};
+
+static struct websocket_upgrade *upgrade_of(struct net_conn *c)
+{
+    return CONTAINER_OF(c, struct websocket_upgrade, conn);
+}
+
+static void end(struct websocket_upgrade *d, int64_t linger)
+{
+    net_disarm(d->conn.loop, &d->timer);
+    net_conn_close(&d->conn, linger);
+}
+
+static void peer_text(const struct websocket_upgrade *d, char text[80])
+{
+    struct env_addr peer;
+    char ip[INET6_ADDRSTRLEN];
+    text[0] = '\0';
+    if (d->conn.pipe == NULL || env_pipe_addrs(d->conn.pipe, NULL, &peer) < 0)
+        return;
+    net_addr_text(&peer, ip);
+    bool v6 = strchr(ip, ':') != NULL;
+    snprintf(text, 80, "%s%s%s:%u", v6 ? "[" : "", ip, v6 ? "]" : "", net_addr_port(&peer));
+}
+
+/* ---- errors ---- */
+
+static const char *status_text(int status)
+{
+    switch (status) {
+    case 403:
+        return "Forbidden";
+    case 404:
+        return "Not Found";
+    case 405:
+        return "Method Not Allowed";
+    default:
+        return "Bad Request";
+    }
+}
+
+static void refuse(struct websocket_upgrade *d, const struct websocket_request *r)
+{
+    char text[512], date[TIME_TEXT_MAX], peer[80];
+    peer_text(d, peer);
+    log_err(d->host->log, "%s - websocket handshake error: %s", peer, r->reason);
+    time_text_http(env_wall_ns(d->conn.loop->env), date);
+    const char *status = status_text(r->status);
+    int n = snprintf(text, sizeof text,
+                     "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
+                     "Sec-Websocket-Version: 13\r\nX-Content-Type-Options: nosniff\r\nDate: %s\r\n"
+                     "Content-Length: %zu\r\n%s\r\n%s\n",
+                     r->status, status, date, strlen(status) + 1,
+                     r->keep_alive ? "" : "Connection: close\r\n", status);
+    net_conn_send(&d->conn, slice_make(text, (size_t)n));
+    if (!r->keep_alive)
+        end(d, LINGER_NS);
+}
+
+/* As the HTTP library of the Go server answers it. */
+static void refuse_nonsense(struct websocket_upgrade *d)
+{
+    char peer[80];
+    peer_text(d, peer);
+    log_err(d->host->log, "%s - websocket handshake error: malformed HTTP request", peer);
+    net_conn_send(&d->conn,
+                  SLICE_LIT("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"
+                            "Connection: close\r\n\r\n400 Bad Request"));
+    end(d, LINGER_NS);
+}
+
+/* ---- the request ---- */
+
+static size_t on_bytes(struct net_conn *c, slice in)
+{
+    struct websocket_upgrade *d = upgrade_of(c);
+    const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
+    size_t len = websocket_head_end(in, d->seen);
+    struct websocket_request r;
+    d->seen = in.len;
+    if (len == 0 && !websocket_may_begin(slice_first(in, BEGIN_MAX))) {
+        refuse_nonsense(d);
+        return in.len;
+    }
+    if (len == 0 && in.len <= HEAD_MAX)
+        return 0;
+    d->seen = 0;
+    if (len == 0 || len > HEAD_MAX) {
+        r = (struct websocket_request){.status = 400, .reason = "HTTP request is too long"};
+        refuse(d, &r);
+        return in.len;
+    }
+    websocket_validate(slice_first(in, len), c->tls != NULL, &config->s, &r);
+    if (r.status == 0) {
+        refuse_nonsense(d);
+        return in.len;
+    }
+    if (r.status != 101) {
+        refuse(d, &r);
+        return len;
+    }
+    if (in.len > len) {
+        char peer[80];
+        peer_text(d, peer);
+        log_err(d->host->log, "%s - websocket handshake error: client sent data before handshake is complete",
+                peer);
+        end(d, 0);
+        return in.len;
+    }
+    d->host->open(d->host->ctx, d, &r);
+    if (!c->closing)
+        end(d, 0);
+    return in.len;
+}
+
+bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websocket_request *r,
+                                struct net_conn *to, const struct net_conn_handler *handler,
+                                size_t max_pending)
+{
+    const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
+    struct websocket_loop **shared = &d->host->loops[d->conn.loop->index];
+    uint8_t *answer = malloc(ANSWER_MAX);
+    size_t n = answer == NULL ? 0 : websocket_write_response(r, &config->s, answer, ANSWER_MAX);
+    if (*shared == NULL)
+        *shared = websocket_loop_new();
+    struct net_layer *layer = *shared == NULL ? NULL : websocket_new(*shared, &r->params);
+    bool ok = n > 0 && n <= ANSWER_MAX && layer != NULL;
+    if (ok) {
+        net_disarm(d->conn.loop, &d->timer);
+        net_conn_send(&d->conn, slice_make(answer, n));
+        ok = net_conn_move(to, &d->conn, handler, max_pending);
+    }
+    if (ok)
+        net_conn_layer(to, layer);
+    else if (layer != NULL)
+        layer->ops->free(layer);
+    free(answer);
+    return ok;
+}
+
+/* ---- the connection ---- */
+
+static void on_secured(struct net_conn *c, const char *error)
+{
+    struct websocket_upgrade *d = upgrade_of(c);
+    char peer[80];
+    if (error == NULL) {
+        net_conn_start(c);
+        return;
+    }
+    peer_text(d, peer);
+    log_err(d->host->log, "websocket: TLS handshake error from %s: %s", peer, error);
+    if (strstr(error, "does not look like a TLS handshake") != NULL && c->pipe != NULL) {
+        static char text[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS: use wss://.\n";
+        const struct iovec iov = {.iov_base = text, .iov_len = sizeof text - 1};
+        (void)env_pipe_writev(c->pipe, &iov, 1); /* the connection ends either way */
+    }
+    end(d, 0);
+}
+
+static void on_timeout(void *ctx)
+{
+    struct websocket_upgrade *d = ctx;
+    char peer[80];
+    if (d->conn.tls != NULL && !net_tls_ready(d->conn.tls)) {
+        peer_text(d, peer);
+        log_err(d->host->log, "websocket: TLS handshake error from %s: i/o timeout", peer);
+    }
+    end(d, 0);
+}
+
+static void on_down(struct net_conn *c, enum net_down why, int err)
+{
+    (void)why;
+    (void)err;
+    end(upgrade_of(c), 0);
+}
+
+static void on_late(struct net_conn *c, size_t chunks, size_t bytes, bool wrote)
+{
+    (void)chunks;
+    (void)bytes;
+    (void)wrote;
+    end(upgrade_of(c), 0);
+}
+
+static void on_closed(struct net_conn *c)
+{
+    net_disarm(c->loop, &upgrade_of(c)->timer);
+}
+
+static void on_free(struct net_conn *c)
+{
+    free(c);
+}
+
+void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe)
+{
+    static const struct net_conn_handler handler = {.bytes = on_bytes,
+                                                    .secured = on_secured,
+                                                    .down = on_down,
+                                                    .late = on_late,
+                                                    .closed = on_closed,
+                                                    .free = on_free};
+    const struct websocket_upgrade_config *config = h->config(h->ctx);
+    size_t size = (sizeof(struct websocket_upgrade) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
+    struct websocket_upgrade *d = aligned_alloc(OUTBOX_ALIGN, size);
+    if (d == NULL) {
+        log_err(h->log, "out of memory for a websocket connection");
+        env_pipe_close(pipe, true);
+        return;
+    }
+    memset(d, 0, size);
+    int rc = net_conn_init(&d->conn, l, pipe, &handler, MAX_PENDING);
+    if (rc < 0) {
+        log_err(h->log, "websocket connection: %s", strerror(-rc));
+        free(d);
+        return;
+    }
+    d->host = h;
+    net_arm(l, &d->timer, l->now + (config->timeout > 0 ? config->timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS),
+            on_timeout, d);
+    if (config->tls != NULL)
+        net_conn_tls(&d->conn, config->tls, SLICE_EMPTY);
+    else
+        net_conn_start(&d->conn);
+}

@@ -1,0 +1,50 @@
+/* upgrade.h: a connection to the WebSocket port before its upgrade. It performs the TLS handshake and reads
+ * one or more HTTP requests.
+ *
+ * The connection belongs to its loop and frees itself. For a valid upgrade request it calls `open`, which
+ * creates a client, leaf node or MQTT connection that takes over the socket with websocket_upgrade_complete.
+ * An invalid request is logged and gets an HTTP error; with keep-alive another request may follow.
+ *
+ * Limits: a request head has at most 64 KiB, and the upgrade must complete within the configured timeout. */
+#ifndef WEBSOCKET_UPGRADE_H
+#define WEBSOCKET_UPGRADE_H
+
+#include "base/log.h"
+#include "net/tls.h"
+#include "websocket/handshake.h"
+
+#define WEBSOCKET_UPGRADE_TIMEOUT_NS INT64_C(60000000000)
+
+struct websocket_upgrade;
+
+struct websocket_upgrade_config {
+    struct websocket_settings s;
+    struct net_tls_context *tls; /* NULL: none */
+    int64_t timeout;             /* ns from accept to upgrade; 0: WEBSOCKET_UPGRADE_TIMEOUT_NS */
+};
+
+/* The server's callbacks and state. The struct must outlive all its connections. */
+struct websocket_upgrade_host {
+    struct log *log;
+    /* [the connection's loop] Returns the current configuration, which must stay valid for this turn of the
+     * loop. */
+    const struct websocket_upgrade_config *(*config)(void *ctx);
+    /* [the connection's loop] Handles a valid upgrade request. The connection is closed unless the callback
+     * calls websocket_upgrade_complete successfully. `d` and `r` are valid only during the call. */
+    void (*open)(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r);
+    void *ctx;
+    struct websocket_loop **loops; /* one slot per loop index, filled on first use; the host frees them */
+};
+
+/* [loop l] Creates a connection that takes ownership of an accepted pipe. A failure is logged and closes the
+ * pipe. */
+void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe);
+
+/* [from `open`] Sends the 101 response, moves the connection into the uninitialized `to` (see
+ * net_conn_move) and installs the WebSocket layer. Returns false on failure; the caller then still owns
+ * the memory of `to`. */
+bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websocket_request *r,
+                                struct net_conn *to, const struct net_conn_handler *handler,
+                                size_t max_pending);
+
+#endif

@@ -1,0 +1,182 @@
+#include "server/evict.h"
+
+#include "client/client.h"
+#include "fabric/leaf/leaf_nodes.h"
+#include <pthread.h>
+#include <stdlib.h>
+
+struct eviction {
+    struct client_host *host;
+    bool (*closes)(struct client *c); /* closes it, or leaves it alone */
+    const char *before, *behind;      /* of their number, in the log */
+    _Atomic int64_t closed;
+};
+
+static bool judge(struct client *c, void *ctx)
+{
+    struct eviction *eviction = ctx;
+    if (eviction->closes(c))
+        atomic_fetch_add(&eviction->closed, 1);
+    return true;
+}
+
+static void on_loop(struct net_loop *l, void *ctx)
+{
+    client_each(l, judge, ctx);
+}
+
+static void on_end(void *ctx)
+{
+    struct eviction *eviction = ctx;
+    long long closed = (long long)atomic_load(&eviction->closed);
+    if (closed > 0)
+        log_inf(eviction->host->log, "%s %lld %s", eviction->before, closed, eviction->behind);
+    free(eviction);
+}
+
+static void begin(const struct eviction *what)
+{
+    struct eviction *eviction = calloc(1, sizeof *eviction);
+    if (eviction != NULL) {
+        *eviction = *what;
+        if (net_gather(eviction->host->loops, on_loop, on_end, eviction) == 0)
+            return;
+        free(eviction);
+    }
+    log_err(what->host->log, "out of memory: live connections are not checked against the new configuration");
+}
+
+void evict_excess(struct client_host *h)
+{
+    begin(&(struct eviction){.host = h,
+                             .closes = client_shed,
+                             .before = "Closed",
+                             .behind = "connections to fall within max_connections"});
+}
+
+static bool close_unpinned(struct client *c)
+{
+    if (client_check_pin(c))
+        return false;
+    client_close(c, CLOSE_TLS);
+    return true;
+}
+
+void evict_unpinned(struct client_host *h)
+{
+    begin(&(struct eviction){.host = h,
+                             .closes = close_unpinned,
+                             .before = "Disconnect",
+                             .behind = "clients due to pinned certs reload"});
+}
+
+/* ---- an account that has too many: the newest go ---- */
+
+struct newest {
+    struct client_host *host;
+    uint64_t account;
+    size_t excess;
+    pthread_mutex_t lock; /* over the rest, in the first round */
+    uint64_t *numbers;    /* of its clients */
+    size_t count, room;
+    uint64_t oldest; /* in the second round: of those that go */
+};
+
+static void free_newest(void *ctx)
+{
+    struct newest *n = ctx;
+    pthread_mutex_destroy(&n->lock);
+    free(n->numbers);
+    free(n);
+}
+
+static bool take_number(struct client *c, void *ctx)
+{
+    struct newest *n = ctx;
+    uint64_t number = client_number_in(c, n->account);
+    if (number == 0)
+        return true;
+    if (n->count == n->room) {
+        size_t room = 2 * n->room + 64;
+        uint64_t *more = realloc(n->numbers, room * sizeof *more);
+        if (more == NULL)
+            return false;
+        n->numbers = more;
+        n->room = room;
+    }
+    n->numbers[n->count++] = number;
+    return true;
+}
+
+static void take_numbers(struct net_loop *l, void *ctx)
+{
+    struct newest *n = ctx;
+    pthread_mutex_lock(&n->lock);
+    client_each(l, take_number, n);
+    pthread_mutex_unlock(&n->lock);
+}
+
+static bool shed_newest(struct client *c, void *ctx)
+{
+    const struct newest *n = ctx;
+    if (client_number_in(c, n->account) >= n->oldest)
+        client_shed_by(c, n->account);
+    return true;
+}
+
+static void shed_all_newest(struct net_loop *l, void *ctx)
+{
+    client_each(l, shed_newest, ctx);
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return x > y ? -1 : x < y;
+}
+
+static void numbers_taken(void *ctx)
+{
+    struct newest *n = ctx;
+    size_t going = n->excess < n->count ? n->excess : n->count;
+    if (going > 0) {
+        qsort(n->numbers, n->count, sizeof *n->numbers, newest_first);
+        n->oldest = n->numbers[going - 1];
+        if (net_gather(n->host->loops, shed_all_newest, free_newest, n) == 0)
+            return;
+        log_err(n->host->log, "out of memory: an account keeps connections beyond its limit");
+    }
+    free_newest(n);
+}
+
+static int64_t excess_of(const struct ledger *l)
+{
+    int64_t limit = ledger_limit(l), used = ledger_used(l);
+    return limit >= 0 && used > limit ? used - limit : 0;
+}
+
+bool evict_is_due(const struct account *a)
+{
+    return excess_of(&a->connections) > 0 || excess_of(&a->leafnodes) > 0;
+}
+
+void evict_account(struct client_host *h, const struct account *a)
+{
+    int64_t excess = excess_of(&a->connections);
+    excess -= leaf_nodes_evict(a);
+    struct newest *n = excess > 0 ? calloc(1, sizeof *n) : NULL;
+    if (n == NULL)
+        return;
+    *n = (struct newest){.host = h, .account = a->id, .excess = (size_t)excess};
+    pthread_mutex_init(&n->lock, NULL);
+    if (net_gather(h->loops, take_numbers, numbers_taken, n) < 0)
+        free_newest(n);
+}
+
+void evict_accounts(struct client_host *h)
+{
+    const struct accounts *all = accounts_now(&h->accounts);
+    const struct account *a;
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++)
+        evict_account(h, a);
+}

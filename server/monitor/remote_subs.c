@@ -1,0 +1,215 @@
+#include "server/monitor/remote_subs.h"
+
+#include "base/container_of.h"
+#include "base/table.h"
+
+#include <stdlib.h>
+
+#define STEPS 4 /* of a scan, in one piece of work */
+
+struct list {
+    struct table_link link;
+    struct list *put; /* the next one of the answer */
+    size_t at;        /* ... and the place there */
+    uint64_t connection, account;
+    struct codec_out text;
+    struct codec_json_writer json; /* on it */
+};
+
+struct remote_subs {
+    struct work work; /* first */
+    struct view_request *ask;
+    const struct remote_subs_options *options;
+    size_t next; /* account to scan, by its number */
+    struct account *account;
+    struct sublist_scan scan;
+    struct table lists;        /* by connection and account, which the server numbers itself */
+    size_t size;               /* of all texts */
+    bool failed;               /* no memory for one, or they are too long */
+    struct list *first, **end; /* of the answer */
+    struct codec_out sid;
+};
+
+/* ---- lists ---- */
+
+static uint64_t hash_of(const struct remote_subs *w, uint64_t connection, uint64_t account)
+{
+    const uint64_t key[] = {connection, account};
+    return table_hash(&w->lists, slice_make(key, sizeof key));
+}
+
+static struct list *find(const struct remote_subs *w, uint64_t connection, uint64_t account)
+{
+    struct table_link *link = table_first(&w->lists, hash_of(w, connection, account));
+    for (; link != NULL; link = table_next(link)) {
+        struct list *l = CONTAINER_OF(link, struct list, link);
+        if (l->connection == connection && l->account == account)
+            return l;
+    }
+    return NULL;
+}
+
+static struct list *add(struct remote_subs *w, uint64_t connection, uint64_t account)
+{
+    struct list *l = malloc(sizeof *l);
+    if (l == NULL)
+        return NULL;
+    *l = (struct list){.connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
+    table_add(&w->lists, &l->link, hash_of(w, connection, account));
+    l->json = codec_json_writer_on(&l->text);
+    l->json.indent = w->ask->json.indent; /* as a member of the answer */
+    l->json.depth = w->options->depth;
+    l->json.value = true;
+    codec_json_array(&l->json);
+    return l;
+}
+
+/* ---- gathering ---- */
+
+static void put_detail(struct remote_subs *w, struct list *l, const struct sub *s)
+{
+    w->sid.len = 0;
+    if (w->options->put_sid != NULL)
+        w->options->put_sid(&w->sid, s);
+    codec_json_object(&l->json);
+    codec_json_put_string(&l->json, "subject", sub_subject(s));
+    put_string_if(&l->json, "qgroup", sub_queue(s));
+    codec_json_put_string(&l->json, "sid", codec_out_ok(&w->sid) ? codec_out_slice(&w->sid) : SLICE_EMPTY);
+    codec_json_put_uint(&l->json, "msgs", 0);
+    codec_json_put_uint(&l->json, "cid", l->connection);
+    codec_json_object_end(&l->json);
+}
+
+/* Under the lock of the sublist. Gateways' are of the same kind as routes'. */
+static void on_sub(void *ctx, struct sub *s)
+{
+    struct remote_subs *w = ctx;
+    const struct delivery_peer *p =
+        delivery_kind(s) == DELIVERY_ROUTE ? (const struct delivery_peer *)(const void *)s->target : NULL;
+    if (p == NULL || p->kind != w->options->kind || p->answers || sub_closed(s) || w->failed)
+        return;
+    uint64_t account = w->options->by_account ? w->account->id : 0;
+    struct list *l = find(w, p->number, account);
+    if (l == NULL)
+        l = add(w, p->number, account);
+    if (l == NULL) {
+        w->failed = true;
+        return;
+    }
+    size_t before = l->text.len;
+    if (w->options->detail)
+        put_detail(w, l, s);
+    else
+        codec_json_string(&l->json, sub_subject(s));
+    w->size += l->text.len - before;
+    w->failed = !codec_out_ok(&l->text) || w->size > TEXT_MAX;
+}
+
+/* The next account that is asked for, with a reference: a reload may come meanwhile. NULL: none. */
+static struct account *next_account(struct remote_subs *w)
+{
+    const struct accounts *t = accounts_now(&w->ask->monitor->config.host->accounts);
+    slice name = w->options->account;
+    struct account *a;
+    while (!w->failed && (a = accounts_at(t, w->next)) != NULL) {
+        w->next++;
+        if ((name.len == 0 || slice_eq(name, a->name)) && account_ref(a) != NULL)
+            return a;
+    }
+    return NULL;
+}
+
+/* ---- the answer ---- */
+
+void remote_subs_put(struct remote_subs *w, uint64_t connection, uint64_t account)
+{
+    struct list *l = w == NULL ? NULL : find(w, connection, account);
+    if (l == NULL)
+        return;
+    struct codec_json_writer *json = &w->ask->json;
+    codec_json_array_end(&l->json);
+    w->failed = w->failed || !codec_out_ok(&l->text);
+    codec_json_key(json, w->options->detail ? SLICE_LIT("subscriptions_list_detail")
+                                            : SLICE_LIT("subscriptions_list"));
+    codec_json_raw(json, SLICE_LIT(""));
+    l->at = w->ask->text.out.len;
+    *w->end = l;
+    w->end = &l->put;
+}
+
+static void free_lists(struct remote_subs *w)
+{
+    for (struct table_link *link = table_take_all(&w->lists), *next; link != NULL; link = next) {
+        struct list *l = CONTAINER_OF(link, struct list, link);
+        next = link->next;
+        free(l->text.ptr);
+        free(l);
+    }
+    free(w->sid.ptr);
+    free(w);
+}
+
+/* [job] */
+static void put_together(void *ctx)
+{
+    struct remote_subs *w = ctx;
+    struct text *frame = &w->ask->text, whole;
+    slice rest = codec_out_ok(&frame->out) ? codec_out_slice(&frame->out) : SLICE_EMPTY;
+    size_t done = 0;
+    text_init(&whole);
+    if (w->failed || rest.len == 0)
+        codec_out_room(&whole.out, TEXT_MAX + 1); /* a text that fails */
+    for (const struct list *l = w->first; l != NULL && codec_out_ok(&whole.out); l = l->put) {
+        codec_out_put(&whole.out, slice_first(rest, l->at - done));
+        codec_out_put(&whole.out, codec_out_slice(&l->text));
+        rest = slice_from(rest, l->at - done);
+        done = l->at;
+    }
+    codec_out_put(&whole.out, rest);
+    text_free(frame);
+    *frame = whole;
+    free_lists(w);
+}
+
+/* ---- steps ---- */
+
+static bool on_step(struct work *work, struct net_loop *l)
+{
+    struct remote_subs *w = CONTAINER_OF(work, struct remote_subs, work);
+    if (w->account == NULL) {
+        w->account = next_account(w);
+        w->scan = (struct sublist_scan){0};
+    }
+    if (w->account == NULL) {
+        w->options->write(w->ask, w);
+        view_end_in_job(w->ask, l, put_together, w);
+        return false;
+    }
+    bool more = true;
+    for (int i = 0; i < STEPS && more; i++)
+        more = sublist_scan_step(w->account->sublist, &w->scan, SUBLIST_ALL, SLICE_EMPTY, on_sub, w);
+    if (!more || w->failed) {
+        account_unref(w->account, &l->reader);
+        w->account = NULL;
+    }
+    return true;
+}
+
+static void begin(struct view_request *a)
+{
+    struct remote_subs *w = malloc(sizeof *w);
+    if (w == NULL) {
+        view_fail(a, a->home, 500, "out of memory");
+        return;
+    }
+    *w = (struct remote_subs){
+        .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = delivery_text_grow}};
+    w->end = &w->first;
+    stepper_add(&a->monitor->stepper[a->home->slot], &w->work);
+}
+
+void remote_subs_serve(struct view_request *a, const struct remote_subs_options *o)
+{
+    a->view_options = (void *)(uintptr_t)o;
+    view_begin_heavy(a, begin);
+}

@@ -1,0 +1,136 @@
+#include "server/operator/jwt_account_demands_private.h"
+
+#include "base/container_of.h"
+#include "base/table.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+/* In ns. The first pause is below ACCOUNTS_RETRY_NS, so that a caller's first retry counts. */
+#define PAUSE_FIRST INT64_C(900000000)
+#define PAUSE_MAX   INT64_C(16000000000)
+/* A name may be dropped after so long without a mention. */
+#define FORGET (4 * ACCOUNTS_RETRY_NS)
+
+struct demand {
+    struct table_item item; /* first; its key is wish.account */
+    struct account_load_request wish;
+    struct jwt_account_demands *set;
+    int64_t named, retry_at, pause; /* monotonic ns */
+    bool pending;                   /* the loader has the wish */
+};
+
+struct jwt_account_demands {
+    struct env *env;
+    struct account_loader *loader;
+    pthread_mutex_t lock; /* guards what follows, and the demands but for a pending wish */
+    struct net_loop *loop;
+    struct table demands;
+    bool seeded; /* the table gets its seed with the first name */
+    int64_t swept;
+};
+
+static bool is_current(void *now_ns, struct table_link *link)
+{
+    struct demand *e = CONTAINER_OF(link, struct demand, item.link);
+    int64_t now = *(const int64_t *)now_ns;
+    if (e->pending || now - e->named <= FORGET || now < e->retry_at)
+        return true;
+    free(e);
+    return false;
+}
+
+/* Drops the names that nobody has mentioned lately. Walks the set at most once a second. */
+static void sweep(struct jwt_account_demands *d, int64_t now)
+{
+    if (now - d->swept < ACCOUNTS_RETRY_NS)
+        return;
+    d->swept = now;
+    table_sweep(&d->demands, is_current, &now);
+}
+
+static void on_outcome(struct net_task *task, struct net_loop *l)
+{
+    struct demand *e = CONTAINER_OF(task, struct demand, wish.task);
+    struct jwt_account_demands *d = e->set;
+    (void)l;
+    pthread_mutex_lock(&d->lock);
+    e->pending = false;
+    e->retry_at = env_mono_ns(d->env) + e->pause;
+    e->pause = e->pause < PAUSE_MAX / 2 ? 2 * e->pause : PAUSE_MAX;
+    if (e->wish.found) {
+        table_drop(&d->demands, &e->item);
+        free(e);
+    }
+    pthread_mutex_unlock(&d->lock);
+}
+
+static struct demand *find_or_add(struct jwt_account_demands *d, slice account, int64_t now)
+{
+    if (!d->seeded)
+        env_random(d->env, &d->demands.seed, sizeof d->demands.seed);
+    d->seeded = true;
+    sweep(d, now);
+    struct demand *e = table_get(&d->demands, account);
+    if (e != NULL || d->demands.count == JWT_ACCOUNT_DEMANDS_MAX || (e = calloc(1, sizeof *e)) == NULL)
+        return e;
+    e->set = d;
+    e->pause = PAUSE_FIRST;
+    e->retry_at = now;
+    memcpy(e->wish.account, account.ptr, account.len);
+    table_put(&d->demands, &e->item, slice_make(e->wish.account, account.len));
+    return e;
+}
+
+void jwt_account_demands_add(struct jwt_account_demands *d, slice account)
+{
+    assert(account.len == CODEC_NKEY_PUBLIC);
+    pthread_mutex_lock(&d->lock);
+    int64_t now = env_mono_ns(d->env);
+    struct demand *e = d->loop == NULL ? NULL : find_or_add(d, account, now);
+    if (e != NULL)
+        e->named = now;
+    if (e != NULL && !e->pending && now >= e->retry_at) {
+        e->wish.task = (struct net_task){.fn = on_outcome};
+        e->wish.loop = d->loop;
+        e->wish.background = true;
+        e->pending = d->loader->fetch(d->loader, &e->wish);
+    }
+    pthread_mutex_unlock(&d->lock);
+}
+
+bool jwt_account_demands_has(struct jwt_account_demands *d, slice account)
+{
+    pthread_mutex_lock(&d->lock);
+    bool has = table_get(&d->demands, account) != NULL;
+    pthread_mutex_unlock(&d->lock);
+    return has;
+}
+
+void jwt_account_demands_run_on(struct jwt_account_demands *d, struct net_loop *loop)
+{
+    pthread_mutex_lock(&d->lock);
+    d->loop = loop;
+    pthread_mutex_unlock(&d->lock);
+}
+
+struct jwt_account_demands *jwt_account_demands_new(struct env *env, struct account_loader *loader)
+{
+    struct jwt_account_demands *d = calloc(1, sizeof *d);
+    if (d == NULL)
+        return NULL;
+    d->env = env;
+    d->loader = loader;
+    pthread_mutex_init(&d->lock, NULL);
+    return d;
+}
+
+void jwt_account_demands_free(struct jwt_account_demands *d)
+{
+    if (d == NULL)
+        return;
+    table_free_items(&d->demands);
+    pthread_mutex_destroy(&d->lock);
+    free(d);
+}

@@ -1,0 +1,301 @@
+#include "server/operator/jwt_account_set_private.h"
+
+#include "account/claimed.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- the list ---- */
+
+static size_t place_of(const struct jwt_account_set *s, slice account, bool *found)
+{
+    size_t low = 0, high = s->count;
+    *found = false;
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        int c = slice_cmp(s->list[mid]->subject, account);
+        if (c == 0) {
+            *found = true;
+            return mid;
+        }
+        if (c < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+struct jwt *jwt_account_set_find(const struct jwt_account_set *s, slice account)
+{
+    bool found;
+    size_t at = place_of(s, account, &found);
+    return found ? s->list[at] : NULL;
+}
+
+static bool put(struct jwt_account_set *s, struct jwt *t)
+{
+    bool found;
+    size_t at = place_of(s, t->subject, &found);
+    if (found) {
+        jwt_unref(s->list[at]);
+        s->list[at] = jwt_ref(t);
+        return true;
+    }
+    if (s->count == s->room) {
+        size_t room = s->room == 0 ? 16 : s->room * 2;
+        struct jwt **list = realloc(s->list, room * sizeof *list);
+        if (list == NULL)
+            return false;
+        s->list = list;
+        s->room = room;
+    }
+    memmove(&s->list[at + 1], &s->list[at], (s->count - at) * sizeof *s->list);
+    s->list[at] = jwt_ref(t);
+    s->count++;
+    return true;
+}
+
+bool jwt_account_set_remove(struct jwt_account_set *s, slice account)
+{
+    bool found;
+    size_t at = place_of(s, account, &found);
+    if (!found)
+        return false;
+    jwt_unref(s->list[at]);
+    memmove(&s->list[at], &s->list[at + 1], (s->count - at - 1) * sizeof *s->list);
+    s->count--;
+    return true;
+}
+
+/* ---- life ---- */
+
+struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log *log,
+                                            char err[SETTINGS_ERROR_MAX])
+{
+    char why[JWT_ERROR_MAX];
+    const struct opt_operator *op = &o->operator;
+    const struct trust_config config = {.operators = op->operators,
+                                        .operator_count = op->operator_count,
+                                        .keys = op->trusted,
+                                        .key_count = op->trusted_count,
+                                        .pinned = op->pinned,
+                                        .pinned_count = op->pinned_count,
+                                        .system_account = o->system_account,
+                                        .sentinel = op->sentinel};
+    struct jwt_account_set *s = calloc(1, sizeof *s);
+    snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+    if (s == NULL)
+        return NULL;
+    s->log = log;
+    snprintf(s->system, sizeof s->system, "%.*s", LOG_SLICE(o->system_account));
+    s->trust = trust_new(&config, why);
+    if (s->trust != NULL)
+        return s;
+    snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
+    free(s);
+    return NULL;
+}
+
+struct jwt_account_set *jwt_account_set_copy(const struct jwt_account_set *s)
+{
+    struct jwt_account_set *c = malloc(sizeof *c);
+    struct jwt **list = malloc((s->count + 16) * sizeof *list);
+    if (c == NULL || list == NULL) {
+        free(c);
+        free(list);
+        return NULL;
+    }
+    *c = *s;
+    c->list = list;
+    c->room = s->count + 16;
+    c->trust = trust_ref(s->trust);
+    for (size_t i = 0; i < s->count; i++)
+        list[i] = jwt_ref(s->list[i]);
+    return c;
+}
+
+void jwt_account_set_free(struct jwt_account_set *s)
+{
+    if (s == NULL)
+        return;
+    for (size_t i = 0; i < s->count; i++)
+        jwt_unref(s->list[i]);
+    free(s->list);
+    trust_unref(s->trust);
+    free(s);
+}
+
+/* ---- loading ---- */
+
+const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_t now)
+{
+    const char *why =
+        t->kind == JWT_ACCOUNT ? trust_account_fault(s->trust, t, now) : "it is not an account JWT";
+    if (why != NULL)
+        return why;
+    if (slice_eq_str(t->subject, s->system))
+        s->bootstrapping = false;
+    return put(s, t) ? NULL : "out of memory";
+}
+
+static const char *take(struct jwt_account_set *s, struct jwt *t, slice account, int64_t now)
+{
+    const char *why =
+        slice_eq(t->subject, account) ? jwt_account_set_put(s, t, now) : "it is the JWT of another account";
+    if (why != NULL)
+        log_wrn(s->log, "Account [%.*s] cannot be used: %s", LOG_SLICE(account), why);
+    return why;
+}
+
+static const char *load_one(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
+                            char err[RESOLVER_ERROR_MAX])
+{
+    if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || account.len != CODEC_NKEY_PUBLIC)
+        return "will only fetch valid account keys";
+    struct jwt *t = resolver_load(r, account, now, err);
+    if (t == NULL)
+        return err;
+    const char *why = take(s, t, account, now);
+    jwt_unref(t);
+    return why;
+}
+
+/* Accounts that something imports from and that are not loaded, one after another. */
+struct waiting {
+    slice *list;
+    size_t count, room;
+};
+
+static bool want_exporters(struct waiting *w, const struct jwt_account_set *s, const struct jwt *t)
+{
+    const struct claim_import *im = t->account.imports.items;
+    for (size_t i = 0; i < t->account.imports.count; i++) {
+        if (jwt_account_set_find(s, im[i].account) != NULL)
+            continue;
+        if (w->count == w->room) {
+            size_t room = w->room == 0 ? 64 : w->room * 2;
+            slice *list = realloc(w->list, room * sizeof *list);
+            if (list == NULL)
+                return false;
+            w->list = list;
+            w->room = room;
+        }
+        w->list[w->count++] = im[i].account; /* in a token of the set */
+    }
+    return true;
+}
+
+bool jwt_account_set_wants(const struct jwt_account_set *s, slice account)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        const struct claim_import *im = s->list[i]->account.imports.items;
+        for (size_t k = 0; k < s->list[i]->account.imports.count; k++) {
+            if (slice_eq(im[k].account, account))
+                return true;
+        }
+    }
+    return false;
+}
+
+void jwt_account_set_complete(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now)
+{
+    char err[RESOLVER_ERROR_MAX];
+    struct waiting w = {.list = NULL};
+    const struct jwt *t = jwt_account_set_find(s, account);
+    bool ok = t != NULL && want_exporters(&w, s, t);
+    while (ok && w.count > 0) {
+        slice next = w.list[--w.count];
+        if (jwt_account_set_find(s, next) == NULL && load_one(s, r, next, now, err) == NULL)
+            ok = want_exporters(&w, s, jwt_account_set_find(s, next));
+    }
+    free(w.list);
+}
+
+const char *jwt_account_set_load(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
+                                 char err[RESOLVER_ERROR_MAX])
+{
+    const char *why = load_one(s, r, account, now, err);
+    if (why == NULL)
+        jwt_account_set_complete(s, r, account, now);
+    return why;
+}
+
+const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolver *r, struct jwt *was,
+                                       int64_t now, char err[RESOLVER_ERROR_MAX])
+{
+    if (!resolver_keeps(r, was))
+        return jwt_account_set_load(s, r, was->subject, now, err);
+    const char *why = take(s, was, was->subject, now);
+    if (why == NULL)
+        jwt_account_set_complete(s, r, was->subject, now);
+    return why;
+}
+
+/* It can be had without looking for more. */
+static bool has_exporters(const struct jwt_account_set *s, const struct jwt *t)
+{
+    const struct claim_import *im = t->account.imports.items;
+    size_t i = 0;
+    while (i < t->account.imports.count && jwt_account_set_find(s, im[i].account) != NULL)
+        i++;
+    return i == t->account.imports.count;
+}
+
+void jwt_account_set_load_ahead(struct jwt_account_set *s, struct resolver *r, size_t wanted, int64_t now)
+{
+    char err[RESOLVER_ERROR_MAX];
+    size_t left = wanted * (s->count / JWT_ACCOUNT_SET_FEW);
+    if (resolver_kind(r) != OPT_RESOLVER_MEMORY && resolver_kind(r) != OPT_RESOLVER_FULL)
+        return; /* a cache forgets what nobody uses */
+    for (size_t i = 0; left > 0 && i < resolver_count(r); i++) {
+        if (jwt_account_set_find(s, resolver_at(r, i)) != NULL)
+            continue;
+        struct jwt *t = resolver_load(r, resolver_at(r, i), now, err);
+        if (t != NULL && slice_eq(t->subject, resolver_at(r, i)) && has_exporters(s, t) &&
+            jwt_account_set_put(s, t, now) == NULL)
+            left--;
+        jwt_unref(t);
+    }
+}
+
+/* ---- the table ---- */
+
+static const struct jwt *find_token(void *ctx, slice account)
+{
+    return jwt_account_set_find(ctx, account);
+}
+
+static void note(void *ctx, const char *text)
+{
+    struct jwt_account_set *s = ctx;
+    log_dbg(s->log, "%s", text);
+}
+
+static void soonest(int64_t *next, int64_t at)
+{
+    if (at > 0 && (*next == 0 || at < *next))
+        *next = at;
+}
+
+bool jwt_account_set_describe(struct jwt_account_set *s, int64_t now, struct arena *arena,
+                              struct accounts_config *cfg)
+{
+    struct account_config *accounts = arena_array(arena, s->count, sizeof *accounts);
+    struct claimed_world world = {.find = find_token, .ctx = s, .now = now, .arena = arena};
+    if (accounts == NULL)
+        return false;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!claimed_account(&world, s->list[i], &accounts[i]))
+            return false;
+    }
+    s->next = 0;
+    soonest(&s->next, world.next);
+    cfg->accounts = accounts;
+    cfg->account_count = s->count;
+    cfg->trust = s->trust;
+    cfg->system_account = slice_str(s->system);
+    cfg->no_system_account = s->system[0] == '\0';
+    cfg->note = note;
+    cfg->note_ctx = s;
+    return true;
+}

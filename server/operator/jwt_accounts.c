@@ -1,0 +1,725 @@
+#include "net/await.h"
+#include "server/operator/jwt_accounts.h"
+
+#include "fabric/leaf/leaf_nodes.h"
+#include "identity/check.h"
+#include "identity/trust_count.h"
+#include "server/operator/resolver_url.h"
+#include "server/operator/jwt_account_demands_private.h"
+#include "server/operator/jwt_account_set_private.h"
+#include <midge/quote.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+enum {
+    BOOTSTRAP_RETRY_S = 1,
+    MOMENT_NS = 10000000,  /* between two looks, at least */
+    QUIET_NS = 1000000000, /* after a change: nobody reads the table before it any more */
+};
+
+struct jwt_accounts {
+    struct account_loader loader; /* first */
+    struct jwt_account_demands *demands;
+    struct jwt_accounts_config config;
+    pthread_mutex_t lock;                      /* guards what follows */
+    struct jwt_account_set *now;               /* NULL: no operators */
+    struct resolver *resolver, *next_resolver; /* the second: of a reload under way */
+    struct epoch_reader reader;                /* of the job, as is the next */
+
+    /* The URL resolver has a lock of its own, because a loop must not wait for the job. */
+    pthread_mutex_t url_lock;
+    struct url_resolver *url;      /* NULL with any other resolver */
+    struct url_resolver *next_url; /* of a reload in progress; guarded by `lock` */
+
+    struct net_task kick; /* a reload has changed `due` */
+    _Atomic bool kicked;
+    _Atomic int wishes[2]; /* under way: of waiters, and in the background */
+    _Atomic int64_t due;   /* Unix seconds at which the table must be made anew; 0: never */
+
+    /* The first loop's; while `busy` the job has `working`. */
+    struct net_loop *loop; /* NULL: not started, or stopped */
+    struct account_load_request *first, **last;
+    struct account_load_request *working;
+    struct jwt_account_task *tasks, **last_task, *running;
+    size_t task_count;
+    size_t remote_count;               /* background wishes that the source has */
+    struct jwt_account_source *source; /* NULL: what is not here is nowhere */
+    struct net_timer timer;
+    bool busy, again;
+};
+
+static struct log *log_of(const struct jwt_accounts *t)
+{
+    return t->config.host->log;
+}
+
+static int64_t seconds(const struct jwt_accounts *t)
+{
+    return env_wall_ns(t->config.host->env) / INT64_C(1000000000);
+}
+
+/* ---- what the log says of operators ---- */
+
+static void log_quoted(struct log *log, const char *what, slice value)
+{
+    char text[4100];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    codec_quote(&out, slice_first(value, 1000));
+    log_inf(log, "  %s: %.*s", what, LOG_SLICE(codec_out_slice(&out)));
+}
+
+static void log_time(struct log *log, const char *what, int64_t at)
+{
+    char text[64];
+    struct tm tm;
+    time_t t = (time_t)at;
+    if (localtime_r(&t, &tm) == NULL || strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %z %Z", &tm) == 0)
+        snprintf(text, sizeof text, "%lld", (long long)at);
+    log_inf(log, "  %s: %s", what, text);
+}
+
+/* An account that is no good is refused later, when somebody wants in: it is told of now. */
+static void log_preload(struct log *log, const struct opt_preload *p, int64_t now)
+{
+    struct check c = {.lines = true};
+    struct jwt *t = p->is_always_valid ? NULL : jwt_text_read(p->text);
+    if (t == NULL)
+        return; /* nothing to tell, or no memory to look */
+    check_jwt(&c, t);
+    check_time(&c, t, now);
+    jwt_unref(t);
+    if (c.blocking + c.time == 0)
+        return;
+    log_wrn(log, "Account [%.*s] has validation issues:", LOG_SLICE(p->account));
+    for (char *line = c.text; line != NULL;) {
+        char *end = strchr(line, '\n');
+        log_wrn(log, "  - %.*s", (int)(end != NULL ? end - line : (ptrdiff_t)strlen(line)), line);
+        line = end != NULL ? end + 1 : NULL;
+    }
+}
+
+void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_t now)
+{
+    const struct opt_operator *op = &o->operator;
+    if (op->operator_count > 0)
+        log_inf(log, "Trusted Operators");
+    for (size_t i = 0; i < op->operator_count; i++) {
+        const struct jwt *t = op->operators[i];
+        log_quoted(log, "System  ", t->audience);
+        log_quoted(log, "Operator", t->name);
+        log_time(log, "Issued  ", t->issued);
+        if (t->expires == 0)
+            log_inf(log, "  Expires : Never");
+        else
+            log_time(log, "Expires ", t->expires);
+    }
+    if (op->operator_count > 0 && o->system_account.len == 0)
+        log_wrn(log, "Trusted Operators should utilize a System Account");
+    for (size_t i = 0; op->operator_count > 0 && i < op->preload_count; i++)
+        log_preload(log, &op->preloads[i], now);
+}
+
+/* ---- a start, a reload ---- */
+
+void jwt_accounts_lock(struct jwt_accounts *t)
+{
+    pthread_mutex_lock(&t->lock);
+}
+
+void jwt_accounts_unlock(struct jwt_accounts *t)
+{
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* Without its token the operator's people could not get in to bring it. */
+static bool bootstrap(struct jwt_account_set *s, const struct options *o)
+{
+    const struct opt_operator *op = &o->operator;
+    struct jwt *t = op->operator_count != 1 || op->resolver.kind == OPT_RESOLVER_MEMORY
+                          ? NULL
+                          : jwt_of_bootstrap(op->operators[0]->operator.strict
+                                                   ? op->operators[0]->operator.signing_keys.count > 0
+                                                         ? op->operators[0]->operator.signing_keys.items[0]
+                                                         : SLICE_EMPTY
+                                                   : op->operators[0]->subject,
+                                               slice_str(s->system));
+    if (t == NULL)
+        return false;
+    bool ok = jwt_account_set_put(s, t, 0) == NULL;
+    s->bootstrapping = ok;
+    jwt_unref(t);
+    if (ok)
+        log_inf(s->log, "Using bootstrapping system account");
+    return ok;
+}
+
+/* Copies an account's JWT from the running set into `s`. Returns false if the account is not loaded, has only
+ * the bootstrap JWT, or is no longer trusted. */
+static bool carry_over(const struct jwt_accounts *t, struct jwt_account_set *s, slice account, int64_t now)
+{
+    struct jwt *was = t->now == NULL ? NULL : jwt_account_set_find(t->now, account);
+    if (was == NULL || (t->now->bootstrapping && slice_eq_str(account, t->now->system)))
+        return false;
+    return jwt_account_set_put(s, was, now) == NULL;
+}
+
+/* A cache evicts the JWTs of accounts that still exist, so a missing file does not remove the account. */
+static bool keep_uncached(const struct jwt_accounts *t, struct jwt_account_set *s, const struct resolver *r,
+                          slice account, int64_t now)
+{
+    return resolver_kind(r) == OPT_RESOLVER_CACHE && carry_over(t, s, account, now);
+}
+
+static bool load_system(const struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r,
+                        const struct options *o, int64_t now, char err[SETTINGS_ERROR_MAX])
+{
+    char why[RESOLVER_ERROR_MAX];
+    if (s->system[0] == '\0')
+        return true;
+    if (jwt_account_set_find(s, slice_str(s->system)) != NULL)
+        return true;
+    const char *fault = jwt_account_set_load(s, r, slice_str(s->system), now, why);
+    if (fault == NULL || keep_uncached(t, s, r, slice_str(s->system), now) || bootstrap(s, o))
+        return true;
+    snprintf(err, SETTINGS_ERROR_MAX, "error resolving system account: %.400s", fault);
+    return false;
+}
+
+struct stored {
+    struct jwt_account_set *set;
+    struct resolver *resolver;
+    int64_t now;
+};
+
+static int on_stored(void *ctx, const char *name, bool is_dir)
+{
+    struct stored *s = ctx;
+    char why[RESOLVER_ERROR_MAX];
+    slice account = slice_str(name);
+    if (is_dir && codec_nkey_is(account, CODEC_NKEY_ACCOUNT) && jwt_account_set_find(s->set, account) == NULL)
+        jwt_account_set_load(s->set, s->resolver, account, s->now, why); /* or it comes with its first user */
+    return 0;
+}
+
+/* Streams go on without anybody logging in. */
+static void load_stored(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r,
+                        const struct options *o, int64_t now)
+{
+    char path[DISK_PATH_MAX];
+    struct stored stored = {s, r, now};
+    if (!o->jetstream.enabled || o->jetstream.store_dir.len == 0)
+        return;
+    int n = snprintf(path, sizeof path, "%.*s/jetstream", LOG_SLICE(o->jetstream.store_dir));
+    if (n > 0 && (size_t)n < sizeof path)
+        disk_list(t->config.host->env->disk, path, on_stored, &stored); /* none: nothing is stored yet */
+}
+
+/* A leaf remote connects without a local login. An account that only a remote resolver has is fetched when
+ * the remote is dialled. */
+static void load_remotes(struct jwt_account_set *s, struct resolver *r, const struct options *o, int64_t now)
+{
+    char why[RESOLVER_ERROR_MAX];
+    for (size_t i = 0; i < o->leafnodes.remote_count; i++) {
+        slice account = o->leafnodes.remotes[i].account;
+        if (jwt_account_set_find(s, account) == NULL)
+            jwt_account_set_load(s, r, account, now, why);
+    }
+}
+
+/* What is in use stays so, if the new options still have it. */
+static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r, int64_t now)
+{
+    char why[RESOLVER_ERROR_MAX];
+    for (size_t i = 0; t->now != NULL && i < t->now->count; i++) {
+        struct jwt *was = t->now->list[i];
+        if (jwt_account_set_find(s, was->subject) == NULL &&
+            jwt_account_set_load_again(s, r, was, now, why) != NULL &&
+            !keep_uncached(t, s, r, was->subject, now))
+            log_inf(s->log, "Reloaded: deleting account [removed]: \"%.*s\"", LOG_SLICE(was->subject));
+    }
+}
+
+/* The same text is the same token: nobody needs to be judged anew for it. */
+static void keep_identity(const struct jwt_account_set *old, struct jwt_account_set *s)
+{
+    for (size_t i = 0; old != NULL && i < s->count; i++) {
+        struct jwt *was = jwt_account_set_find(old, s->list[i]->subject);
+        if (was == NULL || memcmp(was->hash, s->list[i]->hash, sizeof was->hash) != 0)
+            continue;
+        jwt_unref(s->list[i]);
+        s->list[i] = jwt_ref(was);
+    }
+}
+
+/* An account server is asked for nothing that is in use already. */
+static void ask_server(struct jwt_accounts *t, struct jwt_account_set *s, const struct url_resolver *url,
+                       int64_t now)
+{
+    char err[JWT_ERROR_MAX];
+    size_t len;
+    for (size_t i = 0; t->now != NULL && i < t->now->count; i++)
+        carry_over(t, s, t->now->list[i]->subject, now);
+    if (s->system[0] == '\0' || jwt_account_set_find(s, slice_str(s->system)) != NULL)
+        return;
+    uint8_t *text = url_resolver_get(url, s->system, &len, err);
+    struct jwt *token = text == NULL ? NULL : jwt_read_kind(slice_make(text, len), JWT_ACCOUNT, err);
+    if (token != NULL && slice_eq_str(token->subject, s->system))
+        jwt_account_set_put(s, token, now);
+    else
+        log_wrn(s->log, "Account fetch failed: %s", err);
+    jwt_unref(token);
+    free(text);
+}
+
+/* Creates the URL resolver of the next configuration, if that has one. At start-up the account server must
+ * answer. */
+static bool prepare_url_resolver(struct jwt_accounts *t, const struct opt_resolver *o,
+                                 char err[SETTINGS_ERROR_MAX])
+{
+    char why[JWT_ERROR_MAX];
+    size_t len;
+    url_resolver_drop(t->next_url);
+    t->next_url = NULL;
+    if (o->kind != OPT_RESOLVER_URL)
+        return true;
+    t->next_url = url_resolver_new(t->config.host->env, o, err);
+    if (t->next_url == NULL || t->now != NULL)
+        return t->next_url != NULL;
+    uint8_t *body = url_resolver_get(t->next_url, "", &len, why);
+    bool answered = body != NULL;
+    if (!answered)
+        snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
+    free(body);
+    return answered;
+}
+
+struct url_resolver *jwt_accounts_url_resolver(struct jwt_accounts *t)
+{
+    pthread_mutex_lock(&t->url_lock);
+    struct url_resolver *url = url_resolver_ref(t->url);
+    pthread_mutex_unlock(&t->url_lock);
+    return url;
+}
+
+bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struct jwt_account_set **set,
+                          char err[SETTINGS_ERROR_MAX])
+{
+    char why[RESOLVER_ERROR_MAX] = "";
+    int64_t now = seconds(t);
+    *set = NULL;
+    if (!opt_operator_mode(&o->operator))
+        return true;
+    if (!prepare_url_resolver(t, &o->operator.resolver, err))
+        return false;
+    struct jwt_account_set *s = jwt_account_set_new(o, log_of(t), err);
+    if (s == NULL)
+        return false;
+    struct resolver *r = resolver_open(&o->operator, t->config.host->env->disk, now, why);
+    if (r == NULL)
+        snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
+    if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
+        ask_server(t, s, t->next_url, now);
+    if (r == NULL || !load_system(t, s, r, o, now, err)) {
+        resolver_close(r);
+        jwt_account_set_free(s);
+        return false;
+    }
+    keep_loaded(t, s, r, now);
+    load_stored(t, s, r, o, now);
+    load_remotes(s, r, o, now);
+    keep_identity(t->now, s);
+    resolver_close(t->next_resolver);
+    t->next_resolver = r;
+    *set = s;
+    return true;
+}
+
+/* [locked] */
+static void note_due(struct jwt_accounts *t)
+{
+    int64_t at = t->now == NULL ? 0 : t->now->bootstrapping ? seconds(t) + BOOTSTRAP_RETRY_S : t->now->next;
+    atomic_store(&t->due, at);
+}
+
+static void on_kick(struct net_task *task, struct net_loop *l);
+
+void jwt_accounts_commit(struct jwt_accounts *t, struct jwt_account_set *set)
+{
+    if (set != NULL && t->now != NULL)
+        trust_count_refusals(set->trust, trust_refusals(t->now->trust));
+    jwt_account_set_free(t->now);
+    t->now = set;
+    resolver_close(t->resolver);
+    t->resolver = t->next_resolver;
+    t->next_resolver = NULL;
+    pthread_mutex_lock(&t->url_lock);
+    struct url_resolver *old_url = t->url;
+    t->url = t->next_url;
+    pthread_mutex_unlock(&t->url_lock);
+    t->next_url = NULL;
+    url_resolver_drop(old_url);
+    note_due(t);
+    struct net_loops *loops = t->config.host->loops;
+    if (loops != NULL && !atomic_exchange(&t->kicked, true)) {
+        t->kick.fn = on_kick;
+        net_post(&loops->loops[0], &t->kick);
+    }
+}
+
+/* ---- the job ---- */
+
+/* [job, locked] */
+static bool publish(struct jwt_accounts *t, struct jwt_account_set *s)
+{
+    char err[SETTINGS_ERROR_MAX] = "out of memory";
+    struct client_host *h = t->config.host;
+    epoch_enter(&t->reader);
+    struct accounts *table =
+        settings_accounts(settings_options(client_settings(h)), h, t->config.slots, t->config.last_account_id,
+                          accounts_now(&h->accounts), &t->reader, s, err);
+    struct import_set *imports = table == NULL ? NULL : imports_prepare(t->config.imports, table, &t->reader);
+    if (imports != NULL)
+        imports_publish(t->config.imports, imports, h->loops);
+    else if (table != NULL)
+        accounts_free(table, &t->reader);
+    epoch_leave(&t->reader);
+    epoch_collect(&t->reader, SIZE_MAX); /* nobody waits for this thread */
+    if (imports == NULL) {
+        log_err(log_of(t), "Accounts are not updated: %s", err);
+        return false;
+    }
+    jwt_account_set_free(t->now);
+    t->now = s;
+    return true;
+}
+
+static bool load_wished(struct jwt_accounts *t, struct jwt_account_set *s, int64_t now)
+{
+    char why[RESOLVER_ERROR_MAX];
+    size_t loaded = 0;
+    for (struct account_load_request *w = t->working; w != NULL; w = w->next) {
+        slice account = slice_str(w->account);
+        w->found = jwt_account_set_find(s, account) != NULL;
+        if (w->found)
+            continue;
+        w->found = jwt_account_set_load(s, t->resolver, account, now, why) == NULL;
+        loaded += w->found;
+    }
+    jwt_account_set_load_ahead(s, t->resolver, loaded, now);
+    return (s->bootstrapping &&
+            jwt_account_set_load(s, t->resolver, slice_str(s->system), now, why) == NULL) ||
+           loaded > 0;
+}
+
+static bool run_tasks(struct jwt_accounts *t, struct jwt_account_set *s, int64_t now)
+{
+    struct jwt_account_work w = {.set = s, .resolver = t->resolver, .demands = t->demands, .now = now};
+    for (struct jwt_account_task *task = t->running; task != NULL; task = task->next)
+        task->run(task, &w);
+    return w.changed;
+}
+
+static void work(void *ctx)
+{
+    struct jwt_accounts *t = ctx;
+    int64_t now = seconds(t);
+    bool changed = false;
+    epoch_collect(&t->reader, SIZE_MAX);
+    jwt_accounts_lock(t);
+    struct jwt_account_set *s = t->now == NULL ? NULL : jwt_account_set_copy(t->now);
+    if (s != NULL) {
+        bool due = s->next > 0 && s->next <= now, bootstrapping = s->bootstrapping;
+        bool asked = run_tasks(t, s, now), wished = load_wished(t, s, now);
+        if (bootstrapping && !s->bootstrapping) /* somebody brought it, or it was found */
+            log_inf(log_of(t), "System account fetched and updated");
+        changed = (asked || wished || due) && publish(t, s);
+    }
+    if (!changed)
+        jwt_account_set_free(s);
+    note_due(t);
+    jwt_accounts_unlock(t);
+    if (!changed)
+        return;
+    epoch_enter(&t->reader);
+    t->config.changed(t->config.ctx);
+    epoch_leave(&t->reader);
+}
+
+/* ---- the first loop ---- */
+
+static void begin(struct jwt_accounts *t);
+
+static void on_time(void *ctx)
+{
+    struct jwt_accounts *t = ctx;
+    t->again = true;
+    begin(t);
+}
+
+static void answer_now(struct jwt_accounts *t, struct account_load_request *w)
+{
+    while (w != NULL) {
+        struct account_load_request *next = w->next;
+        atomic_fetch_sub(&t->wishes[w->background], 1);
+        w->task.fn = w->done;
+        net_post(w->loop, &w->task);
+        w = next;
+    }
+}
+
+struct granted {
+    struct jwt_accounts *jwt_accounts;
+    struct account_load_request *first;
+};
+
+static void all_know(void *ctx, bool stalled)
+{
+    struct granted *g = ctx;
+    (void)stalled; /* Logins do not wait for a disk. */
+    answer_now(g->jwt_accounts, g->first);
+    free(g);
+}
+
+/* A client that is let in may ask at once: all loops have been told of its account by then, so that JetStream
+ * answers. */
+static void answer(struct jwt_accounts *t, struct account_load_request *w)
+{
+    bool wait = w != NULL && w->found && t->loop != NULL && !t->loop->stopping;
+    struct granted *g = wait ? malloc(sizeof *g) : NULL;
+    if (g != NULL) {
+        *g = (struct granted){t, w};
+        net_await_all(t->loop, all_know, g);
+        return;
+    }
+    answer_now(t, w);
+}
+
+static void finish(struct jwt_accounts *t, struct jwt_account_task *task)
+{
+    while (task != NULL) {
+        struct jwt_account_task *next = task->next;
+        t->task_count--;
+        task->done(task);
+        task = next;
+    }
+}
+
+/* Who has his account may go on; for the others somebody else may know it. */
+static void sort_wishes(struct jwt_accounts *t, struct account_load_request *w)
+{
+    while (w != NULL) {
+        struct account_load_request *next = w->next;
+        w->next = NULL;
+        if (!w->found && t->source != NULL && t->loop != NULL &&
+            (!w->background || t->remote_count < JWT_ACCOUNTS_REMOTE_MAX)) {
+            w->remote = w->background;
+            t->remote_count += w->remote;
+            t->source->look(t->source, w);
+        } else {
+            jwt_accounts_finish_load(t, w);
+        }
+        w = next;
+    }
+}
+
+void jwt_accounts_finish_load(struct jwt_accounts *t, struct account_load_request *w)
+{
+    t->remote_count -= w->remote;
+    w->remote = false;
+    if (!w->found && w->background)
+        log_limited_key(
+            log_of(t), LOG_WRN, SLICE_LIT("account demand"),
+            "Account fetch failed: the resolver has no usable JWT for %s, which another server uses",
+            w->account);
+    else if (!w->found)
+        log_wrn(log_of(t), "Account fetch failed: no JWT found for %s", w->account);
+    w->next = NULL;
+    answer(t, w);
+}
+
+/* Look again when something in the set runs out, and once it is quiet, for what the job could not free yet.
+ */
+static void arm(struct jwt_accounts *t)
+{
+    int64_t next = atomic_load(&t->due), wait = INT64_MAX;
+    if (!t->busy && t->reader.backlog > 0)
+        wait = QUIET_NS;
+    if (next != 0 && next - seconds(t) <= INT32_MAX) {
+        int64_t left = next * INT64_C(1000000000) - env_wall_ns(t->config.host->env);
+        left = left > MOMENT_NS ? left : MOMENT_NS;
+        wait = left < wait ? left : wait;
+    }
+    if (wait < INT64_MAX)
+        net_arm(t->loop, &t->timer, t->loop->now + wait, on_time, t);
+}
+
+static void on_kick(struct net_task *task, struct net_loop *l)
+{
+    struct jwt_accounts *t =
+        (struct jwt_accounts *)(void *)((uint8_t *)task - offsetof(struct jwt_accounts, kick));
+    (void)l;
+    atomic_store(&t->kicked, false);
+    if (t->loop != NULL)
+        arm(t);
+}
+
+static void done(void *ctx)
+{
+    struct jwt_accounts *t = ctx;
+    struct account_load_request *w = t->working;
+    struct jwt_account_task *tasks = t->running;
+    t->working = NULL;
+    t->running = NULL;
+    t->busy = false;
+    if (t->loop != NULL)
+        net_enter(t->loop);
+    finish(t, tasks);
+    sort_wishes(t, w);
+    if (t->loop == NULL) /* it has stopped meanwhile */
+        return;
+    arm(t);
+    begin(t);
+}
+
+static void begin(struct jwt_accounts *t)
+{
+    if (t->busy || t->loop == NULL || (t->first == NULL && t->tasks == NULL && !t->again))
+        return;
+    t->working = t->first;
+    t->first = NULL;
+    t->last = &t->first;
+    t->running = t->tasks;
+    t->tasks = NULL;
+    t->last_task = &t->tasks;
+    t->busy = true;
+    t->again = false;
+    /* On a thread of its own each takes the heap that the one before has left. The pool's threads have one
+     * each, and large tables would leave their holes in all of them. */
+    const struct env_job job = {.work = work, .done = done, .ctx = t, .waits = true};
+    if (env_job(t->loop->el, &job) >= 0)
+        return;
+    struct account_load_request *w = t->working; /* nobody can look now: they are refused */
+    struct jwt_account_task *tasks = t->running;
+    t->working = NULL;
+    t->running = NULL;
+    t->busy = false;
+    answer(t, w);
+    finish(t, tasks);
+}
+
+bool jwt_accounts_submit(struct jwt_accounts *t, struct jwt_account_task *task)
+{
+    if (t->loop == NULL || t->task_count == JWT_ACCOUNTS_TASKS_MAX)
+        return false;
+    t->task_count++;
+    task->next = NULL;
+    *t->last_task = task;
+    t->last_task = &task->next;
+    begin(t);
+    return true;
+}
+
+void jwt_accounts_set_source(struct jwt_accounts *t, struct jwt_account_source *s)
+{
+    t->source = s;
+}
+
+static void on_wish(struct net_task *task, struct net_loop *l)
+{
+    struct account_load_request *w = (struct account_load_request *)task;
+    struct jwt_accounts *t = w->owner;
+    (void)l;
+    w->next = NULL;
+    if (t->loop == NULL) {
+        answer(t, w);
+        return;
+    }
+    *t->last = w;
+    t->last = &w->next;
+    begin(t);
+}
+
+static bool fetch(struct account_loader *loader, struct account_load_request *w)
+{
+    struct jwt_accounts *t = (struct jwt_accounts *)loader;
+    if (atomic_fetch_add(&t->wishes[w->background], 1) >=
+        (w->background ? JWT_ACCOUNT_DEMANDS_MAX : JWT_ACCOUNTS_LOGINS_MAX)) {
+        atomic_fetch_sub(&t->wishes[w->background], 1);
+        return false;
+    }
+    w->found = false;
+    w->owner = t;
+    w->done = w->task.fn;
+    w->task.fn = on_wish;
+    net_post(&t->config.host->loops->loops[0], &w->task);
+    return true;
+}
+
+static void demand(struct account_loader *loader, slice account)
+{
+    jwt_account_demands_add(((struct jwt_accounts *)loader)->demands, account);
+}
+
+void jwt_accounts_start(struct jwt_accounts *t, struct net_loop *first)
+{
+    t->loop = first;
+    jwt_account_demands_run_on(t->demands, first);
+    arm(t);
+}
+
+void jwt_accounts_stop(struct jwt_accounts *t)
+{
+    if (t->loop == NULL)
+        return;
+    net_disarm(t->loop, &t->timer);
+    t->loop = NULL;
+    jwt_account_demands_run_on(t->demands, NULL);
+    struct jwt_account_task *tasks = t->tasks;
+    answer(t, t->first);
+    t->first = NULL;
+    t->last = &t->first;
+    t->tasks = NULL;
+    t->last_task = &t->tasks;
+    finish(t, tasks);
+}
+
+/* ---- life ---- */
+
+struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg)
+{
+    struct jwt_accounts *t = aligned_alloc(alignof(struct jwt_accounts), sizeof *t);
+    if (t == NULL)
+        return NULL;
+    memset(t, 0, sizeof *t);
+    t->loader = (struct account_loader){.fetch = fetch, .demand = demand};
+    t->demands = jwt_account_demands_new(cfg->host->env, &t->loader);
+    if (t->demands == NULL) {
+        free(t);
+        return NULL;
+    }
+    t->config = *cfg;
+    t->last = &t->first;
+    t->last_task = &t->tasks;
+    pthread_mutex_init(&t->lock, NULL);
+    pthread_mutex_init(&t->url_lock, NULL);
+    epoch_reader_join(&t->reader, cfg->epochs);
+    cfg->host->accounts.loader = &t->loader;
+    return t;
+}
+
+void jwt_accounts_free(struct jwt_accounts *t)
+{
+    if (t == NULL)
+        return;
+    jwt_account_set_free(t->now);
+    resolver_close(t->resolver);
+    resolver_close(t->next_resolver);
+    jwt_account_demands_free(t->demands);
+    epoch_reader_leave(&t->reader);
+    url_resolver_drop(t->url);
+    url_resolver_drop(t->next_url);
+    pthread_mutex_destroy(&t->url_lock);
+    pthread_mutex_destroy(&t->lock);
+    free(t);
+}

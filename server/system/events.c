@@ -1,0 +1,176 @@
+/* Events about accounts and the server: docs/spec/monitoring-events.md 19. */
+#include "server/system/system_private.h"
+
+#include "delivery/event.h"
+#include "server/monitor/view_request.h"
+#include "server/config/options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ACCOUNT "io.nats.server.advisory.v1.account_connections"
+
+#define AGAIN INT64_C(30000000000) /* ns: after it connections are told of again */
+#define PAUSE INT64_C(1000000)     /* between two turns of that */
+
+enum { ACCOUNTS_A_TURN = 64 };
+
+/* ---- how many connections an account has ---- */
+
+static void send_connections(struct server_info *info, struct delivery *d, const struct event_head *head,
+                             struct account *to, slice subject, const struct account *about)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    if (!event_is_wanted(d, to, subject))
+        return;
+    codec_json_object(&w);
+    event_put_this_head(head, &w, ACCOUNT);
+    server_info_put(info, &w);
+    accounts_put_stat(&w, accounts_now(&info->host->accounts), about);
+    codec_json_object_end(&w);
+    event_send(d, to, subject, &out);
+    free(out.ptr);
+}
+
+/* An account that is used for the first time: the others may have connections of it already. */
+static void ask_others(struct server_info *info, struct delivery *d, struct account *system,
+                       const struct account *about)
+{
+    char subject[SYSTEM_SUBJECT_MAX], inbox[SYSTEM_SUBJECT_MAX];
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    struct origin from = {.from = FROM_INTERNAL, .no_echo = true};
+    int len = snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%.*s.CONNS", LOG_SLICE(about->name));
+    snprintf(inbox, sizeof inbox, "$SYS._INBOX_.%s", info->identity->id);
+    codec_json_object(&w);
+    server_info_put(info, &w);
+    codec_json_put_string(&w, "acc", about->name);
+    codec_json_object_end(&w);
+    if (len < (int)sizeof subject && codec_out_ok(&out)) {
+        struct message m = {
+            .subject = slice_str(subject), .reply = slice_str(inbox), .data = codec_out_slice(&out)};
+        struct message_sizes sizes;
+        message_sizes(&m, &sizes);
+        delivery_publish(d, &from, system, &m);
+    }
+    free(out.ptr);
+}
+
+void system_publish_connections(struct server_info *info, struct delivery *d, struct account *about)
+{
+    static const char *const forms[] = {"$SYS.SERVER.ACCOUNT.%.*s.CONNS", "$SYS.ACCOUNT.%.*s.SERVER.CONNS"};
+    char subject[SYSTEM_SUBJECT_MAX];
+    struct event_head head;
+    struct account *system = accounts_system(accounts_now(&info->host->accounts));
+    if (system == NULL || slice_eq_str(about->name, ACCOUNT_GLOBAL))
+        return;
+    const struct options *o = client_settings(info->host)->owner;
+    bool others = o->cluster.port != 0 || o->gateway.name.len > 0;
+    if (others && !atomic_exchange(&about->asked_elsewhere, true))
+        ask_others(info, d, system, about);
+    event_head_make(d, &head);
+    for (int i = 0; i < 2; i++) {
+        int len = snprintf(subject, sizeof subject, forms[i], LOG_SLICE(about->name));
+        if (len < (int)sizeof subject)
+            send_connections(info, d, &head, system, slice_make(subject, (size_t)len), about);
+    }
+}
+
+void system_accounts_changed(struct system *s)
+{
+    const struct accounts *all = accounts_now(&s->config.host->accounts);
+    const struct account *a;
+    uint64_t seen = s->newest_account;
+    if (s->account == NULL || !s->config.others || accounts_trust(all) == NULL)
+        return;
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
+        bool limited = atomic_load(&a->max_connections) >= 0 || atomic_load(&a->max_leafnodes) >= 0;
+        if (a->id > seen && limited)
+            ask_others(s->config.info, s->delivery, s->account, a);
+        s->newest_account = a->id > s->newest_account ? a->id : s->newest_account;
+    }
+}
+
+/* Each account again while it has connections; many of them in several turns. */
+static void tell_again(void *ctx)
+{
+    struct system *s = ctx;
+    const struct accounts *all = accounts_now(&s->config.host->accounts);
+    struct account *a = NULL;
+    for (int i = 0; i < ACCOUNTS_A_TURN && (a = accounts_at(all, s->next_account)) != NULL; i++) {
+        if (ledger_used(&a->connections) > 0)
+            system_publish_connections(s->config.info, s->delivery, a);
+        remote_connections_expire(s, a);
+        s->next_account++;
+    }
+    if (a == NULL)
+        s->next_account = 0;
+    net_arm(s->loop, &s->connections, s->loop->now + (a == NULL ? AGAIN : PAUSE), tell_again, s);
+}
+
+void connections_begin(struct system *s)
+{
+    net_arm(s->loop, &s->connections, s->loop->now + AGAIN, tell_again, s);
+}
+
+/* Other servers say whom they mean in the body, too. */
+static bool names_account(struct system *s, slice body, slice account)
+{
+    struct named {
+        slice account;
+    } named = {account};
+    static const struct codec_json_field rows[] = {
+        CODEC_JSON_FIELD(struct named, account, "acc", CODEC_JSON_T_STRING, 0)};
+    static const struct codec_json_table table =
+        CODEC_JSON_TABLE("server.accNumConnsReq", struct named, rows);
+    struct codec_json_options how = {.borrow = true};
+    struct codec_json_error why;
+    char text[CODEC_JSON_ERROR_MAX];
+    if (body.len > 0 && !codec_json_read(&table, &named, body, &how, &why)) {
+        codec_json_error_text(&why, body, text);
+        log_err(s->config.host->log, "Error unmarshalling account connections request message: %s", text);
+        return false;
+    }
+    if (!slice_eq(named.account, account)) {
+        log_err(s->config.host->log, "Error unmarshalled account does not match subject");
+        return false;
+    }
+    return true;
+}
+
+void system_connections(struct system *s, const struct internal_msg *l, slice account)
+{
+    struct event_head head;
+    struct account *a = accounts_find(accounts_now(&s->config.host->accounts), account);
+    if (!names_account(s, l->data, account) || a == NULL || l->reply.len == 0 ||
+        ledger_used(&a->connections) == 0)
+        return;
+    event_head_make(s->delivery, &head);
+    send_connections(s->config.info, s->delivery, &head, s->account, l->reply, a);
+}
+
+/* ---- the server itself ---- */
+
+static void tell_server(struct system *s, const char *what)
+{
+    char subject[SYSTEM_SUBJECT_MAX];
+    struct codec_out out = {.grow = delivery_text_grow};
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    if (s->account == NULL)
+        return;
+    int len = snprintf(subject, sizeof subject, "$SYS.SERVER.%s.%s", s->config.info->identity->id, what);
+    server_info_write(s->config.info, &w);
+    event_send(s->delivery, s->account, slice_make(subject, (size_t)len), &out);
+    free(out.ptr);
+}
+
+void system_publish_lame_duck(struct system *s)
+{
+    tell_server(s, "LAMEDUCK");
+}
+
+void system_publish_shutdown(struct system *s)
+{
+    tell_server(s, "SHUTDOWN");
+}

@@ -1,0 +1,95 @@
+/* An account's limits hold for all servers together, so each tells the others how many connections it has. */
+#include "server/evict.h"
+#include "server/config/options.h"
+#include "server/system/system_private.h"
+
+#define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
+
+/* ns that an account may stay over its limit here before established clients are closed. The server that let
+ * the newcomer in closes it meanwhile. */
+#define GRACE INT64_C(1000000000)
+
+struct sender {
+    slice id, cluster;
+};
+
+struct told {
+    struct sender server;
+    bool has_server;
+    slice account;
+    int64_t clients, leafnodes;
+};
+
+static const struct codec_json_field server_rows[] = {
+    CODEC_JSON_FIELD(struct sender, id, "id", CODEC_JSON_T_STRING, 0),
+    CODEC_JSON_FIELD(struct sender, cluster, "cluster", CODEC_JSON_T_STRING, 0)};
+static const struct codec_json_table server_table =
+    CODEC_JSON_TABLE("server.ServerInfo", struct sender, server_rows);
+static const struct codec_json_field rows[] = {
+    CODEC_JSON_FIELD_OBJECT(struct told, server, has_server, "server", 0, &server_table),
+    CODEC_JSON_FIELD(struct told, account, "acc", CODEC_JSON_T_STRING, 0),
+    CODEC_JSON_FIELD(struct told, clients, "conns", CODEC_JSON_T_INT, 0),
+    CODEC_JSON_FIELD(struct told, leafnodes, "leafnodes", CODEC_JSON_T_INT, 0),
+};
+static const struct codec_json_table table = CODEC_JSON_TABLE("server.AccountNumConns", struct told, rows);
+
+static void on_grace_over(void *ctx)
+{
+    struct system *s = ctx;
+    evict_accounts(s->config.host);
+}
+
+/* An account that is in use in this cluster is loaded before a login here needs its count. One that only
+ * other clusters use is not: its JWT would spread to every resolver. */
+static bool is_worth_loading(const struct system *s, const struct told *t)
+{
+    const struct options *o = client_settings(s->config.host)->owner;
+    return (t->clients > 0 || t->leafnodes > 0) &&
+           (o->gateway.name.len == 0 || slice_eq(t->server.cluster, o->gateway.name));
+}
+
+void remote_connections_update(struct system *s, const struct internal_msg *l)
+{
+    struct told t = {.clients = 0};
+    struct codec_json_options how = {.borrow = true};
+    struct codec_json_error why;
+    if (!codec_json_read(&table, &t, l->data, &how, &why) || t.clients < 0 || t.leafnodes < 0) {
+        char text[CODEC_JSON_ERROR_MAX] = "a number is below 0";
+        if (t.clients >= 0 && t.leafnodes >= 0)
+            codec_json_error_text(&why, l->data, text);
+        log_err(s->config.host->log, "Error unmarshalling account connection event message: %s", text);
+        return;
+    }
+    if (slice_eq_str(t.server.id, s->config.info->identity->id))
+        return;
+    const struct accounts_ref *accounts = &s->config.host->accounts;
+    struct account *a = is_worth_loading(s, &t) ? accounts_lookup(accounts, t.account)
+                                                : accounts_find(accounts_now(accounts), t.account);
+    if (a == NULL)
+        return; /* system_accounts_changed asks again when it is loaded */
+    account_set_place(a, t.server.id, t.clients, t.leafnodes, s->loop->now);
+    if (!evict_is_due(a))
+        return;
+    if (slice_starts(l->subject, SLICE_LIT("$SYS._INBOX_."))) /* we asked: the newcomer is ours */
+        evict_account(s->config.host, a);
+    else if (s->grace.slot == 0)
+        net_arm(s->loop, &s->grace, s->loop->now + GRACE, on_grace_over, s);
+}
+
+/* $SYS.SERVER.<id>.SHUTDOWN */
+void remote_connections_forget(struct system *s, const struct internal_msg *l)
+{
+    static const size_t before = sizeof "$SYS.SERVER." - 1, behind = sizeof ".SHUTDOWN" - 1;
+    const struct accounts *all = accounts_now(&s->config.host->accounts);
+    struct account *a;
+    if (l->subject.len <= before + behind)
+        return;
+    slice id = slice_first(slice_from(l->subject, before), l->subject.len - before - behind);
+    for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++)
+        account_forget_place(a, id, 0);
+}
+
+void remote_connections_expire(struct system *s, struct account *a)
+{
+    account_forget_place(a, SLICE_EMPTY, s->loop->now - SILENCE);
+}

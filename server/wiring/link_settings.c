@@ -1,0 +1,67 @@
+#include "server/wiring/link_settings.h"
+
+#include "codec/bytes.h"
+#include "fabric/link/link.h"
+
+#include <stdlib.h>
+
+/* What the block of one kind of peer says. What it leaves out is the server's, but for `late`. */
+struct own {
+    int64_t ping_interval, ping_max, write_deadline;
+    enum opt_write_timeout late;
+    const struct opt_tls *tls;
+};
+
+static struct link_settings *make(const struct options *o, const struct own *own)
+{
+    static const struct opt_list none;
+    const struct opt_list *pins = own->tls == NULL ? &none : &own->tls->pinned;
+    size_t size = sizeof(struct link_settings) + pins->count * sizeof(slice);
+    for (size_t i = 0; i < pins->count; i++)
+        size += pins->items[i].len;
+    struct link_settings *w = malloc(size);
+    if (w == NULL)
+        return NULL;
+    *w = (struct link_settings){
+        .ping_interval = own->ping_interval > 0 ? own->ping_interval : o->ping_interval_ns,
+        .ping_max = (uint32_t)(own->ping_max > 0 ? own->ping_max : o->ping_max),
+        .write_deadline = own->write_deadline > 0 ? own->write_deadline : o->write_deadline_ns,
+        .late_closes = own->late == OPT_WRITE_CLOSE,
+        .pin_count = pins->count};
+    uint8_t *at = (uint8_t *)(w->pins + pins->count);
+    for (size_t i = 0; i < pins->count; i++)
+        w->pins[i] = bytes_keep(&at, pins->items[i]);
+    return w;
+}
+
+static void free_watch(struct epoch_node *n)
+{
+    free(n);
+}
+
+bool link_settings_apply(struct client_host *h, const struct options *o, struct epoch_reader *r)
+{
+    const struct opt_cluster *c = &o->cluster;
+    const struct opt_gateway *g = &o->gateway;
+    const struct opt_leafnodes *l = &o->leafnodes;
+    const struct own own[PEER_KINDS] = {
+        [PEER_ROUTES] = {c->ping_interval_ns, c->ping_max, c->write_deadline_ns, c->write_timeout, c->tls},
+        [PEER_GATEWAYS] = {0, 0, g->write_deadline_ns, g->write_timeout, g->tls},
+        [PEER_LEAFS] = {0, 0, l->write_deadline_ns, l->write_timeout, l->tls}};
+    struct link_settings *new[PEER_KINDS];
+    bool ok = true;
+    for (int i = 0; i < PEER_KINDS; i++)
+        ok = (new[i] = make(o, &own[i])) != NULL && ok;
+    for (int i = 0; i < PEER_KINDS; i++) {
+        struct link_settings *unused = ok ? atomic_exchange(&h->link_settings[i], new[i]) : new[i];
+        if (unused != NULL)
+            epoch_retire(r, &unused->dead, free_watch);
+    }
+    return ok;
+}
+
+void link_settings_free(struct client_host *h)
+{
+    for (int i = 0; i < PEER_KINDS; i++)
+        free(atomic_load(&h->link_settings[i]));
+}
