@@ -105,7 +105,7 @@ static size_t count_arguments(slice rest)
 static uint32_t token_of_wildcard(const struct transform *t, int64_t n)
 {
     slice rest = t->source, token;
-    for (uint32_t at = 0; codec_subject_token(&rest, &token); at++) {
+    for (uint32_t at = 0; n > 0 && codec_subject_token(&rest, &token); at++) {
         if (token_is_star(token) && --n == 0)
             return at;
     }
