@@ -11,7 +11,8 @@ cd "$(dirname "$0")/.."
 passed=0 failed=0
 
 # These observe the server as a process: its name, its descriptors, its memory. Under qemu they would observe the emulator.
-not_emulated='^test_(program)$'
+# test_profile looks up its own function names, and the static test programs are stripped.
+not_emulated='^test_(program|profile)$'
 mapfile -t unit_tests < <(basename -s .c tests/unit/test_*.c | grep -Ev "$not_emulated" | grep -E "${UNIT_TESTS:-.}")
 
 # run NAME COMMAND...: runs it with its output in a log, and prints its last line.

@@ -552,8 +552,10 @@ static size_t real_pipe_unsent(struct env_pipe *ep)
     int fd = pipe_of(ep)->fd, unsent = 0;
     struct tcp_info info;
     socklen_t len = sizeof info;
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 || info.tcpi_state == TCP_CLOSE ||
-        ioctl(fd, SIOCOUTQNSD, &unsent) < 0 || unsent < 0)
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 || info.tcpi_state == TCP_CLOSE)
+        return 0;
+    /* qemu lacks the first request. The second also counts bytes that wait for their ACK. */
+    if ((ioctl(fd, SIOCOUTQNSD, &unsent) < 0 && ioctl(fd, SIOCOUTQ, &unsent) < 0) || unsent < 0)
         return 0;
     return (size_t)unsent;
 }
