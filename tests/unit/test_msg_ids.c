@@ -58,6 +58,9 @@ static void test_like_a_list(void)
         for (id = 0; id < 700; id += 7)
             CU_ASSERT_EQUAL(find(&t, id, now), now - time_of[id] >= WINDOW ? 0 : seq_of[id]);
     }
+    CU_ASSERT_TRUE(msg_ids_add(&t, SLICE_LIT("last"), seq + 1, 2 * MANY));
+    msg_ids_expire(&t, 2 * MANY, INT64_MAX, SIZE_MAX, &due); /* a window that ends after the last timestamp */
+    CU_ASSERT(t.count > 0 && due == INT64_MIN);
     msg_ids_expire(&t, 3 * MANY, WINDOW, SIZE_MAX, &due);
     CU_ASSERT(t.count == 0 && due == INT64_MIN && msg_ids_newest(&t) == 0);
     msg_ids_free(&t);

@@ -44,6 +44,7 @@ static void test_patterns(void)
         {"0 0 0 */2 * fri", "2026-03-01T00:00:00Z"},
         {"0 0 0 30 feb *", NULL},
         {"@every 999ms", NULL},
+        {"@every 2562047h", NULL},
         {"@at tomorrow", NULL},
         {"* * * * *", NULL},
         {"60 * * * * *", NULL},

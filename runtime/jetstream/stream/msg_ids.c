@@ -133,7 +133,8 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
             unlink_id(t, m);
         t->begin = place_of(t, 1);
     }
-    *due = t->used == 0 ? INT64_MIN : t->ring[t->begin].ts + window;
+    if (t->used == 0 || __builtin_add_overflow(t->ring[t->begin].ts, window, due))
+        *due = INT64_MIN; /* no id will expire */
     if (t->cap >= 4 * RING_MIN && t->used < t->cap / 8)
         (void)resize(t, t->cap / 4); /* else it stays large */
 }

@@ -252,6 +252,12 @@ static bool next_cron(const struct schedule *p, const struct schedule_zone *z, i
     return true;
 }
 
+/* Returns false if the result is after the year 2262, which a timestamp cannot hold. */
+static bool add_interval(int64_t from, int64_t interval, int64_t *due)
+{
+    return !__builtin_add_overflow(rounded(from), interval, due);
+}
+
 bool schedule_next(const struct schedule *p, const struct schedule_zone *z, int64_t last, int64_t now,
                    int64_t *due)
 {
@@ -260,10 +266,7 @@ bool schedule_next(const struct schedule *p, const struct schedule_zone *z, int6
         *due = p->ns;
         return true;
     case SCHEDULE_EVERY:
-        *due = rounded(last) + p->ns;
-        if (*due < now)
-            *due = rounded(now) + p->ns;
-        return true;
+        return add_interval(last, p->ns, due) && (*due >= now || add_interval(now, p->ns, due));
     case SCHEDULE_CRON:
         break;
     }
