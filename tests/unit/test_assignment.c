@@ -210,6 +210,7 @@ static void damaged_snapshots_are_refused(void)
     struct js_failure why = {0};
     const struct meta_snapshot_reader nobody = {NULL, NULL, NULL};
     CU_ASSERT_FALSE(meta_snapshot_read(SLICE_LIT("\xff\xff\xff\xff\x0f xyz"), &nobody, &why));
+    CU_ASSERT_PTR_NOT_NULL(strstr(why.text, "larger than 1 GiB"));
 }
 
 /* ---- by hand ---- */

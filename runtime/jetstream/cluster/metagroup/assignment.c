@@ -495,6 +495,9 @@ static bool take_stream(void *ctx, slice json, struct js_failure *why)
     return ok;
 }
 
+/* The block states its own length. This limit is room for about a million assignments. */
+#define SNAPSHOT_JSON_MAX ((size_t)1 << 30)
+
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, struct js_failure *why)
 {
     struct reading r = {.to = to};
@@ -502,6 +505,8 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
     if (block.len == 0)
         return true;
     enum s2_rc rc = s2_block_length(block, &len, NULL);
+    if (rc == S2_OK && len > SNAPSHOT_JSON_MAX)
+        return js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "meta snapshot is larger than 1 GiB");
     uint8_t *json = rc == S2_OK ? malloc(len + 1) : NULL;
     if (rc == S2_OK && json == NULL)
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
