@@ -106,7 +106,7 @@ static void a_leader_asks_whether_it_still_is(void)
     read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    read_index_on_term(&t.point, 2, 7); /* he answers the first question now */
+    read_index_on_term(&t.point, 2, 7); /* the reply to the first request */
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     read_index_on_term(&t.point, 2, 8); /* and then the second: another one leads */
     read_index_on_term(&t.point, 3, 7);
@@ -220,7 +220,7 @@ static void without_a_leader_there_is_an_answer_in_the_end(void)
     struct talk t;
     begin(&t);
     turn(&t);
-    for (unsigned i = 0; i < 2 * READ_LEADERLESS_TICKS; i++) /* he is silent, and nobody else leads */
+    for (unsigned i = 0; i < 2 * READ_LEADERLESS_TICKS; i++) /* no leader replies */
         CU_ASSERT_EQUAL(later(&t), READ_WAIT);
     t.scene.leader = 0;
     CU_ASSERT_EQUAL(later(&t), READ_STALE);

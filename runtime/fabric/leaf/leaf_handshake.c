@@ -273,7 +273,7 @@ void leaf_on_connect(struct link *l, slice json)
         link_close(l, "Protocol Violation");
     else if (l->received_connect && check->connect.name.len > 0)
         link_refuse(l, LEAF_DUPLICATE, LEAF_DUPLICATE);
-    else if (l->received_connect && f->at != NULL) { /* who has no name can not be taken for another one */
+    else if (l->received_connect && f->at != NULL) { /* a peer without a name is no duplicate */
         send_info(f, true);
         leaf_readvertise(f);
     } else if (!l->received_connect) {

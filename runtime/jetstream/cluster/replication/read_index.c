@@ -83,7 +83,7 @@ bool read_index_reached(const struct read_index *p, const struct read_view *s)
 static void send_request(struct read_index *p, const struct read_link *link, const struct read_view *s,
                          int64_t now)
 {
-    bool plain = s->leader != 0 && s->leader == p->midge_leader; /* he knows our words */
+    bool plain = s->leader != 0 && s->leader == p->midge_leader; /* the leader runs midge */
     bool first = p->tries == 0;
     for (size_t i = 0; i < READ_PEERS_MAX; i++)
         p->responses[i].term = 0;

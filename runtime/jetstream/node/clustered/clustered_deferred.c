@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define TIMEOUT INT64_C(4000000000) /* after the election; who asks waits five seconds, as a rule */
+#define TIMEOUT INT64_C(4000000000) /* after the election; clients usually wait five seconds */
 #define AGAIN   INT64_C(100000000)
 
 #define COMMIT_POLL    INT64_C(10000000)
