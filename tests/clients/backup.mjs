@@ -174,7 +174,7 @@ const tests = {
         await jetstream(nc).publish('s.short', '', { headers: h });
         for (let i = 0; i < 10000; i++)
             nc.publish(`s.${i}`, 'x');
-        await until(async () => (await jsm.streams.info('S')).state.messages === 10001);
+        await until(async () => (await jsm.streams.info('S')).state.last_seq === 10001);
         const { answer, chunks } = await snapshot(nc, 'S');
         await jsm.streams.delete('S');
         const back = await restore(nc, 'S', answer, Buffer.concat(chunks));
@@ -185,6 +185,39 @@ const tests = {
         const { state } = await jsm.streams.info('S');
         assert.equal(state.messages, 10000);
         assert.equal((await jsm.getAccountInfo()).memory, state.bytes);
+        await nc.close();
+        return peer;
+    },
+
+    async 'a message that expires at a restore or a start is taken off the account once'() {
+        const peer = await Peer.start(JETSTREAM);
+        let nc = await peer.connect();
+        let jsm = await jetstreamManager(nc);
+        const h = headers();
+        h.set('Nats-TTL', '2');
+        const fillBriefly = async (name, storage) => {
+            await jsm.streams.add({ name, subjects: [name], storage, allow_msg_ttl: true });
+            await jetstream(nc).publish(name, 'brief', { headers: h });
+            await jetstream(nc).publish(name, 'lasting');
+        };
+        const usageIsRight = async (name, kind) => {
+            await until(async () => (await jsm.streams.info(name)).state.messages === 1);
+            assert.equal((await jsm.getAccountInfo())[kind], (await jsm.streams.info(name)).state.bytes, name);
+        };
+        await fillBriefly('M', 'memory');
+        const { answer, chunks } = await snapshot(nc, 'M');
+        await usageIsRight('M', 'memory');
+        await jsm.streams.delete('M');
+        assert.equal((await restore(nc, 'M', answer, Buffer.concat(chunks))).error, undefined);
+        await usageIsRight('M', 'memory');
+        await fillBriefly('F', 'file');
+        await nc.close();
+        await peer.stop();
+        await sleep(2500);
+        await peer.restart();
+        nc = await peer.connect();
+        jsm = await jetstreamManager(nc);
+        await usageIsRight('F', 'storage');
         await nc.close();
         return peer;
     },

@@ -32,9 +32,12 @@ static bool server_has_room(void *ctx)
     return false;
 }
 
+/* What a stream removes while it opens was never counted: js_quota_count adds only what is left. */
 static void changed(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
+    if (!hosted_stream_is_open(h))
+        return;
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
     atomic_fetch_add_explicit(memory ? &h->js_account->memory : &h->js_account->storage, bytes,
