@@ -102,6 +102,13 @@ bool process_ended(struct process *p)
     return !p->running;
 }
 
+bool process_signal(const struct process *p, int number)
+{
+    siginfo_t info;
+    return kill(p->pid, number) == 0 &&
+           (number != SIGSTOP || waitid(P_PID, (id_t)p->pid, &info, WSTOPPED | WEXITED | WNOWAIT) == 0);
+}
+
 void process_kill(struct process *p)
 {
     int status;

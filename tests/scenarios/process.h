@@ -35,6 +35,9 @@ bool process_ended(struct process *p);
  * then holds the lines about everything that the process has done. */
 void process_settle(const struct process *p);
 
+/* Sends a signal. After SIGSTOP it waits until every thread has stopped. Returns false with errno set. */
+bool process_signal(const struct process *p, int number);
+
 /* SIGKILL and wait. */
 void process_kill(struct process *p);
 

@@ -333,7 +333,7 @@ bool verb_signal(struct play *p)
             /* From here on the server may go when it likes; `exits` says when it must. */
             server->may_be_gone |=
                 signals[i].number == SIGTERM || signals[i].number == SIGINT || signals[i].number == SIGUSR2;
-            return kill(server->process.pid, signals[i].number) == 0 ||
+            return process_signal(&server->process, signals[i].number) ||
                    play_fail(p, "kill: %s", strerror(errno));
         }
     }
