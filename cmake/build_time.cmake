@@ -9,7 +9,7 @@ set(MIDGE_COLD_SOURCES
     "runtime/account/(auth|callout|certmap|claimed|dn|login|proxies|share_build)\\.c"
     "runtime/base/(config_|zone)"
     "runtime/client/client_(info|view)\\.c"
-    "runtime/fabric/.*(auth|dial|door|hello|login|remotes|urls|view)\\.c"
+    "runtime/fabric/.*(auth|dial|handshake|login|remotes|urls|view)\\.c"
     "runtime/identity/"
     "runtime/jetstream/.*(info|repair|view)[a-z_]*\\.c"
     "runtime/jetstream/api/(account|cluster|consumer|list|stream|system|transfer)_calls\\.c"
