@@ -324,31 +324,30 @@ static uint64_t a_start_with_n_accounts(unsigned loops, unsigned n)
     return count();
 }
 
-static struct sim_client *join_leaf(unsigned i)
+static struct sim_client *join_leaf(unsigned i, bool isolated)
 {
     struct sim_client *leaf = sim_peer_new(server, 7422);
     sim_client_expect(leaf, "\r\n");
     sim_client_send(
         leaf,
         "CONNECT {\"server_id\":\"L%u\",\"name\":\"l%u\",\"cluster\":\"l%u\",\"version\":\"2.15.1\","
-        "\"protocol\":1}\r\nLS+ fleet.a\r\nLS+ fleet.b\r\nLS+ fleet.c\r\nLS+ device.%u\r\n",
-        i, i, i, i);
+        "\"remote_account\":\"$G\",\"isolate\":%s,\"protocol\":1}\r\n"
+        "LS+ fleet.a\r\nLS+ fleet.b\r\nLS+ $SYS.REQ.USER.INFO\r\nLS+ out\r\nLS+ device.%u\r\n",
+        i, i, i, isolated ? "true" : "false", i);
     sim_client_sync(leaf);
     return leaf;
 }
 
 static struct sim_client *start_fleet(unsigned loops, unsigned n)
 {
-    start(loops, HOST
-          "leafnodes { listen: \"10.0.0.1:7422\", compression: off, isolate_leafnode_interest: true }\n");
+    start(loops, HOST "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n");
     for (unsigned i = 1; i < n; i++)
-        join_leaf(i);
-    return join_leaf(0);
+        join_leaf(i, true);
+    return join_leaf(0, true);
 }
 
-static uint64_t interest_of_an_isolated_leaf_among_n(unsigned loops, unsigned n)
+static uint64_t changes_of_interest(struct sim_client *leaf)
 {
-    struct sim_client *leaf = start_fleet(loops, n);
     count();
     for (unsigned i = 0; i < JOB; i++)
         sim_client_send(leaf, "LS+ jobs.%u\r\nLS- jobs.%u\r\n", i, i);
@@ -356,12 +355,23 @@ static uint64_t interest_of_an_isolated_leaf_among_n(unsigned loops, unsigned n)
     return count();
 }
 
-/* The hub looks once at each subject of the account, and each leaf has one of its own. */
-static uint64_t a_leaf_joins_n_others(unsigned loops, unsigned n)
+static uint64_t interest_of_an_isolated_leaf_among_n(unsigned loops, unsigned n)
+{
+    return changes_of_interest(start_fleet(loops, n));
+}
+
+static uint64_t interest_of_a_leaf_among_n_isolated(unsigned loops, unsigned n)
+{
+    start_fleet(loops, n);
+    return changes_of_interest(join_leaf(n, false));
+}
+
+/* Each leaf has a subject of its own, and shares others with the rest and with a client of the hub. */
+static uint64_t an_isolated_leaf_joins_n_others(unsigned loops, unsigned n)
 {
     start_fleet(loops, n);
     count();
-    join_leaf(n);
+    join_leaf(n, true);
     return count();
 }
 
@@ -398,7 +408,8 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(expiry_of_n_messages_by_ttl, 300, 10)       \
     X(a_stream_with_n_crossing_subjects, 200, 10) \
     X(a_start_with_n_accounts, 30, 10)            \
-    X(a_leaf_joins_n_others, 10, 10)              \
+    X(an_isolated_leaf_joins_n_others, 10, 1)     \
+    X(interest_of_a_leaf_among_n_isolated, 10, 1) \
     X(interest_of_an_isolated_leaf_among_n, 10, 1)
 
 #define AS_FUNCTION(shape, n, job_grows)          \

@@ -3,11 +3,15 @@
  * What a leaf node is told depends on who wants it: not on what it wants itself, nor on what the other
  * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
  * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
- * leaf node can notice costs no such step. `adverts` keeps what each has heard already. */
+ * leaf node can notice costs no such step. `adverts` keeps what each has heard already.
+ *
+ * An isolated connection costs nothing for the interest of other leaf nodes, neither when that changes nor
+ * when the connection is new: such interest has a table of its own, and is not in the catalog. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
 
+#include <assert.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,10 +20,29 @@
 
 /* ---- what other servers want ---- */
 
+/* Which leaf connections hear of a wish depends on where it comes from. */
+enum remote_sub_kind {
+    REMOTE_SUB_IMPORT, /* all */
+    REMOTE_SUB_SERVER, /* of a client of another server: those whose hub we are */
+    REMOTE_SUB_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
+    REMOTE_SUB_LEAF,   /* of a leaf node of ours: all that are not isolated */
+    REMOTE_SUB_KINDS
+};
+
+static bool reaches_isolated(unsigned kind)
+{
+    return kind == REMOTE_SUB_IMPORT || kind == REMOTE_SUB_SERVER;
+}
+
+static struct table *table_for(struct leaf_account *a, unsigned kind)
+{
+    return reaches_isolated(kind) ? &a->server_subs : &a->leaf_subs;
+}
+
 static uint64_t hash_of(const struct leaf_account *a, slice subject, slice queue)
 {
-    return hash_bytes(subject, a->remote_subs.seed) ^
-           (queue.len == 0 ? 0 : hash_bytes(queue, ~a->remote_subs.seed));
+    return hash_bytes(subject, a->server_subs.seed) ^
+           (queue.len == 0 ? 0 : hash_bytes(queue, ~a->server_subs.seed));
 }
 
 static bool is_about(const struct remote_sub *w, slice subject, slice queue)
@@ -27,14 +50,22 @@ static bool is_about(const struct remote_sub *w, slice subject, slice queue)
     return slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
 }
 
-static struct remote_sub *first_wish(const struct leaf_account *a, uint64_t hash)
+static struct remote_sub *first_wish(const struct table *t, uint64_t hash)
 {
-    return CONTAINER_OF(table_first(&a->remote_subs, hash), struct remote_sub, link);
+    return CONTAINER_OF(table_first(t, hash), struct remote_sub, link);
 }
 
 static struct remote_sub *next_wish(const struct remote_sub *w)
 {
     return CONTAINER_OF(table_next(&w->link), struct remote_sub, link);
+}
+
+/* Walks both tables, the one that reaches isolated connections first. `w` is NULL at the start. */
+static const struct remote_sub *wish_after(const struct leaf_account *a, uint64_t hash,
+                                           const struct remote_sub *w)
+{
+    const struct remote_sub *next = w == NULL ? first_wish(&a->server_subs, hash) : next_wish(w);
+    return next == NULL && (w == NULL || reaches_isolated(w->kind)) ? first_wish(&a->leaf_subs, hash) : next;
 }
 
 /* For who looks at its leaf node. */
@@ -51,18 +82,18 @@ static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kin
     if (w == NULL)
         return;
     *w = (struct remote_sub){.sub = sub, .kind = kind};
-    table_add(&a->remote_subs, &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    table_add(table_for(a, kind), &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
     count_interest(sub, 1);
 }
 
-static void remove_wish(struct leaf_account *a, const struct sub *sub)
+static void remove_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
-    struct remote_sub *w = first_wish(a, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    struct remote_sub *w = first_wish(table_for(a, kind), hash_of(a, sub_subject(sub), sub_queue(sub)));
     while (w != NULL && w->sub != sub)
         w = next_wish(w);
     if (w == NULL)
         return; /* there was no memory for it */
-    table_remove(&a->remote_subs, &w->link);
+    table_remove(table_for(a, kind), &w->link);
     count_interest(sub, -1);
     free(w);
 }
@@ -76,7 +107,8 @@ struct leaf_account *leaf_account_new(struct env *env)
         return NULL;
     pthread_mutex_init(&a->lock, NULL);
     env_random(env, random, sizeof random);
-    env_random(env, &a->remote_subs.seed, sizeof a->remote_subs.seed);
+    env_random(env, &a->server_subs.seed, sizeof a->server_subs.seed);
+    a->leaf_subs.seed = a->accepted.seed = a->catalog.subjects.table.seed = a->server_subs.seed;
     char *to = stpcpy(a->loop_subject, "$LDS.");
     for (size_t i = 0; i < sizeof random; i++)
         *to++ = letters[random[i] % 62];
@@ -87,9 +119,37 @@ void leaf_account_free(struct leaf_account *a)
 {
     if (a == NULL)
         return;
-    table_free_items(&a->remote_subs);
+    table_free_items(&a->server_subs);
+    table_free_items(&a->leaf_subs);
+    (void)table_take_all(&a->accepted);
+    adverts_free(&a->catalog.subjects);
     pthread_mutex_destroy(&a->lock);
     free(a);
+}
+
+/* ---- the catalog for isolated connections ---- */
+
+/* Records the present state of a subject, of which this server's clients have `local` subscriptions. */
+static void catalog_update(struct leaf_account *a, slice subject, slice queue, uint64_t local)
+{
+    const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
+    uint64_t before;
+    if (a->catalog.users == 0)
+        return;
+    const struct remote_sub *w = local > 0 ? NULL : first_wish(&a->server_subs, hash_of(a, subject, queue));
+    while (w != NULL && !is_about(w, subject, queue))
+        w = next_wish(w);
+    if (!adverts_set(&a->catalog.subjects, &key, local > 0 || w != NULL ? local + 1 : 0, &before))
+        a->catalog.lossy = true;
+}
+
+static void catalog_release(struct leaf_catalog *c)
+{
+    assert(c->users > 0);
+    if (--c->users > 0)
+        return;
+    adverts_free(&c->subjects);
+    c->filled = c->lossy = false;
 }
 
 /* ---- what a leaf node is told ---- */
@@ -112,15 +172,6 @@ static slice cluster_of(const struct sub *sub)
     const uint8_t *end = memchr(sid.ptr, ' ', sid.len);
     return slice_first(sid, end == NULL ? sid.len : (size_t)(end - sid.ptr));
 }
-
-/* Which leaf connections hear of a wish depends on where it comes from. */
-enum remote_sub_kind {
-    REMOTE_SUB_IMPORT, /* all */
-    REMOTE_SUB_SERVER, /* of a client of another server: those whose hub we are */
-    REMOTE_SUB_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
-    REMOTE_SUB_LEAF,   /* of a leaf node of ours: all that are not isolated */
-    REMOTE_SUB_KINDS
-};
 
 static enum remote_sub_kind kind_of(const struct sub *sub)
 {
@@ -160,8 +211,10 @@ static bool same_owner(const struct adverts_key *a, const struct adverts_key *b)
 static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && (n == 0 || queue.len > 0);
-         w = next_wish(w)) {
+    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL && (n == 0 || queue.len > 0);
+         w = wish_after(a, hash, w)) {
+        if (to->isolated && !reaches_isolated(w->kind))
+            break;
         if (!hears(to, (enum remote_sub_kind)w->kind) || !is_about(w, subject, queue))
             continue;
         const struct adverts_key owner = owner_of(w->sub),
@@ -186,12 +239,13 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue), before;
     size_t few = 0;
-    *t = (struct tally){.by_owner.table.seed = a->remote_subs.seed};
-    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && few < TALLY_FROM; w = next_wish(w))
+    *t = (struct tally){.by_owner.table.seed = a->server_subs.seed};
+    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL && few < TALLY_FROM;
+         w = wish_after(a, hash, w))
         few++;
     if (few < TALLY_FROM)
         return false;
-    for (const struct remote_sub *w = first_wish(a, hash); w != NULL; w = next_wish(w)) {
+    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL; w = wish_after(a, hash, w)) {
         if (!is_about(w, subject, queue))
             continue;
         const struct adverts_key owner = owner_of(w->sub);
@@ -216,15 +270,14 @@ static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
 
 /* Returns whether a connection may notice that this wish has come or gone. None does if all are isolated from
  * it, or if it is plain interest that two other owners of its kind have, too. */
-static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
+static bool is_noticed(struct leaf_account *a, const struct sub *sub, enum remote_sub_kind kind)
 {
-    enum remote_sub_kind kind = kind_of(sub);
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
     struct adverts_key first = {0};
     bool seen = false;
-    if (a->leafs == NULL || (kind >= REMOTE_SUB_REMOTE && a->not_isolated == 0))
+    if ((reaches_isolated(kind) ? a->leafs : a->not_isolated) == NULL)
         return false;
-    for (const struct remote_sub *w = first_wish(a, hash); w != NULL && !sub_has_queue(sub);
+    for (const struct remote_sub *w = first_wish(table_for(a, kind), hash); w != NULL && !sub_has_queue(sub);
          w = next_wish(w)) {
         if (w->sub == sub || w->kind != kind || !is_about(w, sub_subject(sub), SLICE_EMPTY))
             continue;
@@ -241,7 +294,7 @@ static bool is_noticed(const struct leaf_account *a, const struct sub *sub)
 static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue);
-    const struct remote_sub *w = first_wish(a, hash);
+    const struct remote_sub *w = first_wish(&a->server_subs, hash);
     while (w != NULL && !(w->kind == REMOTE_SUB_IMPORT && is_about(w, subject, queue)))
         w = next_wish(w);
     return w != NULL;
@@ -272,7 +325,7 @@ static void write_line(struct leaf *f, struct touched *t, slice subject, slice q
     outbox_unlock(o);
 }
 
-/* Tell what differs from what it was told. Both locks of the account are held. */
+/* Advertises what differs from what the connection has received. The caller holds a->lock. */
 static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
                  uint64_t local, const struct tally *tally)
 {
@@ -289,8 +342,9 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
         write_line(f, t, subject, queue, now);
 }
 
+/* Advertises a change to every connection, or without `isolated_too` to those that are not isolated. */
 static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice subject, slice queue,
-                     uint64_t local)
+                     uint64_t local, bool isolated_too)
 {
     struct notifier t;
     struct tally tally;
@@ -298,7 +352,8 @@ static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice 
         return;
     bool tallied = make_tally(a, subject, queue, &tally);
     notifier_begin(&t, caller);
-    for (struct leaf *f = a->leafs; f != NULL; f = f->next)
+    for (struct leaf *f = isolated_too ? a->leafs : a->not_isolated; f != NULL;
+         f = isolated_too ? f->next : f->next_not_isolated)
         tell(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
     notifier_end(&t);
     adverts_free(&tally.by_owner);
@@ -309,7 +364,8 @@ void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller,
 {
     struct leaf_account *a = at->leafs;
     pthread_mutex_lock(&a->lock);
-    tell_all(a, caller, subject, queue, local);
+    catalog_update(a, subject, queue, local);
+    tell_all(a, caller, subject, queue, local, true);
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -325,7 +381,7 @@ static bool is_ours(const struct sub *sub)
 static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    const struct remote_sub *w = first_wish(a, hash);
+    const struct remote_sub *w = first_wish(&a->leaf_subs, hash);
     for (; w != NULL && (n == 0 || queue.len > 0); w = next_wish(w)) {
         if (w->kind == REMOTE_SUB_LEAF && slice_eq(cluster_of(w->sub), cluster) &&
             is_about(w, subject, queue))
@@ -354,7 +410,7 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue);
     pthread_mutex_lock(&a->lock);
-    const struct remote_sub *w = first_wish(a, hash);
+    const struct remote_sub *w = first_wish(&a->leaf_subs, hash);
     for (; w != NULL; w = next_wish(w)) { /* a cluster may come twice, with the same number */
         if (is_about(w, subject, queue) && is_ours(w->sub))
             fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
@@ -370,13 +426,16 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
 {
     struct account_link *at = ctx;
     struct leaf_account *a = at->leafs;
+    enum remote_sub_kind kind = kind_of(sub);
     pthread_mutex_lock(&a->lock);
     if (came)
-        add_wish(a, sub, kind_of(sub));
+        add_wish(a, sub, kind);
     else
-        remove_wish(a, sub);
-    if (is_noticed(a, sub))
-        tell_all(a, caller, sub_subject(sub), sub_queue(sub), local);
+        remove_wish(a, sub, kind);
+    if (reaches_isolated(kind))
+        catalog_update(a, sub_subject(sub), sub_queue(sub), local);
+    if (is_noticed(a, sub, kind))
+        tell_all(a, caller, sub_subject(sub), sub_queue(sub), local, reaches_isolated(kind));
     tell_routes(at, caller, sub);
     pthread_mutex_unlock(&a->lock);
 }
@@ -391,8 +450,31 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
     (void)caller;
     (void)before;
     pthread_mutex_lock(&a->lock);
+    if (f->isolated)
+        catalog_update(a, subject, queue, after);
     tell(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
     pthread_mutex_unlock(&a->lock);
+}
+
+static void tell_cataloged(void *ctx, const struct adverts_key *key, uint64_t value)
+{
+    struct leaf *f = ctx;
+    tell(f->at->leafs, f, &f->link.conn.loop->touched, key->subject, key->queue, value - 1, NULL);
+}
+
+/* Advertises the next subjects. Returns false after the last one. */
+static bool replay_step(struct leaf *f)
+{
+    struct leaf_account *a = f->at->leafs;
+    bool more = !f->from_catalog && sublist_replay_step(f->principal.account->sublist, &f->replay,
+                                                        &f->link.conn.loop->reader, tell_present, f);
+    pthread_mutex_lock(&a->lock);
+    if (f->from_catalog)
+        more = adverts_walk(&a->catalog.subjects, &f->catalog_cursor, SUBLIST_BATCH, tell_cataloged, f);
+    else if (f->isolated && !more)
+        a->catalog.filled = true;
+    pthread_mutex_unlock(&a->lock);
+    return more;
 }
 
 /* A page a turn: a million subscriptions hold up nobody. */
@@ -400,20 +482,78 @@ static void replay_some(void *ctx)
 {
     struct leaf *f = ctx;
     struct net_loop *l = f->link.conn.loop;
-    if (!f->link.conn.closing &&
-        sublist_replay_step(f->principal.account->sublist, &f->replay, &l->reader, tell_present, f))
+    if (!f->link.conn.closing && replay_step(f))
         net_arm(l, &f->replay_timer, l->now, replay_some, f);
 }
 
-/* A server that comes again has lost its first connection, and this side has not noticed. */
-static void replace_double(struct leaf *f, struct leaf *others)
+/* Advertises the loop detection subject and prepares replay_some. The caller holds a->lock. */
+static void start_replay(const struct leaf_account *a, struct leaf *f)
 {
-    for (struct leaf *o = others; f->link.dial == NULL && o != NULL; o = o->next) {
-        if (o->link.dial != NULL || f->remote_account[0] == '\0' || strcmp(o->name, f->name) != 0 ||
-            strcmp(o->cluster, f->cluster) != 0 || strcmp(o->remote_account, f->remote_account) != 0)
+    write_line(f, &f->link.conn.loop->touched, slice_str(a->loop_subject), SLICE_EMPTY, 1);
+    f->replay = (struct sublist_scan){0};
+    f->catalog_cursor = 0;
+    f->from_catalog = f->isolated && a->catalog.filled && !a->catalog.lossy;
+}
+
+/* Returns whether a later connection with the same name, cluster and remote account replaces this one. */
+static bool is_replaceable(const struct leaf *f)
+{
+    return f->link.dial == NULL && f->remote_account[0] != '\0';
+}
+
+static uint64_t name_hash(const struct leaf_account *a, const struct leaf *f)
+{
+    return hash_bytes(slice_str(f->name), table_hash(&a->accepted, slice_str(f->cluster)));
+}
+
+/* A server that comes again has lost its first connection, and this side has not noticed. */
+static void replace_double(const struct leaf_account *a, struct leaf *f)
+{
+    for (struct table_link *at = table_first(&a->accepted, name_hash(a, f)); at != NULL;
+         at = table_next(at)) {
+        struct leaf *o = CONTAINER_OF(at, struct leaf, by_name);
+        if (strcmp(o->name, f->name) != 0 || strcmp(o->cluster, f->cluster) != 0 ||
+            strcmp(o->remote_account, f->remote_account) != 0)
             continue;
         link_log(&f->link, LOG_WRN, "Replacing connection from same server");
         link_replace(&o->link, &f->link.conn.loop->touched, LEAF_DUPLICATE);
+    }
+}
+
+/* Adds the connection to its account's lists. The caller holds a->lock, also for unregister_leaf. */
+static void register_leaf(struct leaf_account *a, struct leaf *f)
+{
+    if (is_replaceable(f)) {
+        replace_double(a, f);
+        table_add(&a->accepted, &f->by_name, name_hash(a, f));
+    }
+    f->next = a->leafs;
+    f->previous = &a->leafs;
+    if (f->next != NULL)
+        f->next->previous = &f->next;
+    a->leafs = f;
+    if (f->isolated) {
+        a->catalog.users++;
+    } else {
+        f->next_not_isolated = a->not_isolated;
+        a->not_isolated = f;
+    }
+}
+
+static void unregister_leaf(struct leaf_account *a, struct leaf *f)
+{
+    if (is_replaceable(f))
+        table_remove(&a->accepted, &f->by_name);
+    *f->previous = f->next;
+    if (f->next != NULL)
+        f->next->previous = f->previous;
+    if (f->isolated) {
+        catalog_release(&a->catalog);
+    } else {
+        struct leaf **at = &a->not_isolated;
+        while (*at != f)
+            at = &(*at)->next_not_isolated;
+        *at = f->next_not_isolated;
     }
 }
 
@@ -452,11 +592,8 @@ bool leaf_begin_interest(struct leaf *f)
     }
     f->at = at;
     pthread_mutex_lock(&at->leafs->lock);
-    replace_double(f, at->leafs->leafs);
-    f->next = at->leafs->leafs;
-    at->leafs->leafs = f;
-    at->leafs->not_isolated += !f->isolated;
-    write_line(f, &f->link.conn.loop->touched, slice_str(at->leafs->loop_subject), SLICE_EMPTY, 1);
+    register_leaf(at->leafs, f);
+    start_replay(at->leafs, f);
     pthread_mutex_unlock(&at->leafs->lock);
     replay_some(f);
     return true;
@@ -466,9 +603,8 @@ void leaf_readvertise(struct leaf *f)
 {
     pthread_mutex_lock(&f->at->leafs->lock);
     adverts_free(&f->adverts);
-    write_line(f, &f->link.conn.loop->touched, slice_str(f->at->leafs->loop_subject), SLICE_EMPTY, 1);
+    start_replay(f->at->leafs, f);
     pthread_mutex_unlock(&f->at->leafs->lock);
-    f->replay = (struct sublist_scan){0};
     replay_some(f);
 }
 
@@ -583,11 +719,7 @@ void leaf_drop_interest(struct leaf *f)
     if (f->at != NULL) {
         struct leaf_account *a = f->at->leafs;
         pthread_mutex_lock(&a->lock);
-        struct leaf **at = &a->leafs;
-        while (*at != f)
-            at = &(*at)->next;
-        *at = f->next;
-        a->not_isolated -= !f->isolated;
+        unregister_leaf(a, f);
         adverts_free(&f->adverts);
         pthread_mutex_unlock(&a->lock);
     }

@@ -30,17 +30,22 @@
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
 struct leaf {
-    struct link link;           /* first; its owner is the leaf_nodes */
-    struct principal principal; /* its permissions apply through `rules`, except allow_responses */
-    struct account_link *at;    /* the account's; NULL: not registered */
-    struct leaf *next;          /* the next leaf of the account, under leaf_account.lock */
-    struct origin_client who;   /* describes the connection as the requestor, whatever its messages claim */
-    struct adverts adverts;     /* under leaf_account.lock */
-    struct sid_map subs;        /* the other side's interest; keys are "subject queue" */
-    struct shadows shadows;     /* the shadows of `subs` in other accounts */
+    struct link link;               /* first; its owner is the leaf_nodes */
+    struct principal principal;     /* its permissions apply through `rules`, except allow_responses */
+    struct account_link *at;        /* the account's; NULL: not registered */
+    struct leaf *next;              /* the next leaf of the account, under leaf_account.lock */
+    struct leaf **previous;         /* the pointer to this one in that list */
+    struct leaf *next_not_isolated; /* likewise, in leaf_account.not_isolated */
+    struct table_link by_name;      /* in leaf_account.accepted, if it is replaced when it reconnects */
+    struct origin_client who; /* describes the connection as the requestor, whatever its messages claim */
+    struct adverts adverts;   /* under leaf_account.lock */
+    struct sid_map subs;      /* the other side's interest; keys are "subject queue" */
+    struct shadows shadows;   /* the shadows of `subs` in other accounts */
     struct net_timer replay_timer;
     struct net_timer hub_timer; /* timeout for the peer's next step in the handshake */
-    struct sublist_scan replay;
+    struct sublist_scan replay; /* how far the account's interest has been advertised */
+    uint64_t catalog_cursor;    /* the same, if `from_catalog` */
+    bool from_catalog;          /* that walk reads leaf_account.catalog instead of the sublist */
     struct leaf_check *check;   /* the authentication in progress, or NULL */
     struct leaf_check *known;   /* the successful one, kept for reauthentication; or NULL */
     struct cert_identity *cert; /* of a certificate that names the user */
@@ -77,13 +82,28 @@ struct remote_sub {
 
 struct leaf_alias;
 
+/* The interest that an isolated connection may receive: that of clients, imports and other servers' clients.
+ * It spares a new one the walk over the subscriptions of all other leaf nodes. It is kept only while the
+ * account has isolated connections: the first one's walk over the sublist fills it, and the hooks update it.
+ */
+struct leaf_catalog {
+    struct adverts subjects; /* by subject and queue; the value is 1 + the local interest */
+    size_t users;            /* isolated connections */
+    bool filled;             /* a walk over the sublist has ended */
+    bool lossy;              /* an allocation has failed, so new connections walk the sublist */
+};
+
 /* The leaf node state of one account. */
 struct leaf_account {
-    pthread_mutex_t lock; /* taken under the lock of the account's sublist */
-    struct leaf *leafs;
-    size_t not_isolated;      /* how many of them are not isolated */
-    struct table remote_subs; /* by subject and queue */
-    char loop_subject[32];    /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
+    pthread_mutex_t lock;      /* taken under the lock of the account's sublist */
+    struct leaf *leafs;        /* newest first */
+    struct leaf *not_isolated; /* those of them that receive the interest of other leaf nodes */
+    struct table accepted;     /* those of them that a reconnect replaces, by name and cluster */
+    /* The remote_subs by subject and queue. Both tables have the same seed. */
+    struct table server_subs; /* of imports and of other servers' clients */
+    struct table leaf_subs;   /* of leaf nodes and hubs, which isolated connections do not receive */
+    struct leaf_catalog catalog;
+    char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
 };
 
 /* A configured remote and the dial that connects to it. */

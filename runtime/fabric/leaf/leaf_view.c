@@ -172,8 +172,8 @@ static struct leaf_view *whose(struct views *v, size_t first, const struct sub *
 /* The account's lock is held: what its leaf nodes want stands in one table. */
 static void add_subjects(const struct leaf_account *a, struct views *v, size_t first)
 {
-    for (struct table_link *at = table_after(&a->remote_subs, NULL); at != NULL;
-         at = table_after(&a->remote_subs, at)) {
+    for (struct table_link *at = table_after(&a->leaf_subs, NULL); at != NULL;
+         at = table_after(&a->leaf_subs, at)) {
         const struct remote_sub *w = CONTAINER_OF(at, struct remote_sub, link);
         struct leaf_view *of = whose(v, first, w->sub);
         if (of == NULL)

@@ -72,6 +72,29 @@ uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)
     return e == NULL ? 0 : e->number;
 }
 
+struct walk {
+    void (*fn)(void *ctx, const struct adverts_key *key, uint64_t value);
+    void *ctx;
+};
+
+static bool visit(void *walk, struct table_link *link)
+{
+    const struct walk *w = walk;
+    const struct told_entry *e = CONTAINER_OF(link, struct told_entry, link);
+    const struct adverts_key key = {e->account, slice_make(e->bytes, e->subject_len),
+                                    slice_make(e->bytes + e->subject_len, e->queue_len),
+                                    slice_make(e->bytes + e->subject_len + e->queue_len, e->origin_len)};
+    w->fn(w->ctx, &key, e->number);
+    return true;
+}
+
+bool adverts_walk(struct adverts *t, uint64_t *cursor, size_t count,
+                  void (*fn)(void *ctx, const struct adverts_key *key, uint64_t value), void *ctx)
+{
+    size_t budget = 10 * count; /* A sweep also pays for buckets, of which a key has up to eight. */
+    return !table_sweep_some(&t->table, cursor, &budget, visit, &(struct walk){fn, ctx});
+}
+
 static bool keep_unless_covered(void *pattern, struct table_link *link)
 {
     struct told_entry *e = CONTAINER_OF(link, struct told_entry, link);

@@ -26,6 +26,11 @@ struct adverts_key {
 bool adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
 /* Returns the key's value, or 0 if it is absent. */
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *key);
+/* Calls `fn` for the next keys, at least `count` of them unless the table ends, and about ten times as many
+ * at most. `*cursor` starts at 0. Returns false after the last key. The table may change between calls, but
+ * not in `fn`: a key that stays in it is visited exactly once. */
+bool adverts_walk(struct adverts *t, uint64_t *cursor, size_t count,
+                  void (*fn)(void *ctx, const struct adverts_key *key, uint64_t value), void *ctx);
 /* Removes every key whose subject is a subset of `pattern`. */
 void adverts_forget(struct adverts *t, slice pattern);
 /* Frees all entries, but not `t` itself. */
