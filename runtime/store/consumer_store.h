@@ -6,6 +6,10 @@
  * delivered again, never skipped. With `sync` what was written is on disk, too; without, a power cut may lose
  * more of it.
  *
+ * A write costs all entries (pending and redelivered) however few have changed. A large state with few
+ * deliveries and acks therefore waits 100 ms for each CONSUMER_FLUSH_ENTRIES entries, but no longer than
+ * CONSUMER_FLUSH_MAX_NS, and only until one entry in CONSUMER_FLUSH_SHARE has changed. No other change waits.
+ *
  * Owner: the stream's thread. Transitions and flush never wait for the disk, all others may. (A host without
  * a port has no storage: there flush writes itself.) STORE_BAD_STATE at open means that o.dat cannot be read:
  * nothing was changed on disk. */
@@ -15,7 +19,10 @@
 #include "store/consumer/consumer_state.h"
 #include "store/file_store.h"
 
-#define CONSUMER_FLUSH_NS 100000000LL
+#define CONSUMER_FLUSH_NS      100000000LL
+#define CONSUMER_FLUSH_MAX_NS  1000000000LL
+#define CONSUMER_FLUSH_ENTRIES 50000
+#define CONSUMER_FLUSH_SHARE   1000
 
 struct consumer_store;
 
@@ -73,7 +80,7 @@ bool consumer_store_reconcile(struct consumer_store *, uint64_t last);
 void consumer_store_set_policy(struct consumer_store *, const struct consumer_policy *);
 enum store_rc consumer_store_write_meta(struct consumer_store *, slice meta);
 
-/* Hand over what there is to write, if the last write is 100 ms old and over; *due (may be NULL): when to
+/* Hand over what there is to write, if the last write is old enough and over; *due (may be NULL): when to
  * call again (STORE_TIME_NONE: not before the next change). The result is that of the write before; what
  * failed is written again. */
 enum store_rc consumer_store_flush(struct consumer_store *, int64_t now, int64_t *due);

@@ -273,10 +273,134 @@ static void test_beside_a_thread(void)
     CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
 }
 
+/* A time in the past would make the consumer's timer fire in every turn until the write has ended. */
+static void test_a_slow_write_is_not_polled_in_a_loop(void)
+{
+    struct rig r;
+    int64_t due;
+    start(&r, 1);
+    up(&r);
+    struct consumer_store *c = open_one(&r.host, 0, false);
+    deliver(c);
+    for (int64_t now = NOW; now < NOW + 5 * STEP; now += STEP) {
+        if (now == NOW + 3 * STEP)
+            deliver(c);
+        CU_ASSERT_EQUAL(consumer_store_flush(c, now, &due), STORE_OK);
+        CU_ASSERT_EQUAL(due, now + STEP);
+    }
+    let_run(&r);
+    CU_ASSERT_EQUAL(consumer_store_flush(c, due, &due), STORE_OK);
+    let_run(&r);
+    CU_ASSERT_TRUE(consumer_store_is_saved(c));
+    CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
+    stop(&r);
+}
+
+/* ---- large states ---- */
+
+struct large {
+    struct rig rig;
+    struct consumer_store *c;
+    int64_t now;
+    uint64_t acked;
+};
+
+/* Lets one step pass, and returns whether the state was written then. */
+static bool step_writes(struct large *l)
+{
+    int64_t due;
+    l->now += STEP;
+    CU_ASSERT_EQUAL(consumer_store_flush(l->c, l->now, &due), STORE_OK);
+    CU_ASSERT_EQUAL(due, l->now + STEP);
+    let_run(&l->rig);
+    return consumer_store_is_saved(l->c);
+}
+
+static void begin_large(struct large *l, uint64_t pending)
+{
+    *l = (struct large){.now = NOW};
+    start(&l->rig, 1);
+    up(&l->rig);
+    l->c = open_one(&l->rig.host, 0, false);
+    for (uint64_t seq = 1; seq <= pending; seq++)
+        (void)consumer_store_delivered(l->c, &(struct consumer_delivery){seq, seq, 1, NOW});
+    CU_ASSERT_EQUAL(consumer_store_state(l->c)->pending.count, pending);
+    CU_ASSERT_TRUE(step_writes(l));
+}
+
+static void ack_next(struct large *l, uint64_t count)
+{
+    for (; count > 0; count--) {
+        l->acked++;
+        CU_ASSERT_EQUAL(consumer_store_acked(l->c, l->acked, l->acked), STORE_OK);
+    }
+}
+
+/* A close writes what has waited. */
+static void end_large(struct large *l)
+{
+    uint64_t last = delivered(l->c);
+    ack_next(l, 1);
+    CU_ASSERT_EQUAL(consumer_store_close(l->c, l->now), STORE_OK);
+    l->c = open_one(&l->rig.host, 0, false);
+    CU_ASSERT_EQUAL(consumer_store_state(l->c)->floor.stream, l->acked);
+    CU_ASSERT_EQUAL(consumer_store_state(l->c)->pending.count, last - l->acked);
+    CU_ASSERT_EQUAL(consumer_store_close(l->c, l->now), STORE_OK);
+    stop(&l->rig);
+}
+
+/* Returns the writes of two seconds with one ack in each step. */
+static unsigned writes_of_a_trickle(uint64_t pending)
+{
+    struct large l;
+    unsigned writes = 0;
+    begin_large(&l, pending);
+    for (int64_t end = l.now + 20 * STEP; l.now < end; writes += step_writes(&l))
+        ack_next(&l, 1);
+    end_large(&l);
+    return writes;
+}
+
+static void test_a_trickle_of_acks_costs_the_same_among_more_pending(void)
+{
+    CU_ASSERT_EQUAL(writes_of_a_trickle(CONSUMER_FLUSH_ENTRIES), 20);
+    CU_ASSERT_EQUAL(writes_of_a_trickle(UINT64_C(4) * CONSUMER_FLUSH_ENTRIES), 5);
+    CU_ASSERT_EQUAL(writes_of_a_trickle(UINT64_C(11) * CONSUMER_FLUSH_ENTRIES), 2); /* once a second */
+}
+
+static void test_only_a_trickle_waits(void)
+{
+    enum { PENDING = 3 * CONSUMER_FLUSH_ENTRIES, ENOUGH = PENDING / CONSUMER_FLUSH_SHARE };
+    struct large l;
+    begin_large(&l, PENDING);
+    ack_next(&l, 1);
+    CU_ASSERT_FALSE(step_writes(&l));
+    ack_next(&l, ENOUGH);
+    CU_ASSERT_TRUE(step_writes(&l));
+
+    consumer_store_set_policy(l.c, &(struct consumer_policy){.ack = CONSUMER_ACK_ALL});
+    l.acked += ENOUGH;
+    ack_next(&l, 1); /* one ack that settles many */
+    CU_ASSERT_TRUE(step_writes(&l));
+
+    CU_ASSERT_TRUE(consumer_store_reconcile(l.c, PENDING - 1)); /* the stream will use that sequence again */
+    CU_ASSERT_TRUE(step_writes(&l));
+
+    l.now += 3 * STEP; /* the first change after a pause */
+    ack_next(&l, 1);
+    CU_ASSERT_TRUE(step_writes(&l));
+    end_large(&l);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_flush_returns_at_once), UNIT_TEST(test_changes_while_it_is_written),
-    UNIT_TEST(test_failure_is_told_later), UNIT_TEST(test_leaving_takes_back),
+    UNIT_TEST(test_flush_returns_at_once),
+    UNIT_TEST(test_changes_while_it_is_written),
+    UNIT_TEST(test_failure_is_told_later),
+    UNIT_TEST(test_leaving_takes_back),
     UNIT_TEST(test_beside_a_thread),
+    UNIT_TEST(test_a_slow_write_is_not_polled_in_a_loop),
+    UNIT_TEST(test_a_trickle_of_acks_costs_the_same_among_more_pending),
+    UNIT_TEST(test_only_a_trickle_waits),
 };
 
 UNIT_MAIN("store consumer jobs", tests)

@@ -3,12 +3,13 @@
 
 #include <stdio.h>
 
-#define MAGIC      22
-#define LASTS_TAG  'L' /* before lasts_through, after the fields that the Go server reads */
-#define SECOND     1000000000LL
-#define BAD_BIT    (1ULL << 63)
-#define ENTRY_MIN1 2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
-#define ENTRY_MIN2 3
+#define MAGIC       22
+#define LASTS_TAG   'L' /* before lasts_through, after the fields that the Go server reads */
+#define SECOND      1000000000LL
+#define BAD_BIT     (1ULL << 63)
+#define ENTRY_MIN1  2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
+#define ENTRY_MIN2  3
+#define ENTRY_USUAL 8 /* bytes of a pending entry among a million */
 
 /* Nearest second, as time is rounded there. */
 static int64_t to_second(int64_t ns)
@@ -23,17 +24,33 @@ static int64_t to_second(int64_t ns)
 
 static void encode_pending(const struct consumer_state *s, int64_t now, struct byte_buf *out)
 {
-    bool failed;
-    struct seqmap_entry *all = seqmap_sorted(&s->pending, &failed);
-    out->failed |= failed;
+    const struct consumer_position floor = s->floor;
     int64_t base = to_second(now);
     buf_sv(out, base);
-    for (size_t i = 0; all != NULL && i < s->pending.count; i++) {
-        buf_uv(out, all[i].key - s->floor.stream);
-        buf_uv(out, all[i].a - s->floor.consumer);
-        buf_sv(out, wrap_sub(base, all[i].b / SECOND));
+    (void)buf_room(out, s->pending.count * ENTRY_USUAL); /* A failure shows in out->failed. */
+    for (size_t leaf = 0, count; leaf < s->pending.leaf_count; leaf++) {
+        const struct seqmap_entry *e = seqmap_leaf_entries(&s->pending, leaf, &count);
+        uint8_t *to = buf_room(out, count * 3 * UV_MAX_BYTES);
+        if (to == NULL)
+            return;
+        for (size_t i = 0; i < count; i++) {
+            to += put_uv(to, e[i].key - floor.stream);
+            to += put_uv(to, e[i].a - floor.consumer);
+            to += put_uv(to, zigzag(wrap_sub(base, e[i].b / SECOND)));
+        }
+        out->len = (size_t)(to - out->ptr);
     }
-    free(all);
+}
+
+static void encode_redelivered(const struct consumer_state *s, struct byte_buf *out)
+{
+    for (size_t leaf = 0, count; leaf < s->redelivered.leaf_count; leaf++) {
+        const struct seqmap_entry *e = seqmap_leaf_entries(&s->redelivered, leaf, &count);
+        for (size_t i = 0; i < count; i++) {
+            buf_uv(out, e[i].key - s->floor.stream);
+            buf_uv(out, e[i].a);
+        }
+    }
 }
 
 void consumer_state_encode(const struct consumer_state *s, int64_t now, struct byte_buf *out)
@@ -48,14 +65,7 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
     if (s->pending.count > 0)
         encode_pending(s, now, out);
     buf_uv(out, s->redelivered.count);
-    bool failed;
-    struct seqmap_entry *all = seqmap_sorted(&s->redelivered, &failed);
-    out->failed |= failed;
-    for (size_t i = 0; all != NULL && i < s->redelivered.count; i++) {
-        buf_uv(out, all[i].key - s->floor.stream);
-        buf_uv(out, all[i].a);
-    }
-    free(all);
+    encode_redelivered(s, out);
     if (s->lasts_through > s->floor.stream) {
         buf_u8(out, LASTS_TAG);
         buf_uv(out, s->lasts_through);

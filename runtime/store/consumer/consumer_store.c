@@ -30,8 +30,9 @@ struct consumer_store {
     bool encrypted;
     struct crypt_key key;
     struct consumer_state state;
-    bool loaded; /* the state was found, or set */
-    bool dirty;
+    bool loaded;      /* the state was found, or set */
+    bool dirty;       /* it is written at the next opportunity */
+    uint64_t changed; /* entries that deliveries and acks have changed since the last write; see may_wait */
     bool found;       /* as it was in the file: who wrote that may have been killed before it was safe */
     int64_t tried_at; /* the last write, even one that failed; STORE_TIME_NONE: none */
     char *path;       /* of o.dat */
@@ -48,6 +49,16 @@ static slice key_context(const struct consumer_store *c, char *buf, size_t cap)
 {
     int n = snprintf(buf, cap, "%s.%s", c->stream, c->name);
     return slice_make(buf, n < 0 || (size_t)n >= cap ? 0 : (size_t)n);
+}
+
+static uint64_t entry_count(const struct consumer_store *c)
+{
+    return (uint64_t)c->state.pending.count + c->state.redelivered.count;
+}
+
+static bool has_changes(const struct consumer_store *c)
+{
+    return c->dirty || c->changed > 0;
 }
 
 /* ---- files ---- */
@@ -109,6 +120,7 @@ static void take_back(struct consumer_store *c)
 static enum store_rc write_state_as(struct consumer_store *c, bool sync, int64_t now)
 {
     struct byte_buf bytes = {0};
+    c->changed = 0;
     if (c->dir == NULL) {
         c->dirty = false;
         return STORE_OK;
@@ -141,6 +153,7 @@ static enum store_rc hand_over(struct consumer_store *c, int64_t now)
         return rc;
     }
     c->dirty = false;
+    c->changed = 0;
     c->write.out = true;
     c->write.store = c;
     c->write.job = (struct storage_job){.replace = c->path,
@@ -321,7 +334,7 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
 enum store_rc consumer_store_close(struct consumer_store *c, int64_t now)
 {
     take_back(c);
-    enum store_rc rc = c->dirty ? write_state(c, now) : STORE_OK;
+    enum store_rc rc = has_changes(c) ? write_state(c, now) : STORE_OK;
     free_store(c);
     return rc;
 }
@@ -357,14 +370,16 @@ bool consumer_store_has_state(const struct consumer_store *c)
 enum store_rc consumer_store_delivered(struct consumer_store *c, const struct consumer_delivery *d)
 {
     enum store_rc rc = consumer_state_delivered(&c->state, &c->policy, d);
-    c->dirty |= rc == STORE_OK;
+    c->changed += rc == STORE_OK;
     return rc;
 }
 
 enum store_rc consumer_store_acked(struct consumer_store *c, uint64_t dseq, uint64_t sseq)
 {
+    uint64_t before = entry_count(c);
     enum store_rc rc = consumer_state_acked(&c->state, &c->policy, dseq, sseq);
-    c->dirty = true; /* even a refused one may have dropped a redelivered entry */
+    uint64_t settled = before - entry_count(c); /* many, with ack policy all */
+    c->changed += settled > 0 ? settled : 1;
     return rc;
 }
 
@@ -382,7 +397,7 @@ void consumer_store_raise_floor(struct consumer_store *c)
 void consumer_store_forget(struct consumer_store *c, uint64_t sseq)
 {
     consumer_state_forget(&c->state, sseq);
-    c->dirty = true;
+    c->changed++;
 }
 
 void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)
@@ -447,23 +462,34 @@ enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta)
     return c->dir == NULL ? STORE_OK : write_meta(c, meta);
 }
 
+/* Returns whether too little of a large state has changed to write it again `age` after the last write. */
+static bool may_wait(const struct consumer_store *c, int64_t age)
+{
+    uint64_t entries = entry_count(c);
+    return !c->dirty && c->changed < entries / CONSUMER_FLUSH_SHARE && age < CONSUMER_FLUSH_MAX_NS &&
+           (uint64_t)(age / CONSUMER_FLUSH_NS) * CONSUMER_FLUSH_ENTRIES < entries;
+}
+
 enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_t *due)
 {
     if (c->tried_at > now) /* the clock was set back */
         c->tried_at = now;
-    bool early = c->tried_at != STORE_TIME_NONE && now - c->tried_at < CONSUMER_FLUSH_NS;
+    int64_t age = c->tried_at == STORE_TIME_NONE ? INT64_MAX : now - c->tried_at;
+    bool early = age < CONSUMER_FLUSH_NS;
     enum store_rc rc = STORE_OK;
-    if (c->dirty && !early && !c->write.out)
+    if (has_changes(c) && !early && !c->write.out && !may_wait(c, age))
         rc = c->dir == NULL || c->host.port == NULL ? write_state(c, now) : hand_over(c, now);
     if (rc == STORE_OK)
         rc = c->write.rc;
     c->write.rc = STORE_OK;
-    if (due != NULL) /* also while it is written: that may fail */
-        *due = c->dirty || c->write.out ? c->tried_at + CONSUMER_FLUSH_NS : STORE_TIME_NONE;
+    /* The caller also returns for a write in progress, which may fail or take long. */
+    int64_t from = early ? c->tried_at : now;
+    if (due != NULL)
+        *due = has_changes(c) || c->write.out ? from + CONSUMER_FLUSH_NS : STORE_TIME_NONE;
     return rc;
 }
 
 bool consumer_store_is_saved(const struct consumer_store *c)
 {
-    return !c->dirty && !c->write.out && !c->found;
+    return !has_changes(c) && !c->write.out && !c->found;
 }

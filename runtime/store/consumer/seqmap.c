@@ -80,6 +80,13 @@ struct seqmap_entry *seqmap_after(const struct seqmap *m, uint64_t key)
     return key == UINT64_MAX ? NULL : find_from(m, key + 1);
 }
 
+const struct seqmap_entry *seqmap_leaf_entries(const struct seqmap *m, size_t index, size_t *count)
+{
+    assert(index < m->leaf_count);
+    *count = m->leaves[index]->count;
+    return m->leaves[index]->entries;
+}
+
 /* ---- adding ---- */
 
 /* Inserts an empty leaf, which the caller fills. Returns NULL on allocation failure. */

@@ -30,6 +30,9 @@ void seqmap_free(struct seqmap *); /* leaves an empty map */
 struct seqmap_entry *seqmap_get(const struct seqmap *, uint64_t key);
 /* Returns the entry with the lowest key above `key`, or NULL. Key 0 gives the first entry. */
 struct seqmap_entry *seqmap_after(const struct seqmap *, uint64_t key);
+/* Returns the `count` entries of leaf `index`, which is below leaf_count. The leaves in turn give all entries
+ * by rising key, without a search or a copy. */
+const struct seqmap_entry *seqmap_leaf_entries(const struct seqmap *, size_t index, size_t *count);
 /* The entry of the key, made (with zero values) when absent; NULL when out of memory. */
 struct seqmap_entry *seqmap_put(struct seqmap *, uint64_t key);
 bool seqmap_remove(struct seqmap *, uint64_t key);
