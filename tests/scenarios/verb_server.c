@@ -272,9 +272,12 @@ bool verb_start(struct play *p)
 static bool wait_exit(struct play *p, struct server *server, int code)
 {
     uint64_t deadline = play_deadline(p);
+    char what[200];
+    snprintf(what, sizeof what, "server %.*s (%s) to exit", (int)server->name.len,
+             (const char *)server->name.ptr, server->argv[0]);
     server->may_be_gone = true;
     while (!process_ended(&server->process)) {
-        if (!play_wait(p, deadline, "the server to exit"))
+        if (!play_wait(p, deadline, what))
             return false;
     }
     if (server->process.exit_code == code)
@@ -283,9 +286,23 @@ static bool wait_exit(struct play *p, struct server *server, int code)
     return play_fail(p, "the server exited with %d, not %d", server->process.exit_code, code);
 }
 
+static bool is_go_beside_midge(const struct play *p, const struct server *server)
+{
+    const struct play_options *o = p->options;
+    const char *go = o->peer == PEER_GO ? o->server_path : o->other_path;
+    return o->peer != o->beside && strcmp(server->argv[0], go) == 0;
+}
+
 bool server_end(struct play *p, struct server *server)
 {
     if (server->process.running && !process_ended(&server->process)) {
+        /* The Go server's shutdown is not under test. It waits for a catch-up from a leader that has exited.
+         */
+        if (is_go_beside_midge(p, server)) {
+            server->may_be_gone = true;
+            process_kill(&server->process);
+            return true;
+        }
         kill(server->process.pid, SIGINT);
         return wait_exit(p, server, 0);
     }
