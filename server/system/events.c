@@ -22,7 +22,7 @@ static void send_connections(struct server_info *info, struct delivery *d, const
 {
     struct codec_out out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
-    if (!event_is_wanted(d, to, subject))
+    if (atomic_load(&info->ended) || !event_is_wanted(d, to, subject))
         return;
     codec_json_object(&w);
     event_put_this_head(head, &w, ACCOUNT);
@@ -172,5 +172,6 @@ void system_publish_lame_duck(struct system *s)
 
 void system_publish_shutdown(struct system *s)
 {
+    atomic_store(&s->config.info->ended, true);
     tell_server(s, "SHUTDOWN");
 }

@@ -12,6 +12,9 @@ struct server_info {
     struct client_host *host;
     const struct server_identity *identity;
     _Atomic uint64_t seq; /* the sequence number that was written last */
+    /* The SHUTDOWN event is published. A later STATSZ or CONNS event would make the other servers count this
+     * one as online, with its connections, until its silence has lasted for minutes. */
+    _Atomic bool ended;
 };
 
 /* [any, online] Writes the object, with the next sequence number and the current time. */

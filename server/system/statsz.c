@@ -219,7 +219,7 @@ static void on_varz(void *ctx, const struct monitor_result *a)
     struct shared shared = {.jetstream = {.on = false}};
     struct codec_json_options how = {.borrow = true};
     struct codec_json_error why;
-    if (a->text != NULL && t->system->account != NULL &&
+    if (a->text != NULL && t->system->account != NULL && !atomic_load(&t->system->config.info->ended) &&
         codec_json_read(&shared_table, &shared, slice_make(a->text->bytes, a->text->len), &how, &why))
         publish(t->system, &shared, slice_make(t->to, t->len));
     body_drop(a->text);

@@ -28,6 +28,7 @@ struct known {
     struct js_peer peer;
     struct peer_event *told;
     int64_t heard;
+    bool ended; /* the process with peer.server_id has announced its shutdown */
 };
 
 struct peer_table {
@@ -149,6 +150,10 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     struct js_peer peer;
     peer_event_to_peer(told, &peer);
     struct known *k = find(b, peer.id);
+    if (k != NULL && k->ended && slice_eq(k->peer.server_id, peer.server_id)) {
+        peer_event_free(told);
+        return;
+    }
     bool news = k == NULL || k->peer.selectable != peer.selectable || !k->peer.online;
     bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
     if (k == NULL && (k = add(b)) == NULL) {
@@ -191,6 +196,7 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
         set_offline(b, k);
     } else if (k != NULL && !k->peer.online) {
         k->peer.online = true;
+        k->ended = false;
         k->heard = b->cluster->api_loop->now;
         if (show(b))
             notify_meta(b);
@@ -204,7 +210,10 @@ static void on_gone(struct peer_table *b, const struct internal_msg *l)
     struct peer_event *told = peer_event_read(l->data, true);
     if (told == NULL)
         return;
-    set_offline(b, find(b, js_peer_id(told->doc.server.name)));
+    struct known *k = find(b, js_peer_id(told->doc.server.name));
+    if (k != NULL && l->tag == TAG_GONE && slice_eq(k->peer.server_id, told->doc.server.id))
+        k->ended = true;
+    set_offline(b, k);
     peer_event_free(told);
 }
 

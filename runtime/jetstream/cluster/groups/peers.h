@@ -2,8 +2,9 @@
  *
  * The table is built from the servers' events $SYS.SERVER.<id>.STATSZ, SHUTDOWN and LAMEDUCK
  * (docs/spec/raft.md 1.1, docs/spec/jetstream-cluster.md 1.2). A server is offline once it announces its
- * shutdown, its last connection closes, or it has been silent for 150 seconds. The table includes servers
- * without JetStream, omits those of other domains, and holds at most 4096.
+ * shutdown, its last connection closes, or it has been silent for 150 seconds. A STATSZ that the same process
+ * sends after its SHUTDOWN is ignored. The table includes servers without JetStream, omits those of other
+ * domains, and holds at most 4096.
  *
  * js_cluster_peers (manager.h) returns the current table. It is immutable, so any loop may read it until the
  * end of its turn. */
