@@ -10,16 +10,32 @@ enum {
     WAYS = 4,                  /* entries of the cache among which a subject may stand */
     CACHED_SUBJECT_MAX = 512,  /* longer subjects are not cached */
     CACHED_PATTERNS_MAX = 256, /* nor subjects that match more patterns */
+    PREFIX_MAX = 128,          /* bytes of the last walk's subject that are kept */
     ARRAY_MIN = 16,
     LINEAR_GROUPS = 16, /* groups up to which they are merged without an index */
 };
 
-/* Which patterns match a subject. Good while both generations are what they were. */
-struct cached {
+/* The state of a sublist before a walk. What the walk found is good while both generations are unchanged. */
+struct stamp {
     uint64_t list_id;
     uint64_t stripe_gen;
     uint64_t any_gen;
     unsigned stripe;
+};
+
+/* Describes the subjects for which the last walk would have found the same patterns: those with its prefix
+ * and as many tokens after it. Acks, replies to one inbox and the keys of one bucket come in such runs, and
+ * each of them is too rare for the cache. */
+struct last_walk {
+    struct stamp stamp;
+    size_t prefix_len; /* 0: none */
+    size_t tokens;
+    uint8_t prefix[PREFIX_MAX]; /* ends with a dot */
+};
+
+/* Which patterns match a subject. */
+struct cached {
+    struct stamp stamp;
     uint32_t subject_len;
     uint32_t count;
     uint32_t room;             /* bytes of the two arrays */
@@ -51,6 +67,7 @@ struct sublist_scratch {
     unsigned slot;
     _Atomic uint64_t cached; /* slots with a list */
     struct tree_walk walk;
+    struct last_walk last;
     uint64_t *words; /* what matched, this time */
     uint32_t word_count, word_cap;
     struct part *parts;
@@ -135,10 +152,11 @@ static slice cached_subject(const struct cached *c)
     return slice_make((const uint8_t *)(c->nodes + c->count), c->subject_len);
 }
 
-static bool cached_good(const struct cached *c, const struct sublist *sl)
+static bool is_current(const struct stamp *s, const struct sublist *sl)
 {
-    return c->stripe_gen == atomic_load_explicit(&sl->stripe_gen[c->stripe], memory_order_acquire) &&
-           c->any_gen == atomic_load_explicit(&sl->any_gen, memory_order_acquire);
+    return s->list_id == sl->id &&
+           s->stripe_gen == atomic_load_explicit(&sl->stripe_gen[s->stripe], memory_order_acquire) &&
+           s->any_gen == atomic_load_explicit(&sl->any_gen, memory_order_acquire);
 }
 
 static struct cache_set *cache_set(struct sublist_scratch *sc, uint64_t key)
@@ -177,8 +195,7 @@ static struct cached **cache_admit(struct cache_set *set, uint64_t key)
 }
 
 /* Puts the list that the walk found into its place. Without memory what was there goes. */
-static void cache_fill(struct sublist_scratch *sc, struct cached **place, const struct cached *head,
-                       slice subject)
+static void cache_fill(struct sublist_scratch *sc, struct cached **place, slice subject)
 {
     size_t count = sc->walk.found_count;
     uint32_t room = (uint32_t)(count * sizeof(struct tree_node *) + subject.len);
@@ -192,9 +209,7 @@ static void cache_fill(struct sublist_scratch *sc, struct cached **place, const 
         add_relaxed(&sc->cached, 1);
         c->room = room;
     }
-    room = c->room;
-    *c = *head;
-    c->room = room;
+    c->stamp = sc->last.stamp;
     c->count = (uint32_t)count;
     c->subject_len = (uint32_t)subject.len;
     if (count > 0)
@@ -202,22 +217,60 @@ static void cache_fill(struct sublist_scratch *sc, struct cached **place, const 
     memcpy((uint8_t *)(c->nodes + count), subject.ptr, subject.len);
 }
 
-static bool has_empty_token(slice s)
+/* Returns 1 in each byte that is a dot, and 0 in the others. */
+static inline uint64_t dots_in(uint64_t word)
+{
+    const uint64_t ones = 0x0101010101010101U, low = ones * 0x7f;
+    uint64_t x = word ^ ones * '.';
+    return ~(((x & low) + low) | x) >> 7 & ones;
+}
+
+/* Returns the number of tokens, or 0 if one of them is empty. */
+static size_t count_tokens(slice s)
 {
     if (s.len == 0 || s.ptr[0] == '.' || s.ptr[s.len - 1] == '.')
-        return true;
-    const uint64_t ones = 0x0101010101010101U, dots = ones * '.';
-    size_t at = 0;
-    for (; at + 8 < s.len; at += 8) { /* a byte of `x` is zero where one dot follows another */
-        uint64_t x = (hash_load64(s.ptr + at) ^ dots) | (hash_load64(s.ptr + at + 1) ^ dots);
-        if (((x - ones) & ~x & ones << 7) != 0)
-            return true;
+        return 0;
+    size_t at = 0, tokens = 1;
+    for (; at + 8 < s.len; at += 8) {
+        uint64_t dots = dots_in(hash_load64(s.ptr + at));
+        if ((dots & dots_in(hash_load64(s.ptr + at + 1))) != 0)
+            return 0;
+        tokens += (size_t)(dots * 0x0101010101010101U >> 56); /* the sum of its bytes */
     }
     for (; at + 1 < s.len; at++) {
         if (s.ptr[at] == '.' && s.ptr[at + 1] == '.')
-            return true;
+            return 0;
+        tokens += s.ptr[at] == '.';
     }
-    return false;
+    return tokens;
+}
+
+static bool is_like_last_walk(const struct last_walk *last, const struct sublist *sl, slice subject)
+{
+    return last->prefix_len > 0 && slice_starts(subject, slice_make(last->prefix, last->prefix_len)) &&
+           is_current(&last->stamp, sl) &&
+           count_tokens(slice_from(subject, last->prefix_len)) == last->tokens;
+}
+
+/* Fills sc->walk and sc->last for a subject without empty tokens. Returns false on allocation failure. */
+static bool walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
+{
+    struct last_walk *last = &sc->last;
+    slice first = first_token(subject);
+    last->prefix_len = 0;
+    last->stamp = (struct stamp){.list_id = sl->id, .stripe = sublist_stripe(sl, first)};
+    last->stamp.stripe_gen = atomic_load_explicit(&sl->stripe_gen[last->stamp.stripe], memory_order_acquire);
+    last->stamp.any_gen = atomic_load_explicit(&sl->any_gen, memory_order_acquire);
+    if (!tree_walk(&sl->patterns, subject, &sc->walk))
+        return false;
+    /* The stripe depends on the first token, so the prefix always includes it. */
+    size_t len = sc->walk.compared > first.len ? sc->walk.compared : first.len + 1;
+    if (len < subject.len && len <= PREFIX_MAX) {
+        memcpy(last->prefix, subject.ptr, len);
+        last->prefix_len = len;
+        last->tokens = count_tokens(slice_from(subject, len));
+    }
+    return true;
 }
 
 /* Collects the words of matching patterns into sc->words. -ENOMEM, else whether it was a hit. */
@@ -226,20 +279,19 @@ static int match_patterns(struct sublist *sl, slice subject, uint64_t hash, stru
     uint64_t key = hash ^ sl->id;
     struct cache_set *set = cache_set(sc, key);
     struct cached **place = cache_find(set, key), *c = place == NULL ? NULL : *place;
-    if (c != NULL && c->list_id == sl->id && slice_eq(cached_subject(c), subject) && cached_good(c, sl)) {
+    if (c != NULL && slice_eq(cached_subject(c), subject) && is_current(&c->stamp, sl)) {
         for (uint32_t i = 0; i < c->count; i++) {
             if (!push_word(sc, atomic_load_explicit(&c->nodes[i]->word, memory_order_acquire)))
                 return -ENOMEM;
         }
         return 1;
     }
-    if (has_empty_token(subject))
-        return 0;
-    struct cached head = {.list_id = sl->id, .stripe = sublist_stripe(sl, first_token(subject))};
-    head.stripe_gen = atomic_load_explicit(&sl->stripe_gen[head.stripe], memory_order_acquire);
-    head.any_gen = atomic_load_explicit(&sl->any_gen, memory_order_acquire);
-    if (!tree_walk(&sl->patterns, subject, &sc->walk))
-        return -ENOMEM;
+    if (!is_like_last_walk(&sc->last, sl, subject)) {
+        if (count_tokens(subject) == 0)
+            return 0;
+        if (!walk(sl, subject, sc))
+            return -ENOMEM;
+    }
     for (size_t i = 0; i < sc->walk.found_count; i++) {
         if (!push_word(sc, atomic_load_explicit(&sc->walk.found[i]->word, memory_order_acquire)))
             return -ENOMEM;
@@ -249,7 +301,7 @@ static int match_patterns(struct sublist *sl, slice subject, uint64_t hash, stru
     if (place == NULL)
         place = cache_admit(set, key);
     if (place != NULL)
-        cache_fill(sc, place, &head, subject);
+        cache_fill(sc, place, subject);
     return 0;
 }
 

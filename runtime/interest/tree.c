@@ -85,7 +85,7 @@ static inline struct tree_node *literal_child(const struct tree *t, const struct
                                               slice token)
 {
     struct dirhash_pos pos;
-    return has_literals(parent) ? edge_find(t, parent, token, edge_hash(t, parent, token), &pos) : NULL;
+    return edge_find(t, parent, token, edge_hash(t, parent, token), &pos);
 }
 
 /* The child for a token of a pattern. */
@@ -218,7 +218,12 @@ static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, 
         const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
         slice token = dot == NULL ? rest : slice_first(rest, (size_t)(dot - rest.ptr));
         at += token.len + 1;
-        n = literal_child(t, n, token);
+        if (has_literals(n)) {
+            w->compared = at > w->compared ? at : w->compared;
+            n = literal_child(t, n, token);
+        } else {
+            n = NULL;
+        }
         if (n == NULL)
             n = star;
         else if (star != NULL && !walk_push(w, depth, star, at))
@@ -230,7 +235,7 @@ static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, 
 bool tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
 {
     size_t depth = 0;
-    w->found_count = 0;
+    w->found_count = w->compared = 0;
     for (struct tree_step step = {t->root, 0}; walk_path(t, subject, w, &depth, step);
          step = w->stack[--depth]) {
         if (depth == 0)

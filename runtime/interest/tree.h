@@ -53,6 +53,9 @@ struct tree_walk {
     struct tree_node **found; /* nodes whose patterns match; a word may be 0 by now */
     size_t found_count;
     size_t found_cap;
+    /* The walk compared no token after this many bytes, a dot included; it only counted those. It is more
+     * than the subject's length if the last token was compared. */
+    size_t compared;
     struct tree_step *stack;
     size_t stack_cap;
 };

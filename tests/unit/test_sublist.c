@@ -119,6 +119,48 @@ static void test_empty_token_anywhere(void)
     teardown(&f);
 }
 
+/* Subjects that differ only in their last tokens share one walk of the tree. Each subject here is new, so the
+ * cache answers none. */
+static void test_runs_with_one_prefix(void)
+{
+    struct fixture f;
+    setup(&f, 7);
+    struct sub *two = add(&f, "ack.s.*.*", "");
+    add(&f, "ack.s.>", "");
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.1.1"), 2);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.1234567.123456789"), 2);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s..2"), 0);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.2."), 0);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s."), 0);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.1234567.12345678.9"), 1);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.3"), 1);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.4.4"), 2);
+    CU_ASSERT_EQUAL(plain(&f, "ack.st.4.4"), 0);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.5.5"), 2);
+    add(&f, "ack.s.*.7", ""); /* a literal where the last walk only counted */
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.6.7"), 3);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.6.8"), 2);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.7.7"), 3);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.8"), 1);
+    add(&f, "*.*.*", "");
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.9"), 2);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.9.9"), 2);
+    sublist_remove(f.sl, &f.r, two);
+    turn(&f);
+    CU_ASSERT_EQUAL(plain(&f, "ack.s.10.10"), 1);
+    teardown(&f);
+
+    setup(&f, 7); /* Without a literal pattern the walk compares no token at all. */
+    add(&f, "*.*", "");
+    for (char first = 'a'; first < 'z'; first++) {
+        CU_ASSERT_EQUAL(plain(&f, (char[]){'z', '.', first, 0}), 1);
+        struct sub *s = add(&f, (char[]){first, '.', '*', 0}, "");
+        CU_ASSERT_EQUAL(plain(&f, (char[]){first, '.', 'x', 0}), 2);
+        sublist_remove(f.sl, &f.r, s);
+    }
+    teardown(&f);
+}
+
 /* covers: CP-90 */
 static void test_refused(void)
 {
@@ -929,17 +971,29 @@ static void test_threads(void)
     epoch_domain_close(&w.d);
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(test_rules),          UNIT_TEST(test_empty_token_anywhere),
-    UNIT_TEST(test_refused),        UNIT_TEST(test_many_tokens),
-    UNIT_TEST(test_groups),         UNIT_TEST(test_many_groups),
-    UNIT_TEST(test_queue_pick),     UNIT_TEST(test_removed_stay_readable),
-    UNIT_TEST(test_has_interest),   UNIT_TEST(test_random),
-    UNIT_TEST(test_growth),         UNIT_TEST(test_wide),
-    UNIT_TEST(test_cache_validity), UNIT_TEST(test_result_remembered),
-    UNIT_TEST(test_cache_bounded),  UNIT_TEST(test_cache_accounts),
-    UNIT_TEST(test_cache_one_shot), UNIT_TEST(test_cache_collision),
-    UNIT_TEST(test_reverse),        UNIT_TEST(test_scan_under_change),
-    UNIT_TEST(test_edges),          UNIT_TEST(test_watches),
-    UNIT_TEST(test_many_watches),   UNIT_TEST(test_threads)};
+static const struct unit_test tests[] = {UNIT_TEST(test_rules),
+                                         UNIT_TEST(test_empty_token_anywhere),
+                                         UNIT_TEST(test_runs_with_one_prefix),
+                                         UNIT_TEST(test_refused),
+                                         UNIT_TEST(test_many_tokens),
+                                         UNIT_TEST(test_groups),
+                                         UNIT_TEST(test_many_groups),
+                                         UNIT_TEST(test_queue_pick),
+                                         UNIT_TEST(test_removed_stay_readable),
+                                         UNIT_TEST(test_has_interest),
+                                         UNIT_TEST(test_random),
+                                         UNIT_TEST(test_growth),
+                                         UNIT_TEST(test_wide),
+                                         UNIT_TEST(test_cache_validity),
+                                         UNIT_TEST(test_result_remembered),
+                                         UNIT_TEST(test_cache_bounded),
+                                         UNIT_TEST(test_cache_accounts),
+                                         UNIT_TEST(test_cache_one_shot),
+                                         UNIT_TEST(test_cache_collision),
+                                         UNIT_TEST(test_reverse),
+                                         UNIT_TEST(test_scan_under_change),
+                                         UNIT_TEST(test_edges),
+                                         UNIT_TEST(test_watches),
+                                         UNIT_TEST(test_many_watches),
+                                         UNIT_TEST(test_threads)};
 UNIT_MAIN("sublist", tests)
