@@ -114,11 +114,12 @@ def tables(results: Results, rows: list[Row]) -> str:
                  f"{100 * midge / limit:.0f}%" if limit else ""] + ([f"{midge / old:.2f}"] if baseline else [])
         lines.append(f"| {' | '.join(cells)} |")
     servers = ["midge", "go", "redis", "limit"] + ["baseline"] * baseline
-    lines += ["", "| p50 / p99 / p99.9, in µs | midge | Go | Redis | Limit |" + " baseline |" * baseline,
-              "| --- |" + " ---: |" * len(servers)]
+    lines += ["", "| p50 / p99 / p99.9, in µs | midge | Go | Redis | Limit | Generator late, midge / Go |"
+              + " baseline |" * baseline, "| --- |" + " ---: |" * (len(servers) + 1)]
     for row in (row for row in LATENCIES if row in rows):
         cells = [" / ".join(filter(None, (shown(median(server, row, f"{p}_us")) for p in ("p50", "p99", "p999"))))
                  for server in servers]
+        cells.insert(4, " / ".join(shown(median(server, row, "late_us")) for server in ("midge", "go")))
         lines.append(f"| {row.title} | {' | '.join(cells)} |")
     lines += ["", f"| Messages a second | {' | '.join(LOOP_COUNTS)} | Gain |", "| --- |" + " ---: |" * 3]
     for row in (row for row in RATES if row in rows and row.load in SCALING):

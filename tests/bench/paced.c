@@ -23,12 +23,15 @@ void paced_run(struct run *run, struct link *link, double rate, const uint64_t *
 {
     size_t skipped = (size_t)(WARM_UP * rate);
     size_t count = skipped + (size_t)((run->seconds > SECONDS_MIN ? run->seconds : SECONDS_MIN) * rate);
-    double *samples = malloc(count * sizeof *samples), start = now_seconds();
+    double *samples = malloc(count * sizeof *samples), start = now_seconds(), late = 0;
     uint64_t before = replies != NULL ? *replies : link_received(link);
     if (samples == NULL || prctl(PR_SET_TIMERSLACK, 1UL) != 0)
         fail("cannot pace: %s", strerror(errno));
     link->sent = link->allowed = 0;
     for (size_t sent = 0, done = 0; done < count;) {
+        double overdue = now_seconds() - (start + (double)sent / rate);
+        if (sent >= skipped && sent < count && overdue > late)
+            late = overdue;
         while (sent < count && start + (double)sent / rate <= now_seconds())
             sent++;
         link->allowed = sent * link->out_frame;
@@ -44,6 +47,7 @@ void paced_run(struct run *run, struct link *link, double rate, const uint64_t *
     report(run->name, "p50_us", percentile(samples + skipped, count - skipped, 0.5) * 1e6);
     report(run->name, "p99_us", percentile(samples + skipped, count - skipped, 0.99) * 1e6);
     report(run->name, "p999_us", percentile(samples + skipped, count - skipped, 0.999) * 1e6);
+    report(run->name, "late_us", late * 1e6);
     free(samples);
 }
 

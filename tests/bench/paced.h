@@ -10,8 +10,9 @@
 enum { PACED_REQUESTS_PER_S = 4000, PACED_PUBLISHES_PER_S = 1000 };
 
 /* Sends the link's frames at `rate` a second, for the run's time but at least four seconds, and reports
- * p50_us, p99_us and p999_us. Replies must arrive in order. `replies` counts them; NULL counts the link's
- * frames. */
+ * p50_us, p99_us and p999_us. It also reports late_us, the longest time by which it sent a request late: for
+ * that long the generator did not run, whatever the server did. Replies must arrive in order. `replies`
+ * counts them; NULL counts the link's frames. */
 void paced_run(struct run *run, struct link *link, double rate, const uint64_t *replies);
 
 /* Forks a process that calls `play` with connections of its own and reports nothing. `play` must not end
