@@ -1,19 +1,24 @@
 #include "base/time_text.h"
 
+#include "codec/sink.h"
+
 #define NS_PER_S 1000000000
 
 /* (strftime and snprintf take ten times as long, and each connection has such texts.) */
-static char *put_digits(char *at, int64_t n, int digits)
+static inline char *put_digits(char *at, uint32_t n, int digits)
 {
-    for (int i = digits; i-- > 0; n /= 10)
-        at[i] = (char)('0' + n % 10);
+    int left = digits;
+    for (; left >= 2; left -= 2, n /= 100)
+        sink_pair((uint8_t *)at + left - 2, n % 100);
+    if (left > 0)
+        *at = (char)('0' + n % 10);
     return at + digits;
 }
 
 static char *put_field(char *at, char before, int n)
 {
     *at = before;
-    return put_digits(at + 1, n, 2);
+    return put_digits(at + 1, (uint32_t)n, 2);
 }
 
 /* "Z", "+09:00" */
@@ -36,12 +41,12 @@ slice time_text_tm(const struct tm *tm, int32_t nanos, char buf[TIME_TEXT_MAX])
         return slice_make(buf, 0);
     for (int64_t more = year / 10000; more > 0; more /= 10)
         digits++;
-    char *at = put_digits(buf, year, digits);
+    char *at = put_digits(buf, (uint32_t)year, digits);
     at = put_field(put_field(at, '-', tm->tm_mon + 1), '-', tm->tm_mday);
     at = put_field(put_field(put_field(at, 'T', tm->tm_hour), ':', tm->tm_min), ':', tm->tm_sec);
     if (nanos != 0) {
         *at = '.';
-        at = put_digits(at + 1, nanos, 9);
+        at = put_digits(at + 1, (uint32_t)nanos, 9);
         while (at[-1] == '0')
             at--;
     }

@@ -1,3 +1,4 @@
+#include "codec/bytes.h"
 #include "codec/headers_line.h"
 
 const char *codec_headers_error_text(enum codec_headers_error kind)
@@ -124,10 +125,16 @@ void codec_headers_begin(struct codec_out *out, unsigned status, slice descripti
 
 void codec_headers_field(struct codec_out *out, slice name, slice value)
 {
-    codec_out_put(out, name);
-    codec_out_put(out, SLICE_LIT(": "));
-    codec_out_put(out, value);
-    codec_out_put(out, SLICE_LIT(CRLF));
+    uint8_t *p = codec_out_room(out, name.len + value.len + 4);
+    if (p == NULL)
+        return;
+    bytes_copy(p, name.ptr, name.len);
+    p += name.len;
+    *p++ = ':';
+    *p++ = ' ';
+    bytes_copy(p, value.ptr, value.len);
+    p[value.len] = '\r';
+    p[value.len + 1] = '\n';
 }
 
 void codec_headers_end(struct codec_out *out)

@@ -10,7 +10,7 @@
 #ifndef CODEC_SINK_H
 #define CODEC_SINK_H
 
-#include <midge/slice.h>
+#include "codec/bytes.h"
 
 struct sink {
     uint8_t *out; /* NULL: only count */
@@ -33,31 +33,52 @@ static inline void sink_byte(struct sink *s, uint8_t byte)
 
 #define sink_lit(s, literal) sink_put(s, SLICE_LIT(literal))
 
-/* In decimal, two digits at a time. */
-static inline void sink_number(struct sink *s, uint64_t value)
+/* Writes a number below 100 as two digits. */
+static inline void sink_pair(uint8_t *to, uint32_t value)
 {
     static const char pairs[] = "0001020304050607080910111213141516171819"
                                 "2021222324252627282930313233343536373839"
                                 "4041424344454647484950515253545556575859"
                                 "6061626364656667686970717273747576777879"
                                 "8081828384858687888990919293949596979899";
-    uint8_t digits[20];
-    size_t at = sizeof(digits);
-    for (; value >= 100; value /= 100)
-        memcpy(digits + (at -= 2), pairs + value % 100 * 2, 2);
-    if (value >= 10)
-        memcpy(digits + (at -= 2), pairs + value * 2, 2);
-    else
-        digits[--at] = (uint8_t)('0' + value);
-    sink_put(s, slice_make(digits + at, sizeof(digits) - at));
+    memcpy(to, pairs + (size_t)value * 2, 2);
 }
 
-/* Returns the decimal digits of a number, which lie in `room`. */
+/* Writes a number in decimal, so that it ends before `end`. Returns where it begins, at most 20 bytes
+ * earlier. */
+static inline uint8_t *sink_digits_before(uint8_t *end, uint64_t value)
+{
+    for (; value >= 10000; value /= 10000) {
+        uint32_t four = (uint32_t)(value % 10000);
+        sink_pair(end -= 2, four % 100);
+        sink_pair(end -= 2, four / 100);
+    }
+    uint32_t rest = (uint32_t)value;
+    if (rest >= 100) {
+        sink_pair(end -= 2, rest % 100);
+        rest /= 100;
+    }
+    if (rest >= 10)
+        sink_pair(end -= 2, rest);
+    else
+        *--end = (uint8_t)('0' + rest);
+    return end;
+}
+
+/* Returns the decimal digits of a number, which lie at the end of `room`. */
 static inline slice sink_digits(uint8_t room[20], uint64_t value)
 {
-    struct sink s = {room, 0};
-    sink_number(&s, value);
-    return slice_make(room, s.len);
+    const uint8_t *first = sink_digits_before(room + 20, value);
+    return slice_make(first, (size_t)(room + 20 - first));
+}
+
+static inline void sink_number(struct sink *s, uint64_t value)
+{
+    uint8_t room[20];
+    slice digits = sink_digits(room, value);
+    if (s->out != NULL)
+        bytes_copy(s->out + s->len, digits.ptr, digits.len);
+    s->len += digits.len;
 }
 
 #endif

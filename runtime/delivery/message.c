@@ -1,6 +1,6 @@
 #include "delivery/message.h"
 
-#include "codec/bytes.h"
+#include "codec/sink.h"
 
 #define SHARE_MIN 16384 /* payloads from here on are shared between outboxes, smaller ones copied */
 
@@ -10,14 +10,11 @@ static inline uint8_t *put(uint8_t *p, slice s)
     return p + s.len;
 }
 
-static slice number(size_t n, char buf[11])
+static inline slice number(size_t n, char buf[11])
 {
-    size_t at = 11;
-    do {
-        buf[--at] = (char)('0' + n % 10);
-        n /= 10;
-    } while (n > 0 && at > 0);
-    return slice_make(buf + at, 11 - at);
+    uint8_t *end = (uint8_t *)buf + 11;
+    const uint8_t *first = sink_digits_before(end, (uint32_t)n); /* No message has 4 GiB. */
+    return slice_make(first, (size_t)(end - first));
 }
 
 void message_sizes(struct message *m, struct message_sizes *room)
