@@ -64,7 +64,8 @@ enum store_rc block_erase(struct block *b, uint64_t seq)
     buf_bytes(&bytes, m->buf->bytes + from, whole ? m->len : size);
     rc = bytes.failed ? STORE_NO_MEMORY : scramble(b, bytes.ptr + m->offsets[i] - from, size);
     if (rc == STORE_OK && whole) {
-        rc = block_rewrite(b, buf_view(&bytes), !is_last(b) && b->compressed);
+        rc = !is_last(b) && b->compressed ? block_rewrite_compressible(b, buf_view(&bytes))
+                                          : block_rewrite(b, buf_view(&bytes), false);
     } else if (rc == STORE_OK) {
         rc = write_in_place(b, buf_view(&bytes), m->base + from);
         drop_cached(b);

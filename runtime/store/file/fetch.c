@@ -225,6 +225,7 @@ bool fetch_yield(struct file_store *fs)
 
 void fetch_forget(const struct block *b)
 {
+    compression_forget(b);
     for (struct fetch *f = b->fs != NULL ? b->fs->fetches : NULL; f != NULL; f = f->next)
         f->block = f->block == b ? NULL : f->block;
 }

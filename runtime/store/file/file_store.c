@@ -89,6 +89,7 @@ void fs_free(struct file_store *fs)
 {
     work_end_all(&fs->works);
     fetch_forget_all(fs);
+    compression_end(fs);
     fs_scrub_forget(fs);
     fs_forget_all(fs); /* also without a block: files may wait to be unlinked */
     free(fs->blocks);

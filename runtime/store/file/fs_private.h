@@ -13,7 +13,7 @@
  *   expire.c    what is too old       match.c    filters over blocks      lost.c        reported and repaired
  *   ttl.c       TTLs, thw.db          query.c    counts, subjects         maintain.c    background work
  *   window.c    parts of blocks       count.c    how many match           purge_some.c  many of them go
- *   destroy.c   all goes for good
+ *   destroy.c   all goes for good     compress.c compression by a job
  *   places.c    where they begin      fetch.c    read by the pool         part.c        parts of files
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
@@ -106,6 +106,7 @@ struct store_cache {
     unsigned spared;               /* ... when `spare` came */
     struct store_ring rings[2];    /* by `lasting`; the first gets a quarter of the budget at most */
     struct image_buf *spare;
+    struct compression *compressions; /* of its stores, in order; only the first may be running */
 };
 
 struct image *image_new(struct store_cache *, struct block *, uint64_t base, size_t cap);
@@ -312,7 +313,8 @@ struct file_store {
     struct env_loop *loop;   /* whose pool reads; NULL: nobody does it for us */
     struct fetch *fetches;   /* under way */
     bool may_ask;
-    struct seqmap handed_up; /* expired messages that the owner was told of -> b: when */
+    struct compression *compression; /* of one block (compress.c); or NULL */
+    struct seqmap handed_up;         /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
     struct limit_work limit_work;
     uint64_t floor_due;       /* the last message removed from the front, if no floor records that yet */
@@ -700,10 +702,33 @@ enum store_rc fs_void_claims(struct file_store *);
 /* rewrite.c */
 /* All bytes of the block must be in the file and synced (fs_settle). `plain` may be its image's own bytes. */
 enum store_rc block_rewrite(struct block *, slice plain, bool compress);
+/* The same for content that should end up compressed. If that needs a job, this writes the content plain and
+ * leaves the rest to maintenance, unless the disk is too full for that. `plain` is not the block's image. */
+enum store_rc block_rewrite_compressible(struct block *, slice plain);
 enum store_rc block_compact(struct block *);
 enum store_rc block_compress(struct block *);
+/* Replaces the file by `sealed`, the compressed form of its content, which this encrypts in place. Takes over
+ * the places on success. Does nothing if block_compress would do nothing. */
+enum store_rc block_take_compressed(struct block *, struct byte_buf *sealed, struct places *);
+/* Records the sizes of a block whose file has turned out to be compressed; index.db does not say so. */
+void block_found_compressed(struct block *, uint64_t plain_size, uint64_t file_size);
 
 enum store_rc block_convert(struct block *); /* to the cipher and key that are configured */
+
+/* compress.c */
+/* Returns true if the store compresses, and a job has to do it for so many bytes. */
+bool compression_needs_job(const struct file_store *, uint64_t size);
+/* Queues the compression of a block whose bytes are all in its file. The store must have no other one. When
+ * the job has finished, the store reports a backlog and calls hooks.ready. */
+enum store_rc compression_start(struct block *);
+/* Returns true if the store's compression is queued or running. */
+bool compression_is_pending(const struct file_store *);
+/* Applies and frees the store's compression if it has finished. */
+enum store_rc compression_continue(struct file_store *);
+/* The block's file changes or goes, so a result for it is discarded. */
+void compression_forget(const struct block *);
+/* Abandons the store's compression. A job that still runs frees it later. */
+void compression_end(struct file_store *);
 
 /* recover.c, rebuild.c, index_file.c, file_store.c, maintain.c, lost.c, expire.c */
 /* How much of the block's file of that size counts. */

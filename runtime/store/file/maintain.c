@@ -69,19 +69,27 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
     *worked = foreign || compact || worth_compressing(b);
     if (!*worked)
         return STORE_OK;
-    rc = fs_record_removals(fs);
-    if (rc == STORE_OK)
-        rc = fs_settle(fs);
-    if (rc != STORE_OK)
+    if (foreign || compact || b->durable < b->raw || !compression_needs_job(fs, b->raw)) {
+        rc = fs_record_removals(fs);
+        if (rc == STORE_OK)
+            rc = fs_settle(fs);
+    }
+    if (rc == STORE_OK && (foreign || compact))
+        rc = foreign ? block_convert(b) : block_compact(b);
+    if (rc != STORE_OK || !worth_compressing(b))
         return rc;
-    return foreign ? block_convert(b) : compact ? block_compact(b) : block_compress(b);
+    if (compression_needs_job(fs, b->raw))
+        return compression_start(b);
+    return foreign || compact ? STORE_OK : block_compress(b);
 }
 
 /* Goes round the blocks from the oldest, whose compaction makes the tombstones in newer ones unneeded. */
 static enum store_rc care_for_some(struct file_store *fs, int64_t now)
 {
     bool worked = false;
-    enum store_rc rc = STORE_OK;
+    enum store_rc rc = compression_continue(fs);
+    if (fs->compression != NULL) /* the round continues after the job */
+        return rc;
     for (size_t n = 0; rc == STORE_OK && !worked && n < BLOCKS_A_CALL && n < fs->block_count; n++) {
         size_t blocks = fs->block_count, left = fs->maintain_left;
         if (fs->maintain_at >= blocks)

@@ -8,11 +8,10 @@
 
 #include "store/format/envelope.h"
 
-/* The file content for a plain content, and the pieces it has got. */
-static enum store_rc outer_form(slice plain, bool compress, const struct crypt_key *key, struct byte_buf *out,
-                                struct block_file *form)
+/* The file content for a plain content, before encryption, and the pieces it has got. */
+static enum store_rc outer_form(slice plain, bool compress, struct byte_buf *out, struct block_file *form)
 {
-    if (compress && plain.len >= 8) {
+    if (compress) {
         enum store_rc rc = envelope_seal(plain, out);
         if (rc != STORE_OK)
             return rc;
@@ -20,9 +19,7 @@ static enum store_rc outer_form(slice plain, bool compress, const struct crypt_k
     } else {
         buf_slice(out, plain);
     }
-    if (out->failed || (key != NULL && !crypt_block(key, 0, out->ptr, out->ptr, out->len)))
-        return STORE_NO_MEMORY;
-    return STORE_OK;
+    return out->failed ? STORE_NO_MEMORY : STORE_OK;
 }
 
 /* A new key for the block, on disk as N.key.new. */
@@ -58,50 +55,59 @@ static enum store_rc settle_names(struct block *b)
     return files_rc(rc);
 }
 
-/* The file is the new one from here on, whatever becomes of its name. */
-static void adopt_file(struct block *b, slice plain, uint64_t disk_size, bool compressed,
-                       const struct crypt_key *key)
+/* Encrypts `content` in place if the store is encrypted, and makes it the block's file. After STORE_OK the
+ * file is the new one, whatever becomes of its name; the caller updates the rest and calls settle_names. */
+static enum store_rc replace_file(struct block *b, struct byte_buf *content, bool compressed)
 {
-    if (key != NULL) {
-        b->key = *key;
+    struct file_store *fs = b->fs;
+    struct crypt_key key = {0};
+    char path[DISK_PATH_MAX];
+    /* The key that waits is the file's: a newer one must not take its name. */
+    enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
+    if (rc == STORE_OK && fs->encrypted)
+        rc = put_new_key(b, &key);
+    if (rc == STORE_OK && fs->encrypted && !crypt_block(&key, 0, content->ptr, content->ptr, content->len))
+        rc = STORE_NO_MEMORY;
+    block_path(b, ".blk", path);
+    if (rc == STORE_OK)
+        rc = files_write(fs->host.disk, path, buf_view(content), NULL);
+    if (rc != STORE_OK)
+        return rc;
+    if (fs->encrypted) {
+        b->key = key;
         b->key_loaded = b->key_waits = true;
         b->plain_file = b->rekey = false;
     }
-    bool own_image = b->image != NULL && b->image->buf->bytes == plain.ptr;
-    b->raw = b->handed = b->durable = plain.len;
-    b->disk = disk_size;
+    b->disk = content->len;
     b->compressed = compressed;
     b->needs_sync = false;
     b->new_name = true;
     b->reserved = 0;
-    seqset_clear(&b->kept);
     if (b->file != NULL)
         storage_file_release(b->file);
     b->file = NULL;
-    if (b->image != NULL && !own_image)
+    return STORE_OK;
+}
+
+static void adopt_content(struct block *b, slice plain)
+{
+    b->raw = b->handed = b->durable = plain.len;
+    seqset_clear(&b->kept);
+    if (b->image != NULL && b->image->buf->bytes != plain.ptr)
         image_free(b->fs->host.cache, b->image);
     places_learn(b, plain);
 }
 
 enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
 {
-    struct file_store *fs = b->fs;
-    struct crypt_key key = {0};
     struct block_file form = {0};
     struct byte_buf out = {0};
-    char path[DISK_PATH_MAX];
-    /* The key that waits is the file's: a newer one must not take its name. */
-    enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
-    if (rc == STORE_OK && fs->encrypted)
-        rc = put_new_key(b, &key);
+    compress = compress && plain.len >= 8;
+    enum store_rc rc = outer_form(plain, compress, &out, &form);
     if (rc == STORE_OK)
-        rc = outer_form(plain, compress, fs->encrypted ? &key : NULL, &out, &form);
+        rc = replace_file(b, &out, compress);
     if (rc == STORE_OK) {
-        block_path(b, ".blk", path);
-        rc = files_write(fs->host.disk, path, buf_view(&out), NULL);
-    }
-    if (rc == STORE_OK) {
-        adopt_file(b, plain, out.len, compress && plain.len >= 8, fs->encrypted ? &key : NULL);
+        adopt_content(b, plain);
         places_take_pieces(b, form.piece, form.piece_count);
         form.piece = NULL;
         rc = settle_names(b);
@@ -109,6 +115,17 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
     free(form.piece);
     buf_free(&out);
     return rc;
+}
+
+enum store_rc block_rewrite_compressible(struct block *b, slice plain)
+{
+    if (compression_needs_job(b->fs, plain.len)) {
+        enum store_rc rc = block_rewrite(b, plain, false);
+        fs_may_need_care(b);
+        if (!files_full(rc))
+            return rc;
+    }
+    return block_rewrite(b, plain, true);
 }
 
 /* What is left of a block when only the records worth keeping are. */
@@ -170,7 +187,8 @@ enum store_rc block_compact(struct block *b)
     if (smaller && fs->index_on_disk) /* one that fits may count what limits have removed since */
         rc = fs_drop_index_now(fs);
     if (rc == STORE_OK && smaller) {
-        rc = block_rewrite(b, buf_view(&kept.bytes), fs->compress);
+        rc = fs->compress ? block_rewrite_compressible(b, buf_view(&kept.bytes))
+                          : block_rewrite(b, buf_view(&kept.bytes), false);
         if (rc == STORE_OK) {
             b->base = b->first;
             b->last = kept.last;
@@ -189,15 +207,45 @@ enum store_rc block_compact(struct block *b)
     return rc;
 }
 
+static bool may_compress(const struct block *b)
+{
+    return b->fs->compress && !is_last(b) && !b->compressed && !b->damaged && b->raw >= 8 && is_settled(b);
+}
+
+void block_found_compressed(struct block *b, uint64_t plain_size, uint64_t file_size)
+{
+    b->compressed = true;
+    b->raw = b->handed = b->durable = plain_size;
+    b->disk = file_size;
+}
+
 enum store_rc block_compress(struct block *b)
 {
-    if (!b->fs->compress || is_last(b) || b->compressed || b->damaged || b->raw < 8 || !is_settled(b))
+    if (!may_compress(b))
         return STORE_OK;
     struct image *m;
     enum store_rc rc = block_load(b, &m);
     if (rc != STORE_OK || b->damaged)
         return rc;
-    return block_rewrite(b, slice_make(m->buf->bytes, m->len), true);
+    if (!b->compressed)
+        return block_rewrite(b, slice_make(m->buf->bytes, m->len), true);
+    block_found_compressed(b, m->len, b->disk);
+    return STORE_OK;
+}
+
+enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, struct places *places)
+{
+    if (!may_compress(b))
+        return STORE_OK;
+    enum store_rc rc = replace_file(b, sealed, true);
+    if (rc != STORE_OK)
+        return rc;
+    if (b->image != NULL && b->image->base > 0)
+        image_free(b->fs->host.cache, b->image);
+    places_forget(b);
+    b->places = *places;
+    *places = (struct places){0};
+    return settle_names(b);
 }
 
 enum store_rc block_convert(struct block *b)
