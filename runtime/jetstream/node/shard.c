@@ -5,6 +5,7 @@
 #include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
+#include "jetstream/node/hosted/throttle.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/zones.h"
@@ -136,7 +137,7 @@ static struct store_status status_of(const struct hosted_stream *h)
     return st;
 }
 
-/* A step compacts or compresses one block, whatever the budget. */
+/* A step compacts one block or starts its compression, whatever the budget. */
 static enum long_step upkeep_step(struct long_task *task, size_t budget, int64_t now)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, upkeep);
@@ -248,6 +249,7 @@ void js_shard_stop(struct js_shard *s)
     net_disarm(s->loop, &s->round);
     hosted_streams_stop_opening(s);
     js_open_jobs_stop(s);
+    js_throttle_stop(s);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;
         hosted_stream_close(h, false);

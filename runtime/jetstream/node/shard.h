@@ -25,6 +25,15 @@ struct js_open_jobs {
     unsigned running;
 };
 
+/* A shard's state for throttle.h. */
+struct js_throttle {
+    int64_t turn;                       /* the loop's time in the turn that `tasks` counts */
+    unsigned tasks;                     /* that have run in that turn */
+    struct hosted_stream *first, *last; /* streams whose tasks wait */
+    struct net_task resume;
+    bool posted; /* `resume` is in the inbox, or running */
+};
+
 struct js_shard {
     struct js_node *node;
     struct net_loop *loop;
@@ -46,6 +55,7 @@ struct js_shard {
     unsigned leaving;           /* closed Raft groups whose files are not deleted yet */
     unsigned opening;           /* recovery jobs that run; slow_open.h */
     struct js_open_jobs open_jobs;
+    struct js_throttle throttle;
     struct js_store_opening *to_open; /* recovery jobs that have not started */
 };
 

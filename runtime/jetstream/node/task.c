@@ -15,6 +15,7 @@
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/hosted/throttle.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/preload.h"
@@ -713,6 +714,12 @@ static struct js_preload *preload_of(struct work *w)
     return w->preload;
 }
 
+static bool only_reads(const struct work *w)
+{
+    enum js_task_kind kind = w->task->kind;
+    return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET;
+}
+
 /* [stream's loop] */
 static void run_work(struct net_task *t, struct net_loop *l)
 {
@@ -721,7 +728,8 @@ static void run_work(struct net_task *t, struct net_loop *l)
     if (w->shard->stopped) {
         js_preload_end(&w->preload);
         give_up(w);
-    } else if (hosted_stream_defer(h, t) || js_preload_await(preload_of(w), t)) {
+    } else if (hosted_stream_defer(h, t) || js_preload_await(preload_of(w), t) ||
+               (!only_reads(w) && hosted_stream_throttle(h, t))) {
         /* it comes again */
     } else if (h->engine == NULL && w->task->kind != JS_STREAM_CREATE) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
@@ -741,11 +749,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
 
 bool js_task_look_ahead(struct net_task *t)
 {
-    if (t->fn != run_work)
-        return false;
-    enum js_task_kind kind = work_of(t)->task->kind;
-    return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET ||
-           preload_of(work_of(t)) != NULL;
+    return t->fn == run_work && (only_reads(work_of(t)) || preload_of(work_of(t)) != NULL);
 }
 
 static struct hosted_stream *stream_for(struct js_node *n, struct js_account *a, const struct js_task *t)

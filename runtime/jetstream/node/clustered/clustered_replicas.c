@@ -11,6 +11,7 @@
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/hosted/throttle.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/preload.h"
 #include "jetstream/node/recovery/slow_open.h"
@@ -407,6 +408,8 @@ static void run_order(struct net_task *task, struct net_loop *l)
         net_post(l, task); /* not for long either */
         return;
     }
+    if ((o->kind == MAKE_CONSUMER || o->kind == END_CONSUMER) && hosted_stream_throttle(h, task))
+        return;
     if (o->kind == MAKE && hosted_stream_is_open(h)) {
         change_stream(o);
         hosted_stream_wake(h);

@@ -96,7 +96,8 @@ struct hosted_stream {
     struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
     bool tasks_paused;
     struct net_task *deferred, *deferred_last;
-    struct js_preload *preloads; /* of the deferred tasks; preload.h */
+    struct js_preload *preloads;          /* of the deferred tasks; preload.h */
+    struct hosted_stream *next_throttled; /* throttle.h */
 
     const char *restored;     /* while it opens from a backup: the directory of that; else NULL */
     struct js_refill *refill; /* refill.h */
