@@ -2,7 +2,14 @@
 
 #include "base/container_of.h"
 
+#include <assert.h>
 #include <stdlib.h>
+
+enum {
+    STORED_HEAD = 5,  /* of a stored block: its type, its length, and the length's complement */
+    PREFIX_MAX = 255, /* so that the length takes one byte */
+    SHARED_MIN = 256, /* below this, a line that is not compressed costs too large a share of the message */
+};
 
 /* Chunks of their own memory, as outbox.h has them. */
 static struct chunk *chunk_with_room(size_t room)
@@ -90,24 +97,54 @@ static uint8_t *flatten(const struct chunk *list, size_t len)
     return all;
 }
 
-/* Compresses one message, without the 00 00 FF FF at its end. The caller frees the result. */
-static uint8_t *pack(struct websocket_loop *l, slice plain, size_t *packed)
+/* Returns the deflate blocks of `plain` without the 00 00 FF FF at their end, or an empty slice if zlib
+ * fails. They are valid until the next call. Messages share no context, so equal bytes are compressed once
+ * for all connections that the loop flushes in a row. */
+static slice deflated(struct websocket_loop *l, slice plain)
 {
     z_stream *z = &l->deflate;
+    assert(plain.len > 0 && plain.len <= sizeof l->plain);
+    if (slice_eq(plain, slice_make(l->plain, l->plain_len)))
+        return slice_make(l->packed, l->packed_len);
+    l->plain_len = 0;
+    memcpy(l->plain, plain.ptr, plain.len);
     deflateReset(z);
-    size_t cap = deflateBound(z, plain.len) + 16;
-    uint8_t *out = malloc(cap);
+    z->next_in = l->plain;
+    z->avail_in = (uInt)plain.len;
+    z->next_out = l->packed;
+    z->avail_out = sizeof l->packed;
+    if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_in > 0 || z->avail_out == 0)
+        return SLICE_EMPTY;
+    l->plain_len = plain.len;
+    l->packed_len = sizeof l->packed - z->avail_out - 4;
+    return slice_make(l->packed, l->packed_len);
+}
+
+/* The subscribers of a message get the same payload after MSG lines that differ in the sid. Returns the
+ * length of the first line if it is short and much follows it, and otherwise 0. */
+static size_t own_prefix(slice plain)
+{
+    const uint8_t *end = memchr(plain.ptr, '\n', plain.len < PREFIX_MAX ? plain.len : PREFIX_MAX);
+    size_t len = end == NULL ? 0 : (size_t)(end - plain.ptr) + 1;
+    return plain.len - len >= SHARED_MIN ? len : 0;
+}
+
+/* Compresses one message, without the 00 00 FF FF at its end. The connection's own prefix goes first, as a
+ * stored block (RFC 1951, 3.2.4). The caller frees the result. */
+static uint8_t *pack(struct websocket_loop *l, slice plain, size_t *packed)
+{
+    size_t own = own_prefix(plain), at = own == 0 ? 0 : STORED_HEAD + own;
+    slice shared = deflated(l, slice_from(plain, own));
+    uint8_t *out = shared.len == 0 ? NULL : malloc(at + shared.len);
     if (out == NULL)
         return NULL;
-    z->next_out = out;
-    z->avail_out = (uInt)cap;
-    z->next_in = (Bytef *)(uintptr_t)plain.ptr;
-    z->avail_in = (uInt)plain.len;
-    if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_in > 0) {
-        free(out);
-        return NULL;
+    if (own > 0) {
+        const uint8_t head[STORED_HEAD] = {0, (uint8_t)own, 0, (uint8_t)~own, 0xff};
+        memcpy(out, head, sizeof head);
+        memcpy(out + sizeof head, plain.ptr, own);
     }
-    *packed = cap - z->avail_out - 4;
+    memcpy(out + at, shared.ptr, shared.len);
+    *packed = at + shared.len;
     return out;
 }
 

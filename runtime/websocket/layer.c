@@ -64,6 +64,7 @@ struct websocket_loop *websocket_loop_new(void)
         return NULL;
     l->deflate = (z_stream){.next_in = NULL};
     l->spare_inflater = NULL;
+    l->plain_len = l->packed_len = 0;
     if (deflateInit2(&l->deflate, Z_BEST_SPEED, Z_DEFLATED, -15, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
         free(l);
         return NULL;

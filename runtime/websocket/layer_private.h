@@ -12,12 +12,18 @@ enum {
     WEBSOCKET_COMPRESS_MIN = 64,    /* output up to this size is sent uncompressed */
     WEBSOCKET_COMPRESS_MAX = 32768, /* plain bytes in one compressed message that this side sends */
     WEBSOCKET_PONGS_MAX = 65536,    /* bytes of pongs that may wait for a peer that does not read */
+    /* Room for the deflate blocks of WEBSOCKET_COMPRESS_MAX bytes that do not compress. */
+    WEBSOCKET_PACKED_MAX = WEBSOCKET_COMPRESS_MAX + WEBSOCKET_COMPRESS_MAX / 4,
 };
 
 struct websocket_loop {
     z_stream deflate;
     z_stream *spare_inflater;   /* lent to a connection for the length of one message; NULL: none is free */
     uint8_t raw[NET_READ_SIZE]; /* a read, before it is unmasked */
+    /* What was compressed last, and its deflate blocks: the subscribers of one message share them. */
+    size_t plain_len, packed_len; /* 0: nothing */
+    uint8_t plain[WEBSOCKET_COMPRESS_MAX];
+    uint8_t packed[WEBSOCKET_PACKED_MAX];
 };
 
 /* A byte queue: the bytes from `at` to `len` are unread. */
