@@ -12,7 +12,8 @@
 #define RBUF_SIZE ((size_t)2 * NET_READ_SIZE)
 /* Of tasks that leave others behind, when the loops have ended: who waits longer waits for what ended, too.
  */
-#define LAST_ROUNDS 32
+#define LAST_ROUNDS   32
+#define POSTPONED_MAX ((size_t)16 << 10) /* bytes in an outbox */
 
 void net_enter(struct net_loop *l)
 {
@@ -107,6 +108,38 @@ static void hand_over(struct outbox *o)
         env_loop_wake(l->el);
 }
 
+/* A large outbox never waits: its publisher would otherwise be read faster than its subscribers are written.
+ */
+static bool may_wait(const struct net_loop *l, struct outbox *o)
+{
+    outbox_lock(o);
+    bool small = o->pending <= POSTPONED_MAX;
+    outbox_unlock(o);
+    return small && !l->stopping;
+}
+
+/* A postponed outbox stays `scheduled`, so it is in no other list and its connection is not freed. */
+static void flush_or_postpone(struct net_loop *l, struct outbox *o)
+{
+    if (l->flushes++ < NET_FLUSHES_PER_TURN || !may_wait(l, o)) {
+        net_conn_flush(net_conn_of(o));
+        return;
+    }
+    o->next = NULL;
+    *(l->postponed == NULL ? &l->postponed : &l->last_postponed->next) = o;
+    l->last_postponed = o;
+}
+
+static void flush_postponed(struct net_loop *l)
+{
+    for (unsigned n = 0; l->postponed != NULL && (n < NET_FLUSHES_PER_TURN || !may_wait(l, l->postponed));
+         n++) {
+        struct outbox *o = l->postponed;
+        l->postponed = o->next;
+        net_conn_flush(net_conn_of(o));
+    }
+}
+
 void net_touched_flush(struct touched *t, struct net_loop *self)
 {
     struct outbox *o = t->head;
@@ -115,8 +148,8 @@ void net_touched_flush(struct touched *t, struct net_loop *self)
     t->head = NULL;
     while (o != NULL) {
         struct outbox *next = o->next;
-        if (o->owner == self)
-            net_conn_flush(net_conn_of(o));
+        if (self != NULL && o->owner == self)
+            flush_or_postpone(self, o);
         else if (direct-- <= 0 || !net_direct_write(net_conn_of(o), &most))
             hand_over(o);
         o = next;
@@ -209,6 +242,7 @@ static void on_turn_end(void *ctx)
 {
     struct net_loop *l = ctx;
     net_enter(l);
+    flush_postponed(l);
     /* Whoever reads a mailbox publishes in turn, and flushing may close connections, which touches others
      * (their owners learn of it): until quiet. */
     for (int round = 0; round < 8; round++) {
@@ -219,8 +253,9 @@ static void on_turn_end(void *ctx)
             break;
         net_touched_flush(&l->touched, l);
     }
-    if (l->touched.head != NULL || l->touched.mail != NULL || l->soon != NULL)
+    if (l->touched.head != NULL || l->touched.mail != NULL || l->soon != NULL || l->postponed != NULL)
         env_loop_wake(l->el);
+    l->flushes = 0;
     leave(l);
     /* No less than has come in this turn: where clients subscribe and unsubscribe all the time, that is more.
      * What is left shall not wait for a turn that may be long in coming. */
@@ -234,6 +269,7 @@ static void on_stop(void *ctx)
     struct net_loop *l = ctx;
     net_enter(l);
     l->stopping = true;
+    flush_postponed(l);
     net_drain_inbox(l);
     while (l->conns != NULL)
         net_conn_close_now(l->conns, 0);

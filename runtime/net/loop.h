@@ -6,7 +6,8 @@
  *
  * A turn: handlers of readable pipes, timers and wakes run; then the touched outboxes of this turn are
  * flushed (own ones, small foreign ones) or handed to their owners; then the loop leaves its epoch and waits.
- * The loop goes online in its epoch at the first handler of a turn.
+ * The loop goes online in its epoch at the first handler of a turn. After NET_FLUSHES_PER_TURN own outboxes,
+ * the small ones wait for the following turns, so that other clients are served during a large fan-out.
  *
  * Causality: after a read that returned bytes and before they are parsed, the loop drains its inbox, so that
  * whatever was posted before a peer could have caused those bytes is seen first.
@@ -49,10 +50,12 @@ struct net_loop {
     struct epoch_reader reader;
     struct net_timers timers;
     struct touched touched;
-    _Atomic(struct net_task *) inbox;  /* newest first */
-    struct net_task *soon, *last_soon; /* net_soon */
-    _Atomic(struct outbox *) foreign;  /* own outboxes touched by others */
-    uint8_t *rbuf;                     /* where reads land */
+    _Atomic(struct net_task *) inbox;          /* newest first */
+    struct net_task *soon, *last_soon;         /* net_soon */
+    _Atomic(struct outbox *) foreign;          /* own outboxes touched by others */
+    struct outbox *postponed, *last_postponed; /* own ones that wait for a later turn, oldest first */
+    unsigned flushes;                          /* of own outboxes in this turn */
+    uint8_t *rbuf;                             /* where reads land */
     size_t rbuf_size;
     struct net_conn *conns; /* all open connections of this loop */
     size_t conn_count;
@@ -73,6 +76,8 @@ struct net_loops_config {
 };
 
 #define NET_LOOPS_MAX 64
+/* A turn writes this many small outboxes that it has touched, and as many that were postponed. */
+#define NET_FLUSHES_PER_TURN 256
 
 struct net_loops {
     struct env *env;
