@@ -4,6 +4,7 @@
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Each subject is one item. A hash table finds literal subjects, a
@@ -179,6 +180,24 @@ struct subject_entry *subject_index_find(struct subject_index *x, slice subject)
 {
     struct subject_item *it = find(x, subject);
     return it == NULL ? NULL : &it->entry;
+}
+
+/* Each loop only starts loads that do not depend on each other. */
+void subject_index_prefetch_many(const struct subject_index *x, const slice *subjects, size_t count)
+{
+    uint64_t hashes[SUBJECT_PREFETCH_MAX];
+    const struct table_link *chains[SUBJECT_PREFETCH_MAX];
+    assert(count <= SUBJECT_PREFETCH_MAX);
+    for (size_t i = 0; i < count; i++)
+        hashes[i] = table_hash(&x->items, subjects[i]);
+    for (size_t i = 0; i < count; i++) {
+        chains[i] = table_chain(&x->items, hashes[i]);
+        __builtin_prefetch(chains[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (chains[i] != NULL && chains[i]->hash != hashes[i])
+            __builtin_prefetch(chains[i]->next);
+    }
 }
 
 /* ---- matching ---- */

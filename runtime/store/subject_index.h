@@ -54,6 +54,11 @@ struct subject_entry *subject_index_remove(struct subject_index *, slice subject
  * part in no aggregate). */
 struct subject_entry *subject_index_find(struct subject_index *, slice subject);
 
+/* Starts loading the entries of these subjects into the processor's cache, so that the cache misses of their
+ * look-ups overlap. It changes nothing. `count` is at most SUBJECT_PREFETCH_MAX. */
+enum { SUBJECT_PREFETCH_MAX = 32 };
+void subject_index_prefetch_many(const struct subject_index *, const slice *subjects, size_t count);
+
 /* Number of subjects; bytes of memory in use. */
 uint64_t subject_index_count(const struct subject_index *);
 size_t subject_index_memory(const struct subject_index *);

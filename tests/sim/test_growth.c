@@ -245,6 +245,20 @@ static uint64_t a_small_purge_among_n_in_memory(unsigned loops, unsigned n)
     return small_purge(loops, n, ",\"storage\":\"memory\"");
 }
 
+/* The larger size is one at which the purge prefetches subjects. */
+static uint64_t a_burst_of_n_subjects_in_memory(unsigned loops, unsigned n)
+{
+    char wanted[32];
+    start_stream(loops, ",\"storage\":\"memory\"");
+    count();
+    publish(n, n, NULL);
+    write_text("{\"keep\":7}");
+    snprintf(wanted, sizeof wanted, "\"purged\":%u", n - 7);
+    request("STREAM.PURGE.S", wanted);
+    request("STREAM.INFO.S", "\"num_subjects\":7,");
+    return count();
+}
+
 static uint64_t overwrites_among_n_keys(unsigned loops, unsigned n)
 {
     start_stream(loops, ",\"max_msgs_per_subject\":1");
@@ -401,6 +415,7 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(a_literal_search_past_n_messages, 500, 1)   \
     X(a_small_purge_among_n_messages, 500, 1)     \
     X(a_small_purge_among_n_in_memory, 500, 1)    \
+    X(a_burst_of_n_subjects_in_memory, 500, 10)   \
     X(overwrites_among_n_keys, 300, 1)            \
     X(the_last_page_of_n_subjects, 300, 1)        \
     X(a_list_of_n_last_messages, 300, 10)         \

@@ -166,13 +166,31 @@ static enum store_rc drop_subject(struct tally *t, struct store_work *w, size_t 
     return STORE_OK;
 }
 
+#define PREFETCH_FROM 4096 /* subjects; a smaller index stays in the processor's cache */
+
+/* Prefetches the subjects of the next messages from `seq` on. Returns the first sequence after them. */
+static uint64_t prefetch_subjects(struct mem_store *ms, uint64_t seq)
+{
+    slice subjects[SUBJECT_PREFETCH_MAX];
+    size_t count = 0;
+    if (ms->subjects == NULL || subject_index_count(ms->subjects) < PREFETCH_FROM)
+        return UINT64_MAX;
+    for (; count < SUBJECT_PREFETCH_MAX && pages_next(&ms->pages, seq, &seq); seq++)
+        subjects[count++] = mem_subject(pages_get(&ms->pages, seq));
+    subject_index_prefetch_many(ms->subjects, subjects, count);
+    return seq;
+}
+
 /* The same of all that a pattern matches: one look at each message. */
 static enum store_rc drop_matches(struct tally *t, struct store_work *w, size_t budget)
 {
     struct mem_pages *p = &t->ms->pages;
+    uint64_t prefetched = w->filter.count == 0 ? 0 : UINT64_MAX; /* A filter may pass over most messages. */
     for (; w->left > 0 && pages_next(p, w->at, &w->at) && w->at <= w->last; w->at++) {
         if (!spend(&budget))
             return STORE_MORE;
+        if (w->at >= prefetched)
+            prefetched = prefetch_subjects(t->ms, w->at);
         if (w->filter.count > 0 &&
             !store_subject_matches(mem_subject(pages_get(p, w->at)), w->filter.subjects[0]))
             continue;
