@@ -55,5 +55,7 @@ size_t storage_poll(struct storage_port *);
 bool storage_run(struct storage *);
 /* [second storage thread] Work off one job: true when there was one. */
 bool storage_run_bulk(struct storage *);
+/* [any] Ends the writing ahead for good, so that a storage thread that is to be joined runs out of work. */
+void storage_stop_growing(struct storage *);
 
 #endif

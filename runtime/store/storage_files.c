@@ -299,12 +299,18 @@ int storage_ready_segment(struct storage *st)
     return good ? 0 : begin_segment(st);
 }
 
+void storage_stop_growing(struct storage *st)
+{
+    atomic_store(&st->stopped_growing, true);
+}
+
 /* Not where space is scarce, and no more when it fails: nothing is built on what that leaves. */
 bool storage_grow_ahead(struct storage *st)
 {
     uint64_t space, total;
-    if (!st->opt.ahead || st->journal_broken || !journal_can_grow(st->journal) ||
-        disk_space(st->opt.disk, st->dir, &space, &total) < 0 || space < ROOMY * st->opt.journal_bytes)
+    if (!st->opt.ahead || atomic_load(&st->stopped_growing) || st->journal_broken ||
+        !journal_can_grow(st->journal) || disk_space(st->opt.disk, st->dir, &space, &total) < 0 ||
+        space < ROOMY * st->opt.journal_bytes)
         return false;
     int rc = journal_grow(st->journal);
     if (rc < 0) {

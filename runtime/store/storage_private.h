@@ -74,9 +74,10 @@ struct storage {
     struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
     struct journal *journal;
-    struct dirty_list *dirty; /* oldest first; the last is the present segment's */
-    size_t newly_listed;      /* files, since the last look at the old segments */
-    bool journal_broken;      /* a write to it failed: the next group begins a new segment */
+    struct dirty_list *dirty;    /* oldest first; the last is the present segment's */
+    size_t newly_listed;         /* files, since the last look at the old segments */
+    bool journal_broken;         /* a write to it failed: the next group begins a new segment */
+    atomic_bool stopped_growing; /* see storage_stop_growing */
 };
 
 /* The folder as the journal names it: relative to the journal's own, so that both can be moved together. */

@@ -409,6 +409,22 @@ static void test_segments(void)
     check_segments(true);
 }
 
+/* A server that stops does not first fill its journal segment with zeros. */
+static void test_stop_growing(void)
+{
+    struct manual m;
+    start_with(&m, (struct storage_options){.journal_above = 2, .journal_bytes = 1 << 20, .ahead = true});
+    open_all(&m, NULL);
+    storage_stop_growing(m.f.storage);
+    append_round(&m, 1);
+    let_run(&m);
+    CU_ASSERT(present_size(&m) > 0 && present_size(&m) < 1 << 18);
+    for (size_t i = 0; i < STREAMS; i++)
+        check_texts(&m, i, 1);
+    close_all(&m);
+    sweep(&m);
+}
+
 /* What is large is synced by itself: the others' groups do not wait for it. */
 static void test_bulk(void)
 {
@@ -497,15 +513,11 @@ static void test_notified_before_done(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_marks),
-    UNIT_TEST(test_full_blocks_are_written),
-    UNIT_TEST(test_journal_saves),
-    UNIT_TEST(test_claims_wait),
-    UNIT_TEST(test_other_writer),
-    UNIT_TEST(test_void),
-    UNIT_TEST(test_segments),
-    UNIT_TEST(test_bulk),
-    UNIT_TEST(test_notified_before_done),
+    UNIT_TEST(test_marks),         UNIT_TEST(test_full_blocks_are_written),
+    UNIT_TEST(test_journal_saves), UNIT_TEST(test_claims_wait),
+    UNIT_TEST(test_other_writer),  UNIT_TEST(test_void),
+    UNIT_TEST(test_segments),      UNIT_TEST(test_stop_growing),
+    UNIT_TEST(test_bulk),          UNIT_TEST(test_notified_before_done),
 };
 
 UNIT_MAIN("store storage", tests)

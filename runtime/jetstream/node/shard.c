@@ -92,6 +92,8 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
 
 void js_writer_close(struct js_writer *w)
 {
+    if (w->storage != NULL)
+        storage_stop_growing(w->storage);
     if (w->loops != NULL)
         net_loops_free(w->loops);
     if (w->storage != NULL)
