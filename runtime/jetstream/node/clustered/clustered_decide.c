@@ -30,6 +30,21 @@ static void refuse(const struct js_clustered *c, struct js_task *t, enum js_erro
     "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
     "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
 
+/* The stream's state comes from the backup, not from the request. The API has reserved the name with a hidden
+ * stream, which only the server that receives the backup would reveal. That server hides its own entry when
+ * it applies the assignment. */
+static bool propose_restore(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
+                            struct js_failure *f)
+{
+    if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(NO_STATE), f))
+        return false;
+    const struct meta_account *a = meta_account(c->node->meta, t->account);
+    struct meta_stream *reserved = a == NULL ? NULL : meta_stream(a, t->stream_config.name);
+    if (reserved != NULL)
+        reserved->hidden = false;
+    return true;
+}
+
 static bool decide(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
                    struct js_failure *f)
 {
@@ -57,8 +72,8 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
         return meta_lead_move_stream(
             l, ask, t->stream,
             &(struct meta_move){t->move.server, t->move.cluster, t->move.domain, t->move.tags}, f);
-    case JS_STREAM_RESTORE: /* what the backup says of itself counts, not what the request does */
-        return meta_lead_create_stream(l, ask, &t->stream_config, SLICE_LIT(NO_STATE), f);
+    case JS_STREAM_RESTORE:
+        return propose_restore(c, t, ask, f);
     case JS_CANCEL_MOVE:
         return meta_lead_cancel_move(l, ask, t->stream, f);
     case JS_STREAM_INFO:
