@@ -29,6 +29,7 @@ void raft_commit_to(struct raft *r, uint64_t index)
     if (raft_holds_commits(r) || index <= r->commit)
         return;
     r->commit = index;
+    raft_doubt_committed(r);
     raft_hand_up(r);
     raft_changes_committed(r);
 }

@@ -80,8 +80,15 @@ void raft_lone_campaign(struct raft *r)
         raft_election_due(r);
 }
 
-/* The request is repeated, at first soon: who starts or comes back meanwhile has not heard it, and would wait
- * for its own election. */
+/* Returns true while the chosen first leader of a new group runs for its first term. */
+static bool is_founding(const struct raft *r)
+{
+    return r->preferred && r->initializing && r->term == 1;
+}
+
+/* The request is repeated at growing intervals, because a member that starts meanwhile has missed it. In a
+ * new group the interval does not grow: members that are still creating their files are expected there, and a
+ * client waits for the result. */
 void raft_request_votes(struct raft *r)
 {
     struct raft_pos end = raft_end(r);
@@ -94,7 +101,8 @@ void raft_request_votes(struct raft *r)
     raft_send_when_durable(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg, r->term, 0);
     if (!r->own_vote)
         raft_hold(r, &(struct raft_held){.type = RAFT_HELD_OWN_VOTE, .op = raft_disk_op(r), .term = r->term});
-    r->resend_every += r->resend_every < RAFT_CAMPAIGN_MAX ? RAFT_CAMPAIGN_MIN : 0;
+    if (r->resend_every < (is_founding(r) ? RAFT_CAMPAIGN_MIN : RAFT_CAMPAIGN_MAX))
+        r->resend_every += RAFT_CAMPAIGN_MIN;
     r->resend_vote_at = r->now + r->resend_every;
 }
 
@@ -126,8 +134,7 @@ static void count(struct tally *t, bool member, bool empty)
 static struct tally tally(const struct raft *r)
 {
     struct tally t = {.members = r->double_votes};
-    bool empty_counts = (r->rescue_until != RAFT_NEVER && r->log.last > 0) ||
-                        (r->preferred && r->initializing && r->term == 1) ||
+    bool empty_counts = (r->rescue_until != RAFT_NEVER && r->log.last > 0) || is_founding(r) ||
                         RAFT_BUG(RAFT_BUG_EMPTY_VOTES_COUNT);
     count(&t, raft_is_member(r, r->cfg.id), own_vote_empty(r));
     for (size_t i = 0; i < r->peer_count; i++) {

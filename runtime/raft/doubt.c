@@ -33,17 +33,22 @@ bool raft_behind_promise(const struct raft *r)
 
 void raft_doubt_begin(struct raft *r)
 {
-    r->initializing = r->cfg.initializing && r->log.last == 0;
-    if (r->initializing)
-        r->forgot_log = r->forgot_vote = false;
-    else if (r->log.last == 0 && (!r->promise_known || r->cfg.volatile_log))
+    /* A learner of a new group has cast no vote that it could have forgotten. Its votes are still empty,
+     * because the first leader starts with data that the learner lacks. */
+    bool new_group = r->cfg.initializing && r->log.last == 0;
+    r->initializing = new_group && !r->learner;
+    if (new_group) {
+        r->forgot_vote = false;
+        r->forgot_log = r->learner;
+    } else if (r->log.last == 0 && (!r->promise_known || r->cfg.volatile_log)) {
         r->forgot_log = true;
+    }
     if (RAFT_BUG(RAFT_BUG_NO_PROMISE) || RAFT_BUG(RAFT_BUG_EMPTY_VOTES_COUNT))
         r->forgot_log = r->forgot_vote = false;
     if (raft_forgot(r) || raft_behind_promise(r))
         raft_note(r, RAFT_NOTE_FORGOT);
     else
-        r->intact_end = r->log.last;
+        r->new_after = r->log.last;
 }
 
 /* All others have told their terms: whoever we may have voted for is at most in ours. That vote is spent. */
@@ -105,9 +110,17 @@ void raft_doubt_live_append(struct raft *r, const struct raft_append *ae)
 
 bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index)
 {
-    if ((r->role == RAFT_LEADER && term == r->term) || (r->intact_end > 0 && index > r->intact_end))
+    if ((r->role == RAFT_LEADER && term == r->term) || (r->new_after > 0 && index > r->new_after))
         return true;
     return term == r->first_live.term && index >= r->first_live.index;
+}
+
+/* Entries are applied in order, so all that follow a new one are new too. Recording that keeps them new when
+ * another leader commits them, whose first_live says nothing about earlier terms. */
+void raft_doubt_committed(struct raft *r)
+{
+    if (r->new_after == 0 && raft_entry_is_new(r, raft_map_term(&r->log, r->commit), r->commit))
+        r->new_after = r->commit;
 }
 
 /* The entry at `index` adds us. If the leader made it after we started, no earlier vote of ours ever counted,

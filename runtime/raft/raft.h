@@ -319,7 +319,7 @@ struct raft_config {
     raft_id id;
     uint64_t seed;     /* of timeouts and inbox names; differs between members and lives */
     bool managed;      /* stream and consumer groups: peers come and go by the upper layer only */
-    bool initializing; /* brand new: an empty log is no loss */
+    bool initializing; /* the group is brand new: an empty log and a missing vote are no loss */
     bool observer;     /* never campaigns */
     bool learner;      /* stores, but is no member yet */
     bool preferred;    /* chosen first leader: campaigns after 50 ms */

@@ -142,7 +142,7 @@ struct raft {
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */
     uint64_t matched_term;         /* of the last leader whose log ours has matched */
-    uint64_t intact_end;           /* the last index at a start without any loss; 0 after any other start */
+    uint64_t new_after;            /* no earlier process applied an entry beyond this index; 0: unknown */
     struct raft_pos first_live;    /* the present leader made entries from here on after we started */
     bool forgot_log_saved, promise_known;
     bool peers_saved;       /* peers.idx is there */
@@ -333,6 +333,7 @@ bool raft_behind_promise(const struct raft *r);
 bool raft_forgot(const struct raft *r);
 void raft_doubt_begin(struct raft *r);
 void raft_doubt_heard(struct raft *r, raft_id peer);
+void raft_doubt_committed(struct raft *r);
 void raft_doubt_matched(struct raft *r);
 void raft_doubt_live_append(struct raft *r, const struct raft_append *ae);
 void raft_doubt_added(struct raft *r, uint64_t index, bool live);

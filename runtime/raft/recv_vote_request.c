@@ -62,7 +62,9 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
             r->state_dirty = true;
         }
         r->voted_to = reply;
-        raft_reset_election(r);
+        /* A request of term 0 only asks for our term, and must not put off a group's first election. */
+        if (q->term > 0 || !(r->preferred && r->cfg.managed))
+            raft_reset_election(r);
         answer(r, reply, true, empty);
         return;
     }

@@ -37,7 +37,7 @@ static void is_found(enum raft_bug_number bug, uint64_t seed, const char *says)
 
 static void a_vote_told_before_it_is_synced(void)
 {
-    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 161, VOTES);
+    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 584, VOTES);
 }
 
 /* An entry of an earlier term must be counted, lost with its leader and overwritten. */
@@ -53,7 +53,7 @@ static void entries_stored_without_a_look_at_the_one_before(void)
 
 static void a_vote_forgotten_at_a_restart(void)
 {
-    is_found(RAFT_BUG_FORGET_VOTE, 21, VOTES);
+    is_found(RAFT_BUG_FORGET_VOTE, 87, VOTES);
 }
 
 static void two_membership_changes_at_once(void)

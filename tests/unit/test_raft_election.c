@@ -286,17 +286,58 @@ static void the_preferred_peer_runs_at_once_and_repeats(void)
     CU_ASSERT(p->deadline == created + 50 * RAFT_MS);
     probe_fire(p);
     CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_REQUEST) != NULL);
-    int64_t gaps[] = {100, 200, 300, 400, 500, 600, 700, 800};
-    for (size_t i = 0; i < 8 && probe_status(p).term == 1; i++) {
-        int64_t before = p->now;
-        probe_fire(p);
-        if (probe_status(p).term == 1) {
-            CU_ASSERT(p->now - before == gaps[i] * RAFT_MS);
+    for (uint64_t term = 1; term <= 2; term++) {
+        int64_t began = p->now;
+        for (int64_t n = 1; probe_status(p).term == term; n++) {
+            int64_t before = p->now, gap = term == 1 ? 100 : n < 8 ? 100 * n : 800;
+            probe_fire(p);
             CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_REQUEST) != NULL);
+            CU_ASSERT(probe_status(p).term > term || p->now - before == gap * RAFT_MS);
         }
+        CU_ASSERT(p->now - began >= RAFT_ELECTION_MIN);
     }
-    CU_ASSERT(p->now - created >= 3 * RAFT_S);
     probe_free(p);
+}
+
+static void a_request_for_the_term_does_not_put_off_the_first_election(void)
+{
+    struct probe *p = probe_new(&(struct probe_setup){
+        .members = "ABC", .config = {.managed = true, .initializing = true, .preferred = true}});
+    int64_t due = p->deadline;
+    probe_vote_request(p, 0, 0, 0, 'B');
+    CU_ASSERT(probe_sent(p, RAFT_MSG_VOTE_RESPONSE) != NULL && p->deadline == due);
+    probe_free(p);
+}
+
+/* Only a learner of an old group may have voted before, and so has to hear from the third member first. */
+static void a_learner_of_a_new_group_votes_empty_and_acknowledges(void)
+{
+    for (int new_group = 0; new_group <= 1; new_group++) {
+        struct probe *p = probe_new(
+            &(struct probe_setup){.members = "ABC",
+                                  .config = {.managed = true, .initializing = new_group, .learner = true},
+                                  .stored = {.vote_lost = true}});
+        probe_vote_request(p, 1, 0, 0, 'B');
+        CU_ASSERT(vote_answer(p)->granted && vote_answer(p)->empty);
+        probe_append(p, 'B', 1, 0, 0, 0, 1);
+        CU_ASSERT(probe_answer(p)->success == new_group);
+        probe_free(p);
+    }
+}
+
+/* The member started empty. Entry 1 may be older than its process; B made 2 and 3 afterwards. */
+static void an_entry_stays_new_when_another_leader_commits_it(void)
+{
+    for (uint64_t commit = 1; commit <= 2; commit++) {
+        struct probe *p = probe_new(&(struct probe_setup){
+            .members = "ABC", .stored = {.term = 1, .promise_lost = true}, .terms = (uint64_t[]){1, 0}});
+        probe_append(p, 'B', 1, 1, 1, 1, 1);
+        probe_append(p, 'B', 1, 1, 2, commit, 1);
+        probe_append(p, 'C', 2, 1, 3, commit, 1);
+        CU_ASSERT(!raft_entry_is_new(p->r, 1, 1));
+        CU_ASSERT(commit == 1 || raft_entry_is_new(p->r, 1, 3));
+        probe_free(p);
+    }
 }
 
 /* In a later term somebody may have led already, and who forgot that must not elect another. */
@@ -763,6 +804,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_stream_group_needs_a_quorum),
     UNIT_TEST(votes_that_do_not_count),
     UNIT_TEST(the_preferred_peer_runs_at_once_and_repeats),
+    UNIT_TEST(a_request_for_the_term_does_not_put_off_the_first_election),
+    UNIT_TEST(a_learner_of_a_new_group_votes_empty_and_acknowledges),
+    UNIT_TEST(an_entry_stays_new_when_another_leader_commits_it),
     UNIT_TEST(the_preferred_peer_counts_empty_votes_in_the_first_term_alone),
     UNIT_TEST(who_must_not_campaign),
     UNIT_TEST(members_in_doubt_do_not_campaign),

@@ -71,7 +71,7 @@ struct raft_node_config js_group_node_config(const struct js_group_config *g)
         .group = g->name,
         .block_size = RAFT_LOG_BLOCK,
         .raft = {.managed = true,
-                 .initializing = g->fresh && !g->learner,
+                 .initializing = g->fresh,
                  .preferred = g->preferred,
                  .learner = g->learner,
                  .volatile_log = g->memory},

@@ -486,9 +486,11 @@ static struct js_waiter *asker(struct js_node *n, slice account, const struct cl
 }
 
 /* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
- * empty log is then a loss, and its vote must not elect a replica that lacks committed entries. */
+ * empty log is then a loss, and its vote must not elect a replica that lacks committed entries.
+ * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
+ * other learner may have been a member, and voted, before. */
 static bool describe_replica(struct order *o, const struct asset_group *g, slice sync, bool fresh,
-                             bool predates_start)
+                             bool predates_start, bool restores)
 {
     char text[9];
     raft_id_text(js_cluster_self(o->node->cluster), text);
@@ -506,6 +508,7 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
     if (ids != NULL && lingers)
         ids[peers->count] = js_cluster_self(o->node->cluster);
     bool is_new = sole || (fresh && !predates_start); /* whatever a sole founder has, nobody else has more */
+    bool learner = !sole && !lingers && group_learner(g, self, !fresh);
     o->replicated = group_has_log(g);
     o->founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
     o->replica = (struct replica_config){
@@ -513,9 +516,9 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
         .peers = ids,
         .peer_count = peers->count + lingers,
         .memory = g->store == STORE_MEMORY,
-        .fresh = is_new,
+        .fresh = is_new && (restores || !learner),
         .preferred = is_new && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
-        .learner = !sole && !lingers && group_learner(g, self, !fresh),
+        .learner = learner,
         .sync = arena_copy(o->arena, sync)};
     return !arena_failed(o->arena);
 }
@@ -559,7 +562,8 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
     if (fresh && s->restore_state.len == 0) /* else who gets the backup answers */
         o->asked = stream_asker(a, s, old);
     if (!stream_assignment_config(s, &o->config) ||
-        !describe_replica(o, &s->group, s->sync, fresh, s->predates_start)) {
+        !describe_replica(o, &s->group, s->sync, fresh, s->predates_start,
+                          old == NULL && s->restore_state.len > 0 && !s->group.has_desired)) {
         log_err(n->options.log, "the assignment of stream '%.*s' cannot be applied",
                 LOG_SLICE(s->config.name));
         free_order(o);
@@ -628,7 +632,7 @@ static void order_consumer(struct js_clustered *c, const struct meta_change *m, 
         o->asked = asker(n, m->account, &k->client, k->subject, k->reply, k->name);
     if (arena_failed(o->arena) ||
         (make && (!consumer_config_copy(&o->consumer, &k->config) ||
-                  !describe_replica(o, &k->group, SLICE_EMPTY, fresh, k->predates_start)))) {
+                  !describe_replica(o, &k->group, SLICE_EMPTY, fresh, k->predates_start, false)))) {
         log_err(n->options.log, "out of memory for consumer '%.*s'", LOG_SLICE(k->name));
         free_order(o);
         return;
