@@ -1,0 +1,249 @@
+/* Groups that are founded or grow while members are late or dead. All times are virtual.
+ *
+ * SEEDS in the environment sets how many seeds each case plays. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_bytes.h"
+#include "unit.h"
+
+#include <stdlib.h>
+
+/* The first campaign starts after 50 ms and is repeated every 100 ms. The rest is for disks and polling. */
+#define PROMPTLY (300 * RIG_MS)
+#define STEP     (10 * RIG_MS)
+#define CONFIG   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"storage\":\"file\"}"
+#define ELECTED  "$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.S"
+
+enum { MESSAGES = 5 };
+
+static struct cluster_rig rig;
+static uint8_t backup[8192];
+static size_t backup_len;
+
+static uint64_t seeds(uint64_t usual)
+{
+    const char *text = getenv("SEEDS");
+    return text == NULL ? usual : strtoull(text, NULL, 10);
+}
+
+static bool arrives(struct sim_client *c, const char *text, int64_t within)
+{
+    for (int64_t waited = 0; waited < within && strstr(sim_client_text(c), text) == NULL; waited += STEP)
+        rig_run(&rig, STEP);
+    return strstr(sim_client_text(c), text) != NULL;
+}
+
+static void send_request(struct sim_client *c, const char *subject, const char *body)
+{
+    sim_client_send(c, "PUB %s _A.1 %zu\r\n%s\r\n", subject, strlen(body), body);
+}
+
+static unsigned meta_leader(unsigned server)
+{
+    static const char key[] = "\"leader\":\"s";
+    CU_ASSERT_FATAL(rig_await_monitor(&rig, server, "JSZ", key));
+    const char *meta = strstr(rig.reply, "\"meta_cluster\"");
+    CU_ASSERT_FATAL(meta != NULL && strstr(meta, key) != NULL);
+    return (unsigned)(strstr(meta, key)[sizeof key - 1] - '1');
+}
+
+static void freeze(unsigned server, bool on)
+{
+    sim_env_freeze(sim_server_env(rig.servers[server]), on);
+}
+
+/* ---- restores ---- */
+
+/* Creates S, stores its backup in `backup`, and deletes it. The backup fits one chunk. */
+static void back_up_and_delete(unsigned server)
+{
+    CU_ASSERT_FATAL(rig_create(&rig, server, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_publish(&rig, server, 1, MESSAGES, 1, 20));
+    struct sim_client *c = rig_client(&rig, server, false);
+    sim_client_send(c, "SUB chunks 2\r\n");
+    sim_client_sync(c);
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT_FATAL(rig_await(&rig, server, "$JS.API.STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"chunks\"}",
+                              "\"state\""));
+    sim_client_expect(c, "MSG chunks 2 ");
+    const char *rest = sim_client_expect(c, "\r\n"), *space = strrchr(rest, ' ');
+    backup_len = strtoul(space != NULL ? space : rest, NULL, 10);
+    rig_run(&rig, 100 * RIG_MS);
+    slice received = sim_client_received(c);
+    CU_ASSERT_FATAL(backup_len <= sizeof backup && backup_len <= received.len);
+    memcpy(backup, received.ptr, backup_len);
+    sim_client_close(c);
+    CU_ASSERT_FATAL(rig_await(&rig, server, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+    rig_run(&rig, RIG_SECOND);
+}
+
+/* Restores S with an upload that takes `pause`. Returns true if S has a leader promptly after that. */
+static bool restore(unsigned server, int64_t pause)
+{
+    char subject[128];
+    struct sim_client *c = rig_client(&rig, server, false);
+    sim_client_send(c, "SUB " ELECTED " 2\r\n");
+    send_request(c, "$JS.API.STREAM.RESTORE.S", "{\"config\":" CONFIG ",\"state\":{}}");
+    sim_client_expect(c, "\"deliver_subject\":\"");
+    snprintf(subject, sizeof subject, "%s", sim_client_expect(c, "\""));
+    rig_run(&rig, STEP + pause); /* the subscription for the chunks has reached this server */
+    sim_client_send(c, "PUB %s _A.2 %zu\r\n", subject, backup_len);
+    sim_client_put(c, slice_make(backup, backup_len));
+    sim_client_send(c, "\r\n");
+    sim_client_expect(c, "MSG _A.2 ");
+    send_request(c, subject, "");
+    bool elected = arrives(c, "MSG " ELECTED, PROMPTLY);
+    sim_client_close(c);
+    return elected;
+}
+
+/* The other members open their groups at the same time, and long before the server that gets the backup. */
+static void a_restored_stream_has_a_leader_at_once(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(2); seed++) {
+        rig_open(&rig, seed, 3, "");
+        back_up_and_delete(0);
+        for (unsigned i = 0; i < 9; i++)
+            sim_delay(sim_server_host(rig.servers[i / 3]), sim_server_host(rig.servers[i % 3]), 5 * RIG_MS);
+        for (int64_t pause = 0; pause <= 1100 * RIG_MS; pause += pause == 0 ? 900 * RIG_MS : 25 * RIG_MS) {
+            CU_ASSERT(restore(0, pause));
+            for (unsigned i = 0; i < 3; i++)
+                CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+            CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+            rig_run(&rig, RIG_SECOND);
+        }
+        rig_close(&rig);
+    }
+}
+
+static void a_stream_is_restored_beside_a_dead_server(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(2); seed++) {
+        rig_open(&rig, seed, 3, "");
+        unsigned leader = meta_leader(0), dead = (leader + 1) % 3;
+        back_up_and_delete(leader);
+        rig_kill(&rig, dead);
+        rig_run(&rig, 5 * RIG_SECOND);
+        CU_ASSERT_FATAL(restore(leader, 0));
+        CU_ASSERT(rig_publish(&rig, leader, MESSAGES + 1, MESSAGES + 1, 1, 20));
+        rig_start(&rig, dead);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
+        rig_close(&rig);
+    }
+}
+
+/* ---- late members ---- */
+
+/* Sends a request while two of five servers stand still for 700 ms. Returns true if `wanted` is in the reply
+ * within so long after they continue. */
+static bool with_late_members(unsigned leader, unsigned first, const char *subject, const char *body,
+                              const char *wanted, int64_t within)
+{
+    unsigned late[2] = {(leader + 1 + first % 4) % 5, (leader + 1 + (first + 1) % 4) % 5};
+    struct sim_client *c = rig_client(&rig, leader, false);
+    rig_run(&rig, 100 * RIG_MS);
+    for (unsigned i = 0; i < 2; i++)
+        freeze(late[i], true);
+    send_request(c, subject, body);
+    rig_run(&rig, 700 * RIG_MS);
+    for (unsigned i = 0; i < 2; i++)
+        freeze(late[i], false);
+    bool replied = arrives(c, wanted, within);
+    sim_client_close(c);
+    return replied;
+}
+
+/* A group of two needs the vote of its late member. */
+static void streams_and_consumers_do_not_wait_longer_than_their_late_members(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(2); seed++) {
+        rig_open(&rig, seed, 5, "");
+        unsigned leader = meta_leader(0);
+        for (unsigned first = 0; first < 4; first++) {
+            CU_ASSERT(with_late_members(leader, first, "$JS.API.STREAM.CREATE.S",
+                                        "{\"name\":\"S\",\"num_replicas\":2}", "did_create", PROMPTLY));
+            CU_ASSERT(with_late_members(leader, first, "$JS.API.CONSUMER.CREATE.S.C",
+                                        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}",
+                                        "num_pending", PROMPTLY));
+            CU_ASSERT_FATAL(rig_await(&rig, leader, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        }
+        rig_close(&rig);
+    }
+}
+
+static bool has_settled(unsigned server)
+{
+    const char *info = rig_request(&rig, server, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND);
+    return strstr(info, "\"leader\":") != NULL && strstr(info, "\"desired\"") == NULL;
+}
+
+/* The leader adds one member at a time and polls in between, but never waits for an election timeout. */
+static void a_stream_grows_onto_late_members(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(4); seed++) {
+        rig_open(&rig, seed, 5, "");
+        unsigned leader = meta_leader(0);
+        char config[96];
+        snprintf(config, sizeof config, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%d}",
+                 seed % 2 == 0 ? 1 : 3);
+        CU_ASSERT_FATAL(rig_await(&rig, leader, "$JS.API.STREAM.CREATE.S", config, "\"created\""));
+        CU_ASSERT_FATAL(rig_publish(&rig, leader, 1, MESSAGES, 1, 20));
+        CU_ASSERT(with_late_members(leader, (unsigned)seed, "$JS.API.STREAM.UPDATE.S",
+                                    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":5}",
+                                    "\"num_replicas\":5", RIG_SECOND));
+        rig_run(&rig, 3 * RIG_SECOND);
+        CU_ASSERT(has_settled(leader));
+        for (unsigned i = 0; i < 5; i++)
+            CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+        rig_close(&rig);
+    }
+}
+
+/* ---- a change of the meta leader ---- */
+
+/* The followers store the assignment, and the meta leader dies before it has seen that. The next leader
+ * commits it. No server has restarted, so all must know that the stream's group is new. */
+static void a_stream_whose_meta_leader_dies_gets_a_leader(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(3); seed++) {
+        rig_open(&rig, seed, 3, "");
+        unsigned leader = meta_leader(0), other = (leader + 1) % 3;
+        struct sim_client *c = rig_client(&rig, leader, false);
+        for (unsigned i = 1; i < 3; i++)
+            sim_cut(sim_server_host(rig.servers[(leader + i) % 3]), sim_server_host(rig.servers[leader]),
+                    true);
+        send_request(c, "$JS.API.STREAM.CREATE.S", CONFIG);
+        rig_run(&rig, 100 * RIG_MS);
+        sim_server_end(rig.servers[leader], SIM_END_POWER);
+        CU_ASSERT_FATAL(rig_publish(&rig, other, 1, MESSAGES, 1, 20));
+        rig_close(&rig);
+    }
+}
+
+/* The meta leader proposes the stream before it knows that it is alone. It steps down, and commits the entry
+ * in a later term, when one of the others is back. */
+static void a_stream_is_created_across_a_restart_beside_a_dead_server(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(3); seed++) {
+        rig_open(&rig, seed, 3, "");
+        unsigned leader = meta_leader(0), back = (leader + 1) % 3;
+        struct sim_client *c = rig_client(&rig, leader, false);
+        sim_server_end(rig.servers[(leader + 2) % 3], SIM_END_POWER);
+        sim_server_end(rig.servers[back], SIM_END_POWER);
+        send_request(c, "$JS.API.STREAM.CREATE.S", CONFIG);
+        rig_run(&rig, 20 * RIG_SECOND);
+        rig_start(&rig, back);
+        CU_ASSERT_FATAL(rig_publish(&rig, leader, 1, MESSAGES, 1, 20));
+        rig_close(&rig);
+    }
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_restored_stream_has_a_leader_at_once),
+    UNIT_TEST(a_stream_is_restored_beside_a_dead_server),
+    UNIT_TEST(streams_and_consumers_do_not_wait_longer_than_their_late_members),
+    UNIT_TEST(a_stream_grows_onto_late_members),
+    UNIT_TEST(a_stream_whose_meta_leader_dies_gets_a_leader),
+    UNIT_TEST(a_stream_is_created_across_a_restart_beside_a_dead_server),
+};
+UNIT_MAIN("groups with late or dead members", tests)

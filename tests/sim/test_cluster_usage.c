@@ -1,0 +1,101 @@
+/* The storage that servers and accounts report equals what their streams hold, also when messages expire
+ * while servers are down. */
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#include <stdlib.h>
+
+enum { SERVERS = 3, BRIEF = 20, LASTING = 3 };
+
+static struct cluster_rig rig;
+
+/* Returns the number after the first `key` that follows `from`, or 0 if there is none. */
+static uint64_t number(const char *text, const char *from, const char *key)
+{
+    const char *at = strstr(text, from);
+    at = at == NULL ? NULL : strstr(at, key);
+    return at == NULL ? 0 : strtoull(at + strlen(key), NULL, 10);
+}
+
+/* Stores messages that expire after five seconds, and some that stay. */
+static void fill(const char *config)
+{
+    char text[192];
+    snprintf(text, sizeof text, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_ttl\":true,%s}", config);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", text, "\"created\""));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, LASTING, 1, 20));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned i = 0; i < BRIEF; i++)
+        sim_client_send(c, "HPUB s.brief _A.1 25 26\r\nNATS/1.0\r\nNats-TTL: 5\r\n\r\nx\r\n");
+    snprintf(text, sizeof text, "\"seq\":%d}", LASTING + BRIEF);
+    sim_client_expect(c, text);
+    sim_client_close(c);
+}
+
+/* `kind` is the JSON key of the usage, with its colon. */
+static void check_usage(const char *kind, unsigned replicas)
+{
+    char wanted[32];
+    snprintf(wanted, sizeof wanted, "\"messages\":%d,", LASTING);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", wanted));
+    uint64_t bytes = number(rig.reply, "\"state\":", "\"bytes\":"), all = 0;
+    CU_ASSERT(bytes > 0);
+    rig_run(&rig,
+            10 * RIG_SECOND); /* the replicas have caught up, and the servers have exchanged their usage */
+    for (unsigned i = 0; i < SERVERS; i++) {
+        CU_ASSERT_FATAL(rig_await_monitor(&rig, i, "JSZ", "\"meta_cluster\""));
+        uint64_t used = number(rig.reply, "\"data\":", kind);
+        CU_ASSERT_EQUAL(used, number(rig.reply, "\"state\":{\"messages\"", "\"bytes\":"));
+        all += used;
+        CU_ASSERT_FATAL(rig_await(&rig, i, "$JS.API.INFO", "", kind));
+        CU_ASSERT_EQUAL(number(rig.reply, "{", kind), replicas * bytes);
+    }
+    CU_ASSERT_EQUAL(all, replicas * bytes);
+}
+
+/* The first `down` servers end in that way, and start again after the messages have expired. */
+static void play(enum sim_end how, unsigned down, unsigned replicas, bool memory)
+{
+    char config[64];
+    snprintf(config, sizeof config, "\"num_replicas\":%u,\"storage\":\"%s\"", replicas,
+             memory ? "memory" : "file");
+    rig_open(&rig, 1 + (uint64_t)how, SERVERS, "");
+    fill(config);
+    for (unsigned i = 0; i < down; i++)
+        sim_server_end(rig.servers[i], how);
+    rig_run(&rig, 10 * RIG_SECOND);
+    for (unsigned i = 0; i < down; i++)
+        rig_start(&rig, i);
+    check_usage(memory ? "\"memory\":" : "\"storage\":", replicas);
+    rig_close(&rig);
+}
+
+static void play_each_end(unsigned down, unsigned replicas, bool memory)
+{
+    play(SIM_END_STOP, down, replicas, memory);
+    play(SIM_END_KILL, down, replicas, memory);
+    play(SIM_END_POWER, down, replicas, memory);
+}
+
+static void a_single_replica_expires_messages_as_it_opens(void)
+{
+    play_each_end(SERVERS, 1, false);
+}
+
+static void one_replica_of_three_was_down(void)
+{
+    play_each_end(1, 3, false);
+    play(SIM_END_KILL, 1, 3, true);
+}
+
+static void all_replicas_were_down(void)
+{
+    play_each_end(SERVERS, 3, false);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
+    UNIT_TEST(one_replica_of_three_was_down),
+    UNIT_TEST(all_replicas_were_down),
+};
+UNIT_MAIN("usage after stops and crashes", tests)
