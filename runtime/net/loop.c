@@ -119,24 +119,33 @@ static bool may_wait(const struct net_loop *l, struct outbox *o)
 }
 
 /* A postponed outbox stays `scheduled`, so it is in no other list and its connection is not freed. */
-static void flush_or_postpone(struct net_loop *l, struct outbox *o)
+static void postpone(struct net_loop *l, struct outbox *o)
 {
-    if (l->flushes++ < NET_FLUSHES_PER_TURN || !may_wait(l, o)) {
-        net_conn_flush(net_conn_of(o));
-        return;
-    }
     o->next = NULL;
     *(l->postponed == NULL ? &l->postponed : &l->last_postponed->next) = o;
     l->last_postponed = o;
 }
 
+static void flush_or_postpone(struct net_loop *l, struct outbox *o)
+{
+    if (l->flushes++ < NET_FLUSHES_PER_TURN || !may_wait(l, o))
+        net_conn_flush(net_conn_of(o));
+    else
+        postpone(l, o);
+}
+
+/* Flushes the oldest postponed outboxes, and all that have grown large while they waited. */
 static void flush_postponed(struct net_loop *l)
 {
-    for (unsigned n = 0; l->postponed != NULL && (n < NET_FLUSHES_PER_TURN || !may_wait(l, l->postponed));
-         n++) {
-        struct outbox *o = l->postponed;
-        l->postponed = o->next;
-        net_conn_flush(net_conn_of(o));
+    struct outbox *o = l->postponed;
+    l->postponed = NULL;
+    for (unsigned n = 0; o != NULL; n++) {
+        struct outbox *next = o->next;
+        if (n < NET_FLUSHES_PER_TURN || !may_wait(l, o))
+            net_conn_flush(net_conn_of(o));
+        else
+            postpone(l, o);
+        o = next;
     }
 }
 
