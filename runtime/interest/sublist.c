@@ -104,15 +104,15 @@ unsigned sublist_stripe(const struct sublist *sl, slice token)
     return (unsigned)(hash_bytes(token, sl->seed) % SUBLIST_STRIPES);
 }
 
-/* A pattern came or went: lists of matching patterns that were made before are void. Release, so that who
- * sees the number sees the change; before anything is retired, so that who sees the old number may still
- * use what he has (epoch.h). */
+/* Invalidates the lists of tree nodes that readers have cached. Call it after nodes are linked or unlinked:
+ * a reader that sees the new generation must not find a node that is about to be freed. A reader that still
+ * sees the old one is safe, because only a later epoch_collect of this thread frees the nodes (epoch.h). */
 static void pattern_changed(struct sublist *sl, slice pattern)
 {
     slice first = first_token(pattern);
     bool any = token_is_star(first) || token_is_gt(first);
     _Atomic uint64_t *gen = any ? &sl->any_gen : &sl->stripe_gen[sublist_stripe(sl, first)];
-    atomic_fetch_add_explicit(gen, 1, memory_order_release);
+    atomic_fetch_add(gen, 1);
 }
 
 /* Tells hook and watches; counts. Results that were made before are void from here on: after the change, so
@@ -159,11 +159,14 @@ static bool insert_pattern(struct sublist *sl, struct epoch_reader *r, struct su
                            struct word_change *change)
 {
     struct tree_node *n = tree_make(&sl->patterns, r, sub_subject(s));
-    if (n == NULL)
+    if (n == NULL) { /* it has pruned the nodes that it had linked */
+        pattern_changed(sl, sub_subject(s));
         return false;
+    }
     uint64_t old = atomic_load_explicit(&n->word, memory_order_relaxed), word = old;
     if (!word_add(&word, s, sl->seed, r, change)) {
         tree_prune(&sl->patterns, r, n);
+        pattern_changed(sl, sub_subject(s));
         return false;
     }
     if (word != old)
@@ -216,9 +219,9 @@ static void remove_pattern(struct sublist *sl, struct epoch_reader *r, struct su
     add_relaxed(&sl->pattern_subs, UINT64_MAX);
     if (word == 0) {
         atomic_store_explicit(&n->word, 0, memory_order_release);
-        pattern_changed(sl, sub_subject(s));
         word_retire(old, r);
         tree_prune(&sl->patterns, r, n);
+        pattern_changed(sl, sub_subject(s));
     }
 }
 

@@ -79,6 +79,11 @@ foreach(function epoch_collect fs_purge fs_pending consumer_store_open net_conn_
     target_link_options(test_turn_work PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# A match during the removal of a pattern.
+midge_warnings_for(test_sublist_race.c)
+midge_test(test_sublist_race test_sublist_race.c)
+target_link_options(test_sublist_race PRIVATE -Wl,--wrap=tree_prune -Wl,--wrap=tree_walk)
+
 # /healthz while a stream cannot write.
 midge_warnings_for(test_write_health.c)
 midge_test(test_write_health test_write_health.c)
