@@ -10,7 +10,7 @@
 #ifndef CODEC_SINK_H
 #define CODEC_SINK_H
 
-#include "codec/bytes.h"
+#include <midge/slice.h>
 
 struct sink {
     uint8_t *out; /* NULL: only count */
@@ -44,41 +44,38 @@ static inline void sink_pair(uint8_t *to, uint32_t value)
     memcpy(to, pairs + (size_t)value * 2, 2);
 }
 
-/* Writes a number in decimal, so that it ends before `end`. Returns where it begins, at most 20 bytes
- * earlier. */
-static inline uint8_t *sink_digits_before(uint8_t *end, uint64_t value)
+/* Writes a number in decimal at the end of `room`, which must be large enough. Returns the digits. */
+static inline slice sink_digits_in(uint8_t *room, size_t size, uint64_t value)
 {
+    size_t at = size;
     for (; value >= 10000; value /= 10000) {
         uint32_t four = (uint32_t)(value % 10000);
-        sink_pair(end -= 2, four % 100);
-        sink_pair(end -= 2, four / 100);
+        at -= 4;
+        sink_pair(room + at, four / 100);
+        sink_pair(room + at + 2, four % 100);
     }
     uint32_t rest = (uint32_t)value;
     if (rest >= 100) {
-        sink_pair(end -= 2, rest % 100);
+        sink_pair(room + (at -= 2), rest % 100);
         rest /= 100;
     }
     if (rest >= 10)
-        sink_pair(end -= 2, rest);
+        sink_pair(room + (at -= 2), rest);
     else
-        *--end = (uint8_t)('0' + rest);
-    return end;
+        room[--at] = (uint8_t)('0' + rest);
+    return slice_make(room + at, size - at);
 }
 
-/* Returns the decimal digits of a number, which lie at the end of `room`. */
+/* Returns the decimal digits of any number, which lie in `room`. */
 static inline slice sink_digits(uint8_t room[20], uint64_t value)
 {
-    const uint8_t *first = sink_digits_before(room + 20, value);
-    return slice_make(first, (size_t)(room + 20 - first));
+    return sink_digits_in(room, 20, value);
 }
 
 static inline void sink_number(struct sink *s, uint64_t value)
 {
     uint8_t room[20];
-    slice digits = sink_digits(room, value);
-    if (s->out != NULL)
-        bytes_copy(s->out + s->len, digits.ptr, digits.len);
-    s->len += digits.len;
+    sink_put(s, sink_digits(room, value));
 }
 
 #endif

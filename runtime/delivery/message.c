@@ -1,5 +1,6 @@
 #include "delivery/message.h"
 
+#include "codec/bytes.h"
 #include "codec/sink.h"
 
 #define SHARE_MIN 16384 /* payloads from here on are shared between outboxes, smaller ones copied */
@@ -12,9 +13,7 @@ static inline uint8_t *put(uint8_t *p, slice s)
 
 static inline slice number(size_t n, char buf[11])
 {
-    uint8_t *end = (uint8_t *)buf + 11;
-    const uint8_t *first = sink_digits_before(end, (uint32_t)n); /* No message has 4 GiB. */
-    return slice_make(first, (size_t)(end - first));
+    return sink_digits_in((uint8_t *)buf, 11, (uint32_t)n); /* No message has 4 GiB. */
 }
 
 void message_sizes(struct message *m, struct message_sizes *room)
