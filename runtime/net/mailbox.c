@@ -169,6 +169,20 @@ void *mailbox_next(struct mailbox *m)
     return e + 1;
 }
 
+const void *mailbox_peek(const struct mailbox *m, size_t skip)
+{
+    size_t at = m->at;
+    for (const struct mail_chunk *c = m->taken; c != NULL; c = c->next, at = 0) {
+        while (at < c->len) {
+            const struct entry *e = (const struct entry *)(const void *)(c->data + at);
+            if (skip-- == 0)
+                return e + 1;
+            at += e->size;
+        }
+    }
+    return NULL;
+}
+
 void mailbox_again(struct mailbox *m)
 {
     latch_take(&m->lock);

@@ -50,6 +50,9 @@ size_t mailbox_count(struct mailbox *m);
 
 /* [owner] The next entry, or NULL. Good until the next call. */
 void *mailbox_next(struct mailbox *m);
+/* [owner] Returns the entry that mailbox_next will return after `skip` others, without taking it or the lock.
+ * Returns NULL for one that came after the owner last took the lock. */
+const void *mailbox_peek(const struct mailbox *m, size_t skip);
 /* [owner] Run again in the next turn. */
 void mailbox_again(struct mailbox *m);
 

@@ -1,5 +1,6 @@
 #include "store/subject_index.h"
 #include "base/heap.h"
+#include "base/table_prefetch.h"
 #include "store/subject_filter.h"
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
@@ -26,6 +27,14 @@ static struct subject_item *find(struct subject_index *x, slice subject)
         link = table_next(link);
     x->recent = CONTAINER_OF(link, struct subject_item, link);
     return x->recent;
+}
+
+void subject_index_prefetch(const struct subject_index *x, slice next, slice after_next)
+{
+    if (next.len > 0)
+        table_prefetch_item(&x->items, table_hash(&x->items, next), offsetof(struct subject_item, bytes));
+    if (after_next.len > 0)
+        table_prefetch_bucket(&x->items, table_hash(&x->items, after_next));
 }
 
 /* ---- life ---- */

@@ -25,6 +25,8 @@ struct reader {
     unsigned next[SENDERS]; /* expected of each */
     unsigned got, expected, refusals;
     bool in_order;
+    const void *peeked[2]; /* the next two messages, if mailbox_peek has shown them */
+    unsigned peeks;        /* that came true */
     sem_t all, gone;
 } reader;
 
@@ -44,6 +46,12 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     memcpy(what, l->data.ptr, sizeof what);
     r->in_order = r->in_order && r->next[what[0]] == what[1] && l->tag == 77;
     r->next[what[0]] = what[1] + 1;
+    const void *next = mailbox_peek(&box->mail, 0);
+    r->in_order = r->in_order && (r->peeked[0] == NULL || r->peeked[0] == l) &&
+                  (r->peeked[1] == NULL || r->peeked[1] == next);
+    r->peeks += r->peeked[0] != NULL;
+    r->peeked[0] = next;
+    r->peeked[1] = mailbox_peek(&box->mail, 1);
     if (++r->got == r->expected)
         sem_post(&r->all);
     return true;
@@ -226,6 +234,7 @@ static void test_full(void)
     for (int i = 0; i < 20; i++)
         call_on(0, nothing);
     CU_ASSERT_EQUAL(reader.got, 1000);
+    CU_ASSERT_EQUAL(reader.peeks, 999); /* All of them were there before the first was taken. */
     start_senders(s, false);
     CU_ASSERT(wait_senders(s) > 0);
     close_world();

@@ -336,6 +336,15 @@ void store_cache_rest(struct store_cache *c)
     }
 }
 
+/* Whoever looks for a record reads it next. Its first lines then arrive together, not one after another. */
+static void prefetch_record(const struct image *m, size_t i)
+{
+    enum { LINE = 64, MOST = 4 * LINE };
+    size_t left = m->len - m->offsets[i];
+    for (size_t at = LINE; at < left && at < MOST; at += LINE)
+        __builtin_prefetch(image_record(m, i) + at);
+}
+
 size_t image_lower_bound(const struct image *m, uint64_t seq)
 {
     if (m->count == 0)
@@ -345,8 +354,11 @@ size_t image_lower_bound(const struct image *m, uint64_t seq)
         return 0;
     /* Without gaps the place follows from the first sequence; with gaps it lies before that. */
     size_t guess = seq - first < m->count ? (size_t)(seq - first) : m->count;
-    if (guess < m->count && image_seq(m, guess) == seq)
-        return guess;
+    if (guess < m->count) {
+        prefetch_record(m, guess);
+        if (image_seq(m, guess) == seq)
+            return guess;
+    }
     size_t lo = 1, hi = guess;
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;

@@ -28,6 +28,7 @@
 #include "jetstream/stream/batch_limits.h"
 #include "store/format/hash.h"
 #include "store/mem_store.h"
+#include "store/prefetch.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -177,6 +178,13 @@ void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, 
     hosted_stream_get_as(h, m, GET_CURRENT, now);
 }
 
+/* Returns the subject that a queued direct get names, or an empty slice for any other message. */
+static slice queued_get(const struct hosted_stream *h, size_t skip)
+{
+    const struct internal_msg *l = mailbox_peek(&h->box.mail, skip);
+    return l != NULL && l->tag == TAG_DIRECT ? direct_subject(h, l->subject) : SLICE_EMPTY;
+}
+
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
@@ -193,10 +201,12 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     if (l->tag == TAG_DIRECT) {
-        if (h->replica == NULL)
+        if (h->replica == NULL) {
+            store_prefetch(stream_store(h->engine), queued_get(h, 0), queued_get(h, 1));
             hosted_stream_get(h, &m, now);
-        else if (!replica_get(h, &m))
+        } else if (!replica_get(h, &m)) {
             return false;
+        }
     } else {
         struct stream_publish p = {.message = m};
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
