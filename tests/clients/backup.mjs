@@ -118,14 +118,16 @@ async function check(nc, stream) {
     assert.equal(got.seq, 305);
 }
 
-// `third` is the program of the third server.
+// `third` is the program of the third server. That one has less room, so a stream with one replica is placed on another:
+// a Go server in a cluster backs a consumer up at its ack floor, without the pending messages.
 async function startCluster(third) {
     const routes = [await freePort(), await freePort(), await freePort()];
     const peers = [];
     for (const [i, port] of routes.entries()) {
         const cluster = `cluster { name: C, listen: "127.0.0.1:${port}", routes: ${JSON.stringify(
             routes.map((r) => `nats://127.0.0.1:${r}`))} }`;
-        peers.push(await Peer.start(`server_name: s${i}\n${JETSTREAM}\n${cluster}`, i === 2 ? third : undefined));
+        const store = `jetstream { max_file_store: ${i === 2 ? 1 : 2}GB }`;
+        peers.push(await Peer.start(`server_name: s${i}\n${store}\n${cluster}`, i === 2 ? third : undefined));
     }
     const nc = await peers[0].connect();
     await until(async () => (await nc.request('$JS.API.INFO', '', { timeout: 500 })).json().error === undefined);
