@@ -53,6 +53,13 @@ static void drop_stream_name(char *reply)
     memmove(name, strchr(name, '"'), strlen(strchr(name, '"')) + 1);
 }
 
+static void check_reply(const char *subject, const char *body, const char *want, const char *got)
+{
+    if (strcmp(got, want) != 0)
+        printf("\n> %s %s\n  want %s\n  got  %s\n", subject, body == NULL ? "" : body, want, got);
+    CU_ASSERT_STRING_EQUAL(got, want);
+}
+
 /* What is asked in the file, as account A. */
 static void play(struct js_world *w, const char *file)
 {
@@ -72,9 +79,7 @@ static void play(struct js_world *w, const char *file)
         }
         mask(answer[0] == 0 ? "nothing" : answer, got);
         drop_stream_name(got);
-        if (strcmp(got, want + 2) != 0)
-            printf("\n> %s %s\n  want %s\n  got  %s\n", subject, body == NULL ? "" : body, want + 2, got);
-        CU_ASSERT_STRING_EQUAL(got, want + 2);
+        check_reply(subject, body, want + 2, got);
         played++;
     }
     CU_ASSERT(played > 5);
@@ -157,6 +162,21 @@ static const char *ask_go(struct go_server *g, unsigned n, const char *subject, 
     return answer;
 }
 
+/* The Go server lists the consumers that violate a limit in the random order of a map. The recorded list has
+ * two names of one letter. */
+static void sort_consumer_names(char *reply)
+{
+    static const char before[] = "violates consumers: ";
+    char *list = strstr(reply, before), first, second;
+    if (list == NULL)
+        return;
+    list += strlen(before);
+    if (sscanf(list, "%c, %c", &first, &second) == 2 && first > second) {
+        list[0] = second;
+        list[3] = first;
+    }
+}
+
 static void test_the_go_server_says_the_same(void)
 {
     static char request[LINE_LONGEST], want[LINE_LONGEST], got[LINE_LONGEST];
@@ -180,7 +200,8 @@ static void test_the_go_server_says_the_same(void)
         mask(silent ? "nothing" : ask_go(&g, ++n, subject, slice_str(body), false), got);
         if (silent)
             ask_go(&g, ++n, subject, slice_str(body), true);
-        CU_ASSERT_STRING_EQUAL(got, want + 2);
+        sort_consumer_names(got);
+        check_reply(subject, body, want + 2, got);
     }
     fclose(f);
     go_stop(&g, SIGTERM);
