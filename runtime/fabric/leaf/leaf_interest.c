@@ -20,7 +20,7 @@
 
 /* ---- what other servers want ---- */
 
-/* Which leaf connections hear of a wish depends on where it comes from. */
+/* The origin of a remote subscription decides which leaf connections receive it. */
 enum remote_sub_kind {
     REMOTE_SUB_IMPORT, /* all */
     REMOTE_SUB_SERVER, /* of a client of another server: those whose hub we are */

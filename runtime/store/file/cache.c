@@ -336,7 +336,7 @@ void store_cache_rest(struct store_cache *c)
     }
 }
 
-/* Whoever looks for a record reads it next. Its first lines then arrive together, not one after another. */
+/* The caller reads the record next. The prefetch loads its first cache lines in parallel. */
 static void prefetch_record(const struct image *m, size_t i)
 {
     enum { LINE = 64, MOST = 4 * LINE };

@@ -81,7 +81,7 @@ static void dequeue(struct compression *c)
 
 static void on_done(void *ctx);
 
-/* Starts the first compression unless it runs. If no thread can be had, the next maintenance tries again. */
+/* Starts the first compression unless it runs. Without a free thread, the next maintenance tries again. */
 static void run_first(struct store_cache *cache)
 {
     struct compression *c = cache->compressions;
@@ -158,7 +158,7 @@ static enum store_rc apply(struct compression *c)
     if (rc != STORE_OK || b == NULL)
         return rc;
     if (c->rc != STORE_OK || c->learned.raw != b->raw)
-        return block_compress(b); /* reads the block again, and mends or reports the damage */
+        return block_compress(b); /* reads the block again, and repairs or reports the damage */
     c->block = NULL;              /* this rewrite is no reason for another round */
     return block_take_compressed(b, &c->sealed, &c->learned.places);
 }

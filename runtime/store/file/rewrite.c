@@ -62,7 +62,7 @@ static enum store_rc replace_file(struct block *b, struct byte_buf *content, boo
     struct file_store *fs = b->fs;
     struct crypt_key key = {0};
     char path[DISK_PATH_MAX];
-    /* The key that waits is the file's: a newer one must not take its name. */
+    /* The pending key belongs to the current file, so a newer key must not take its name. */
     enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
     if (rc == STORE_OK && fs->encrypted)
         rc = put_new_key(b, &key);
