@@ -326,7 +326,7 @@ bool subject_index_match(struct subject_index *x, const slice *filters, size_t c
 
 /* ---- walking in steps ---- */
 
-#define LEAF_COST 4 /* of counting a whole leaf, in looks at a subject */
+#define SKIP_COST 4 /* of counting a whole subtree, in looks at a subject */
 
 /* Returns how many of the next matches are not reported. */
 static uint64_t unreported(const struct subject_walk *w)
@@ -362,8 +362,8 @@ bool subject_index_walk(struct subject_index *x, slice filter, struct subject_wa
             break;
         if (*budget == 0)
             return pause_at(w, it);
-        uint64_t skipped = subject_tree_skip_leaf(&pos, &f, unreported(w));
-        size_t cost = skipped > 0 ? LEAF_COST : 1;
+        uint64_t skipped = subject_tree_skip(&pos, &f, unreported(w));
+        size_t cost = skipped > 0 ? SKIP_COST : 1;
         if (skipped > 0) {
             w->seen += skipped;
         } else if (!subject_filter_test(&f, subject_of(it), it->dots, &key)) {

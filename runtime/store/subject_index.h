@@ -77,7 +77,7 @@ bool subject_index_match(struct subject_index *, const slice *filters, size_t co
 
 /* Where a walk over the matches of one filter stands. Free `at` with buf_free. */
 struct subject_walk {
-    uint64_t offset, limit; /* the matches that are reported; the others are only counted, mostly by leaves */
+    uint64_t offset, limit; /* the matches that are reported; the others are counted, mostly by subtrees */
     uint64_t seen;          /* matches so far */
     struct byte_buf at;     /* the next subject to look at; `failed` after an allocation failure */
 };

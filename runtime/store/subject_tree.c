@@ -6,6 +6,7 @@
 
 #define MERGE_BELOW (SUBJECT_FAN / 4)
 #define MERGE_UP_TO (SUBJECT_FAN * 3 / 4)
+#define WALK_AHEAD  12 /* items by which the prefetch leads a walk */
 
 struct subject_node {
     struct subject_node *parent;
@@ -87,7 +88,7 @@ static uint32_t index_in(const struct subject_node *parent, const struct subject
     return i;
 }
 
-/* The leaf behind this one. */
+/* Returns the first leaf after the subtree of this node, or NULL. */
 static const struct subject_node *next_leaf(const struct subject_node *n)
 {
     const struct subject_node *up = n->parent;
@@ -138,10 +139,22 @@ struct subject_pos subject_tree_seek_on(const struct subject_tree *t, struct sub
     return (struct subject_pos){n, lower_bound(n, from.i + 2, key)};
 }
 
+/* Neighbours in the tree are seldom neighbours in memory, so a walk fetches its items ahead. */
+static void prefetch_items(const struct subject_node *leaf, uint32_t from, uint32_t end)
+{
+    for (uint32_t i = from; i < end && i < leaf->count; i++) {
+        __builtin_prefetch(&leaf->item[i]->entry);
+        __builtin_prefetch((const char *)leaf->item[i] + sizeof(struct subject_item));
+    }
+}
+
 struct subject_pos subject_tree_next(struct subject_pos p)
 {
     p.i++;
-    return settle(p);
+    p = settle(p);
+    if (p.leaf != NULL)
+        prefetch_items(p.leaf, p.i == 0 ? 0 : p.i + WALK_AHEAD, p.i + WALK_AHEAD + 1);
+    return p;
 }
 
 struct subject_item *subject_tree_at(struct subject_pos p)
@@ -479,14 +492,29 @@ static bool dots_match(const struct subject_filter *f, uint32_t dots)
     return f->tail ? dots >= f->dots : dots == f->dots;
 }
 
-uint64_t subject_tree_skip_leaf(struct subject_pos *p, const struct subject_filter *f, uint64_t most)
+static const struct subject_item *last_below(const struct subject_node *n)
+{
+    while (!n->is_leaf)
+        n = children(n)[n->count - 1];
+    return n->item[n->count - 1];
+}
+
+/* Returns whether the node has at most `most` subjects below it, and the simple filter matches them all. */
+static bool can_skip(const struct subject_node *n, const struct subject_filter *f, uint64_t most)
+{
+    return n->subjects <= most && dots_match(f, n->min_dots) && dots_match(f, n->max_dots) &&
+           (f->prefix.len == 0 || (side_of(f, n->item[0]) == 0 && side_of(f, last_below(n)) == 0));
+}
+
+uint64_t subject_tree_skip(struct subject_pos *p, const struct subject_filter *f, uint64_t most)
 {
     const struct subject_node *n = p->leaf;
-    if (p->i > 0 || n->count > most || !f->simple || f->literal || !dots_match(f, n->min_dots) ||
-        !dots_match(f, n->max_dots) || side_of(f, n->item[0]) != 0 || side_of(f, n->item[n->count - 1]) != 0)
+    if (p->i > 0 || !f->simple || f->literal || !can_skip(n, f, most))
         return 0;
+    while (n->parent != NULL && children(n->parent)[0] == n && can_skip(n->parent, f, most))
+        n = n->parent;
     *p = (struct subject_pos){next_leaf(n), 0};
-    return n->count;
+    return n->subjects;
 }
 
 static void sum_leaf(struct sum *s, const struct subject_node *n, bool inside)

@@ -72,9 +72,9 @@ struct subject_pos subject_tree_seek(const struct subject_tree *t, const struct 
 struct subject_pos subject_tree_seek_on(const struct subject_tree *t, struct subject_pos from,
                                         const struct subject_key *key);
 struct subject_pos subject_tree_next(struct subject_pos p);
-/* If the position is the start of a leaf that holds only matches of the filter, and at most `most` of them,
- * moves it to the next leaf and returns their number. Returns 0 otherwise. */
-uint64_t subject_tree_skip_leaf(struct subject_pos *, const struct subject_filter *, uint64_t most);
+/* Moves the position past the largest subtree that starts there and holds only matches of the filter, at most
+ * `most` of them. Returns their number, or 0 if there is no such subtree. */
+uint64_t subject_tree_skip(struct subject_pos *, const struct subject_filter *, uint64_t most);
 struct subject_item *subject_tree_at(struct subject_pos p); /* NULL at the end */
 
 /* Messages and subjects that a simple filter matches. */

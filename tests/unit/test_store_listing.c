@@ -183,10 +183,54 @@ static void pages_of_subjects(void)
             for (uint64_t offset = 0; offset < 1200; offset += 171)
                 check_page(slice_str(filters[i]), offset, 100);
         }
-        /* The subjects outside of a page are counted by leaves. */
+        /* The subjects outside of a page are counted by subtrees. */
         CU_ASSERT(4 * check_page(SLICE_LIT("k.>"), 800, 10) < check_page(SLICE_LIT("k.>"), 0, 900));
         stop();
     }
+}
+
+struct numbered {
+    uint64_t next, wrong;
+};
+
+static slice numbered_name(uint64_t n, char name[NAME])
+{
+    return slice_make(name, (size_t)snprintf(name, NAME, "k.%06u", (unsigned)n));
+}
+
+static bool expect_next(void *ctx, slice subject, struct subject_entry *entry)
+{
+    struct numbered *n = ctx;
+    char name[NAME];
+    n->wrong += !slice_eq(subject, numbered_name(n->next++, name)) || entry->msgs != 1;
+    return true;
+}
+
+/* Returns the highest cost of a page of ten among `count` subjects, which have others on both sides. */
+static size_t cost_of_a_page(uint64_t count)
+{
+    struct subject_index *x = subject_index_new((const uint8_t[16]){1});
+    char name[NAME];
+    size_t worst = 0;
+    CU_ASSERT_FATAL(x != NULL && subject_index_add(x, SLICE_LIT("a.a"), 1) != NULL &&
+                    subject_index_add(x, SLICE_LIT("z.z"), 2) != NULL);
+    for (uint64_t i = 0; i < count; i++)
+        (void)subject_index_add(x, numbered_name(i * 7919 % count, name), 3 + i);
+    for (uint64_t offset = 0; offset + 10 <= count; offset += count / 20 - 1) {
+        struct subject_walk walk = {.offset = offset, .limit = 10};
+        struct numbered n = {.next = offset};
+        size_t budget = SIZE_MAX;
+        CU_ASSERT(subject_index_walk(x, SLICE_LIT("k.*"), &walk, &budget, expect_next, &n));
+        CU_ASSERT(walk.seen == count && n.next == offset + 10 && n.wrong == 0);
+        worst = SIZE_MAX - budget > worst ? SIZE_MAX - budget : worst;
+    }
+    subject_index_free(x);
+    return worst;
+}
+
+static void a_page_costs_the_same_among_more_subjects(void)
+{
+    CU_ASSERT(cost_of_a_page(100000) < 2 * cost_of_a_page(10000));
 }
 
 /* The walk's own subject goes after each step. */
@@ -247,6 +291,7 @@ static void deleted_from_a_sequence(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(last_messages),
     UNIT_TEST(pages_of_subjects),
+    UNIT_TEST(a_page_costs_the_same_among_more_subjects),
     UNIT_TEST(a_walk_survives_removals),
     UNIT_TEST(deleted_from_a_sequence),
 };
