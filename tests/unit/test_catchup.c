@@ -247,6 +247,33 @@ static void test_window(void)
     rig_stop(&r);
 }
 
+/* The shard serves its other streams between two turns. */
+static void test_a_turn_is_bounded_by_bytes(void)
+{
+    enum { SIZE = 8000, COUNT = 200 };
+    static struct wire w = {.counts = true};
+    static char body[SIZE + 1];
+    struct stream_rig r;
+    struct ledger total;
+    const struct catchup_link link = link_of(&w);
+    ledger_init(&total, 1 << 30);
+    rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
+    for (size_t i = 0; i < SIZE; i++)
+        body[i] = (char)(1 + sched_below(r.sched, 127));
+    for (int i = 0; i < COUNT; i++)
+        rig_publish(&r, "s.a", NULL, body);
+    struct catchup_feed *f = new_feed(&link, &r, COUNT, &total);
+    for (bool more, runs = true; runs;) {
+        unsigned before = w.messages;
+        runs = catchup_feed_turn(f, 0, r.now, &more);
+        CU_ASSERT(w.messages - before <= CATCHUP_STEP_BYTES / SIZE + 1);
+        CU_ASSERT_FATAL(more || !runs);
+    }
+    CU_ASSERT_EQUAL(w.messages, COUNT + 1); /* with the end */
+    catchup_feed_free(f);
+    rig_stop(&r);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -254,6 +281,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_feed),
         UNIT_TEST(test_bad_messages),
         UNIT_TEST(test_window),
+        UNIT_TEST(test_a_turn_is_bounded_by_bytes),
     };
     return unit_run("catchup", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

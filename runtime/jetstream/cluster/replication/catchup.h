@@ -21,6 +21,7 @@
 #define CATCHUP_NAME        8                   /* length of a peer id, and of the random part of a subject */
 #define CATCHUP_WINDOW      (INT64_C(64) << 20) /* unacknowledged bytes for one replica */
 #define CATCHUP_WINDOW_MSGS 262144u
+#define CATCHUP_STEP_BYTES  (INT64_C(256) << 10) /* a turn of a feed ends with the message that reaches it */
 
 /* The first byte of a message that carries the feeder's state (store_encode_state). The feeder is ahead of
  * the snapshot, so it sends gaps for messages that later entries removed. Without them a limit would spare

@@ -166,11 +166,12 @@ static bool send_next(struct catchup_feed *f)
 bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool *more)
 {
     int i = 0;
+    int64_t before = f->bytes;
     f->index = index;
     f->turned = now;
-    while (i < STEP_SIZE && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
-        i++;
-    *more = i == STEP_SIZE;
+    *more = false;
+    while (!*more && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
+        *more = ++i == STEP_SIZE || f->bytes - before >= CATCHUP_STEP_BYTES;
     if (f->failed || f->body.failed || (f->msgs > 0 && now >= f->heard + QUIET))
         return false;
     if (f->next <= f->last)
