@@ -154,6 +154,77 @@ static void test_cost(void)
     stop(&r);
 }
 
+enum { CHUNK = 9000, CHUNKS = 300 };
+
+static void put_chunks(struct rig *r, const char *subject, unsigned count)
+{
+    static const uint8_t chunk[CHUNK];
+    const struct store_append a = {.ts = FIXTURE_NOW + (int64_t)r->serial,
+                                   .subject = slice_str(subject),
+                                   .data = slice_make(chunk, CHUNK)};
+    for (uint64_t seq; count > 0; count--) {
+        CU_ASSERT_EQUAL_FATAL(store_append(r->s, &a, FIXTURE_NOW, &seq), STORE_OK);
+        CU_ASSERT_EQUAL_FATAL(store_append(r->model, &a, FIXTURE_NOW, &seq), STORE_OK);
+    }
+}
+
+static void compare_all(struct rig *r)
+{
+    struct store_state st, want;
+    struct store_msg m, want_m;
+    store_state(r->s, &st);
+    store_state(r->model, &want);
+    CU_ASSERT(st.msgs == want.msgs && st.first == want.first && st.last == want.last);
+    CU_ASSERT_EQUAL(subject_index_count(r->s->ops->index(r->s)),
+                    subject_index_count(r->model->ops->index(r->model)));
+    for (uint64_t seq = want.first; seq <= want.last; seq++) {
+        enum store_rc rc = store_load(r->model, seq, &want_m);
+        same(store_load(r->s, seq, &m), &m, rc, &want_m);
+    }
+}
+
+/* Purges the subject, and returns the bytes that this has read. */
+static uint64_t purge_chunks(struct rig *r, const char *subject, uint64_t keep)
+{
+    uint64_t purged, want;
+    CU_ASSERT_EQUAL(store_sync_now(r->s), STORE_OK);
+    uint64_t before = sim_disk_counts(r->disk)->bytes_read;
+    CU_ASSERT_EQUAL(store_purge(r->s, slice_str(subject), 0, keep, &purged), STORE_OK);
+    uint64_t read = sim_disk_counts(r->disk)->bytes_read - before;
+    CU_ASSERT_EQUAL(store_purge(r->model, slice_str(subject), 0, keep, &want), STORE_OK);
+    CU_ASSERT_EQUAL(purged, want);
+    compare_all(r);
+    return read;
+}
+
+/* Deleting an object reads the blocks at its two ends, whatever its size. */
+static void test_purge_of_an_object(void)
+{
+    struct rig r;
+    start(&r, 1, (struct store_keys){0}, false);
+    put(&r, 10);
+    put_chunks(&r, "o.plain", CHUNKS);
+    put_chunks(&r, "o.kept", CHUNKS);
+    put_chunks(&r, "o.mixed", CHUNKS / 2);
+    put(&r, 1); /* in the middle of a block */
+    put_chunks(&r, "o.mixed", CHUNKS / 2);
+    put_chunks(&r, "o.last", CHUNKS);
+    CU_ASSERT(purge_chunks(&r, "o.last", 0) < CHUNK * CHUNKS / 5);
+    CU_ASSERT(purge_chunks(&r, "o.plain", 0) < CHUNK * CHUNKS / 5);
+    CU_ASSERT(purge_chunks(&r, "o.kept", 25) < CHUNK * CHUNKS / 5);
+    purge_chunks(&r, "o.mixed", 0);
+    reopen(&r);
+    compare_all(&r);
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    fixture_close(r.s);
+    char index[160];
+    snprintf(index, sizeof index, "%s/msgs/index.db", r.dir);
+    CU_ASSERT_EQUAL(disk_unlink(r.f.disk, index), 0); /* the blocks alone say the same */
+    r.s = fixture_open(&r.o);
+    compare_all(&r);
+    stop(&r);
+}
+
 static void work(struct rig *r)
 {
     for (int round = 0; round < 12; round++) {
@@ -270,6 +341,6 @@ static void test_rest(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_cost),   UNIT_TEST(test_contents), UNIT_TEST(test_encrypted),
-    UNIT_TEST(test_damage), UNIT_TEST(test_rest),
+    UNIT_TEST(test_damage), UNIT_TEST(test_rest),     UNIT_TEST(test_purge_of_an_object),
 };
 UNIT_MAIN("store windows", tests)

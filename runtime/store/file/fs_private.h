@@ -555,6 +555,8 @@ enum store_rc fs_remove_superseded(struct file_store *, struct block *, uint64_t
                                    uint64_t size);
 /* Drop a block with all that is in it (counts included), its file behind the next commit. */
 enum store_rc fs_drop_block(struct file_store *, struct block *);
+/* The same without reading the block, if `subject` is not empty: it must be that of all its live messages. */
+enum store_rc fs_drop_block_of(struct file_store *, struct block *, slice subject);
 /* The files go behind the next commit that succeeds. When none does (an open that fails, a reload, a close
  * after a failure) they stay, their names are forgotten (fs_forget_all), and the next open finds them useless
  * again. With `last` only when all files before it are gone for good. */

@@ -5,6 +5,8 @@
  * back. */
 #include "store/file/match_private.h"
 
+#define DROP_COST 256 /* of dropping a block unread, in messages */
+
 /* The messages looked at, or removed, that a piece has left to do; STORE_AT_ONCE never runs out. */
 static void spend(size_t *budget, uint64_t n)
 {
@@ -38,6 +40,16 @@ static enum store_rc all_match(struct block *b, struct store_work *w, const stru
         w->sure = until + 1;
     }
     return b->damaged ? STORE_EOF : STORE_OK;
+}
+
+/* Returns whether the block can go unread, because the index shows that the literal subject has every
+ * sequence in its range. That is so for the chunks of an object, unless another upload ran beside it. */
+static bool matches_unread(struct block *b, const struct matcher *f)
+{
+    if (f->kind != MATCH_LITERAL || b->damaged || !b->tombs_known || b->tomb_max > 0)
+        return false;
+    const struct subject_entry *e = subject_index_find(b->fs->subjects, f->literal);
+    return e != NULL && e->msgs == e->last - e->first + 1 && e->first <= b->first && b->last <= e->last;
 }
 
 /* The block goes, or as many of its first messages as the budget allows. */
@@ -158,6 +170,10 @@ static enum store_rc purge_block(struct file_store *fs, struct block *b, struct 
                                  const struct matcher *f, size_t *budget)
 {
     bool whole = w->at <= b->first && b->last <= w->last && b->msgs <= w->left;
+    if (whole && b->msgs <= *budget && matches_unread(b, f)) {
+        spend(budget, b->msgs + DROP_COST);
+        return fs_drop_block_of(fs, b, f->literal);
+    }
     fs_may_ask(fs, *budget != STORE_AT_ONCE);
     enum store_rc rc = whole ? all_match(b, w, f, budget) : STORE_EOF;
     fs_may_ask(fs, false);

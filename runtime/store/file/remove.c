@@ -316,7 +316,21 @@ enum store_rc fs_remove_superseded(struct file_store *fs, struct block *b, uint6
     return rc == STORE_OK ? forget_message(fs, b, seq, subject, size, b->first_ts) : rc;
 }
 
+/* Takes the block's live messages, which all have this subject, out of the subject index unread. */
+static void forget_one_subject(struct file_store *fs, struct block *b, slice subject)
+{
+    for (uint64_t seq = b->first; seq <= b->last; seq = seqset_next_gap(&b->deleted, seq + 1)) {
+        subject_index_remove(fs->subjects, subject, seq);
+        work_gone(fs->works, subject, seq);
+    }
+}
+
 enum store_rc fs_drop_block(struct file_store *fs, struct block *b)
+{
+    return fs_drop_block_of(fs, b, SLICE_EMPTY);
+}
+
+enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice subject)
 {
     enum store_rc rc = write_out(fs, b);
     if (rc != STORE_OK)
@@ -329,7 +343,9 @@ enum store_rc fs_drop_block(struct file_store *fs, struct block *b)
         rc = remember_last(fs, b, &wrote);
     if (rc == STORE_OK)
         rc = fs_carry_tombstones(b, UINT64_MAX);
-    if (rc == STORE_OK && fs->subjects != NULL)
+    if (rc == STORE_OK && subject.len > 0)
+        forget_one_subject(fs, b, subject);
+    else if (rc == STORE_OK && fs->subjects != NULL)
         rc = fs_forget_subjects(fs, b);
     if (rc != STORE_OK) {
         if (fs->written != before)
