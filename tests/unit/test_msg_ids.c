@@ -66,6 +66,90 @@ static void test_like_a_list(void)
     msg_ids_free(&t);
 }
 
+static void check_range(const struct msg_ids *t, uint64_t first, uint64_t last)
+{
+    struct msg_ids copy = {0};
+    struct byte_buf file = {0};
+    uint64_t wrong = 0, through;
+    msg_ids_write(t, last, &file);
+    CU_ASSERT_FATAL(msg_ids_read(&copy, buf_view(&file), &through));
+    for (uint64_t id = 1; id <= last + 100; id++) {
+        uint64_t want = id >= first && id <= last ? id : 0;
+        wrong += find(t, id, 0) != want || find(&copy, id, 0) != want;
+    }
+    CU_ASSERT(wrong == 0 && t->count == last - first + 1 && msg_ids_newest(t) == last);
+    msg_ids_free(&copy);
+    buf_free(&file);
+}
+
+/* No call moves more than a step, and the table answers as usual while it has two rings. */
+static void test_resize_in_steps(void)
+{
+    enum { FULL = 1 << 14 };
+    struct msg_ids t = table();
+    uint64_t last = 0;
+    int64_t due;
+    while (last <= FULL) {
+        size_t unmoved = t.old.used + (t.ring.used == t.ring.cap ? t.ring.used : 0);
+        last++;
+        add(&t, last, last, (int64_t)last);
+        CU_ASSERT(unmoved - t.old.used <= MSG_IDS_MOVE_STEP);
+    }
+    CU_ASSERT_EQUAL(t.old.used, FULL - MSG_IDS_MOVE_STEP);
+    check_range(&t, 1, last);
+
+    add(&t, 5, last + 1, 0); /* replaces an entry of the old ring */
+    CU_ASSERT(find(&t, 5, 0) == last + 1 && t.count == last);
+    last -= 1000;
+    msg_ids_undo(&t, last); /* through the whole new ring */
+    msg_ids_expire(&t, WINDOW + 10, WINDOW, 20, &due);
+    CU_ASSERT(due == WINDOW + 11 && t.old.used > 0);
+    check_range(&t, 11, last);
+
+    size_t cap = t.ring.cap;
+    for (int call = 0; call < 150; call++)
+        msg_ids_expire(&t, WINDOW + 15000, WINDOW, 100, &due);
+    CU_ASSERT(t.ring.cap < cap && due == WINDOW + 15001);
+    check_range(&t, 15001, last);
+    msg_ids_free(&t);
+}
+
+/* Between the steps the table grows, replaces ids and expires them. */
+static void test_file_in_steps(void)
+{
+    enum { COUNT = 4000, STEP = 100 };
+    struct msg_ids t = table(), copy = {0};
+    struct msg_ids_writer w;
+    struct byte_buf file = {0};
+    uint64_t last, through, steps = 0;
+    int64_t due;
+    for (last = 0; last < COUNT; last++)
+        add(&t, last + 1, last + 1, (int64_t)last + 1);
+    msg_ids_write_begin(&t, COUNT, &w, &file);
+    for (uint64_t before = 0; !msg_ids_write_some(&t, &w, STEP, &file); before = w.count) {
+        CU_ASSERT_EQUAL(w.count - before, STEP);
+        steps++;
+        for (int i = 0; i < 3; i++, last++)
+            add(&t, last + 1, last + 1, COUNT);
+        for (uint64_t id = w.seq - 1; id <= w.seq; id++) /* the position's own entry, too */
+            add(&t, id, ++last, COUNT);
+        msg_ids_expire(&t, WINDOW + (int64_t)steps * 10, WINDOW, 10, &due);
+        CU_ASSERT_FALSE_FATAL(msg_ids_is_stale(&t, &w));
+    }
+    CU_ASSERT_EQUAL(steps, COUNT / STEP - 1);
+    CU_ASSERT_FATAL(msg_ids_read(&copy, buf_view(&file), &through) && through == COUNT);
+    check_range(&copy, 1, COUNT);
+
+    msg_ids_undo(&t, COUNT - 1);
+    CU_ASSERT_TRUE(msg_ids_is_stale(&t, &w));
+    msg_ids_write_begin(&t, COUNT, &w, &file);
+    copy.rewinds = w.rewinds;
+    msg_ids_replace(&t, copy);
+    CU_ASSERT_TRUE(msg_ids_is_stale(&t, &w));
+    buf_free(&file);
+    msg_ids_free(&t);
+}
+
 static void test_file(void)
 {
     struct msg_ids t = table(), other = {.seed = 1};
@@ -139,9 +223,7 @@ static void test_numbers(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_like_a_list),
-    UNIT_TEST(test_numbers),
-    UNIT_TEST(test_file),
-    UNIT_TEST(test_file_of_another_hash),
+    UNIT_TEST(test_like_a_list),   UNIT_TEST(test_numbers), UNIT_TEST(test_resize_in_steps),
+    UNIT_TEST(test_file_in_steps), UNIT_TEST(test_file),    UNIT_TEST(test_file_of_another_hash),
 };
 UNIT_MAIN("message ids", tests)

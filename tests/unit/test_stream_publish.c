@@ -56,6 +56,24 @@ static void test_duplicate_window(void)
          {"s.a", "Nats-Msg-Id: x\n", "", SEEN(1)}, WAIT("200"), {"s.a", "Nats-Msg-Id: x\n", "", ACK(2)});
 }
 
+/* Expiry has no rate limit, so the table never holds much more than one window. */
+static void test_ids_expire_as_fast_as_they_come(void)
+{
+    enum { COUNT = 10000 };
+    struct stream_rig r;
+    char hdr[40];
+    uint64_t newest;
+    rig_start(&r, ANY ",\"duplicate_window\":100000000", "memory");
+    for (int i = 0; i < COUNT; i++) {
+        snprintf(hdr, sizeof hdr, "Nats-Msg-Id: %d\n", i);
+        rig_publish(&r, "s.a", hdr, "");
+    }
+    CU_ASSERT_EQUAL(stream_ids_count(r.stream, &newest), COUNT);
+    rig_pass(&r, 200000000);
+    CU_ASSERT_EQUAL(stream_ids_count(r.stream, &newest), 0);
+    rig_stop(&r);
+}
+
 /* covers: JS-38 JS-39 JS-40 */
 static void test_discard_old(void)
 {
@@ -204,6 +222,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_expectations),
         UNIT_TEST(test_message_ids),
         UNIT_TEST(test_duplicate_window),
+        UNIT_TEST(test_ids_expire_as_fast_as_they_come),
         UNIT_TEST(test_discard_old),
         UNIT_TEST(test_discard_new),
         UNIT_TEST(test_rollup),

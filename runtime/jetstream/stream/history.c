@@ -33,8 +33,7 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
                    (const char *)s->config.name.ptr);
         return true;
     }
-    msg_ids_free(&s->ids);
-    s->ids = ids;
+    msg_ids_replace(&s->ids, ids);
     s->forget_at = STORE_TIME_NONE;
     return true;
 }

@@ -3,102 +3,153 @@
 #include "base/hash.h"
 #include "store/format/hash.h"
 
+#include <assert.h>
+
 struct msg_id {
     uint64_t hash;
     uint32_t more;  /* of the hash */
     uint32_t chain; /* the next one in the same slot, from 1; 0: none */
-    uint64_t seq;   /* 0: another one has replaced it */
+    uint64_t seq;   /* 0: it was replaced, removed or moved */
     int64_t ts;
 };
 
-#define RING_MIN ((size_t)16)
-#define RING_MAX ((size_t)1 << 31)
-#define VERSION  2
-#define HEAD     41 /* version, count, through, seeds, sample */
+#define RING_MIN    ((size_t)16)
+#define RING_MAX    ((size_t)1 << 31)
+#define VERSION     2
+#define ENTRY_USUAL 18 /* bytes in a file, if ids come less than ten seconds apart */
+#define HEAD        41 /* version, count, through, seeds, sample */
 
-/* ---- places ---- */
+/* ---- one ring ---- */
 
-static size_t place_of(const struct msg_ids *t, size_t nth)
+static struct msg_id *entry_at(const struct msg_id_ring *r, size_t nth)
 {
-    return (t->begin + nth) & (t->cap - 1);
+    return &r->entries[(r->begin + nth) & (r->cap - 1)];
 }
 
-static uint32_t *slot_of(const struct msg_ids *t, uint64_t hash)
+static uint32_t *slot_of(const struct msg_id_ring *r, uint64_t hash)
 {
-    return &t->slots[hash & (t->cap - 1)];
+    return &r->slots[hash & (r->cap - 1)];
 }
 
-static struct msg_id key_of(const struct msg_ids *t, slice id)
+static struct msg_id *find_in(const struct msg_id_ring *r, const struct msg_id *key)
 {
-    return (struct msg_id){.hash = hash_bytes(id, t->seed), .more = (uint32_t)hash_bytes(id, t->other_seed)};
-}
-
-static struct msg_id *find(const struct msg_ids *t, const struct msg_id *key)
-{
-    for (uint32_t at = t->cap == 0 ? 0 : *slot_of(t, key->hash); at != 0;) {
-        struct msg_id *m = &t->ring[at - 1];
+    for (uint32_t at = r->cap == 0 ? 0 : *slot_of(r, key->hash); at != 0;) {
+        struct msg_id *m = &r->entries[at - 1];
         /* A slot leads to what was written alone:
          * NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult) */
-        if (m->hash == key->hash && m->more == key->more)
+        if (m->hash == key->hash && m->more == key->more && m->seq != 0)
             return m;
         at = m->chain;
     }
     return NULL;
 }
 
-/* It can not be found any more; its place is given back from the ends of the ring. */
-static void unlink_id(struct msg_ids *t, struct msg_id *m)
+/* Copies the entry to a free place of the ring, and makes it findable. */
+static void link_at(struct msg_id_ring *r, struct msg_id *place, const struct msg_id *m)
 {
-    uint32_t own = (uint32_t)(m - t->ring) + 1, *at = slot_of(t, m->hash);
+    uint32_t *slot = slot_of(r, m->hash);
+    *place = *m;
+    place->chain = *slot;
+    *slot = (uint32_t)(place - r->entries) + 1;
+    r->used++;
+}
+
+static void unlink_from(struct msg_id_ring *r, const struct msg_id *m)
+{
+    uint32_t own = (uint32_t)(m - r->entries) + 1, *at = slot_of(r, m->hash);
     while (*at != own)
-        at = &t->ring[*at - 1].chain;
+        at = &r->entries[*at - 1].chain;
     *at = m->chain;
+}
+
+static void free_ring(struct msg_id_ring *r)
+{
+    free(r->entries);
+    free(r->slots);
+    *r = (struct msg_id_ring){0};
+}
+
+/* ---- both rings ---- */
+
+static struct msg_id key_of(const struct msg_ids *t, slice id)
+{
+    return (struct msg_id){.hash = hash_bytes(id, t->seed), .more = (uint32_t)hash_bytes(id, t->other_seed)};
+}
+
+static size_t used(const struct msg_ids *t)
+{
+    return t->old.used + t->ring.used;
+}
+
+/* Counts from the oldest entry. */
+static struct msg_id *nth_entry(const struct msg_ids *t, size_t nth)
+{
+    return nth < t->old.used ? entry_at(&t->old, nth) : entry_at(&t->ring, nth - t->old.used);
+}
+
+/* Removes the entry's id, if it still has one. The entry keeps its place until an end of the ring reaches it.
+ * In the old ring it stays in its chain, because no place there is used again. */
+static void forget(struct msg_ids *t, struct msg_id_ring *r, struct msg_id *m)
+{
+    if (m->seq == 0)
+        return;
+    if (r == &t->ring)
+        unlink_from(r, m);
     m->seq = 0;
     t->count--;
 }
 
-static void append(struct msg_ids *t, const struct msg_id *m)
+/* Moves up to `most` entries from the end of the old ring to the front of the new one, and drops the
+ * replaced ones among them. Frees the old ring when it is empty. */
+static void move_some(struct msg_ids *t, size_t most)
 {
-    size_t place = place_of(t, t->used++);
-    uint32_t *slot = slot_of(t, m->hash);
-    t->ring[place] = *m;
-    t->ring[place].chain = *slot;
-    *slot = (uint32_t)place + 1;
-    t->count++;
+    struct msg_id_ring *r = &t->ring;
+    for (; most > 0 && t->old.used > 0; most--) {
+        struct msg_id *m = entry_at(&t->old, --t->old.used);
+        if (m->seq == 0)
+            continue;
+        assert(r->used < r->cap);
+        r->begin = (r->begin - 1) & (r->cap - 1);
+        link_at(r, entry_at(r, 0), m);
+        m->seq = 0;
+    }
+    if (t->old.used == 0 && t->old.cap > 0)
+        free_ring(&t->old);
 }
 
-/* Another size; false without memory, and nothing has changed. */
-static bool resize(struct msg_ids *t, size_t cap)
+/* Starts a resize. The ids must fill at most half of `cap`: the other half is more than what is added before
+ * all have moved. Returns false and changes nothing on allocation failure. */
+static bool start_resize(struct msg_ids *t, size_t cap)
 {
-    struct msg_ids to = {.cap = cap,
-                         .ring = cap > RING_MAX ? NULL : malloc(cap * sizeof(struct msg_id)),
-                         .slots = cap > RING_MAX ? NULL : calloc(cap, sizeof(uint32_t))};
-    if (to.ring == NULL || to.slots == NULL) {
-        free(to.ring);
-        free(to.slots);
+    assert(t->old.cap == 0 && t->count <= cap / 2);
+    struct msg_id_ring to = {.cap = cap,
+                             .entries = cap > RING_MAX ? NULL : malloc(cap * sizeof(struct msg_id)),
+                             .slots = cap > RING_MAX ? NULL : calloc(cap, sizeof(uint32_t))};
+    if (to.entries == NULL || to.slots == NULL) {
+        free_ring(&to);
         return false;
     }
-    to.seed = t->seed;
-    to.other_seed = t->other_seed;
-    for (size_t i = 0; i < t->used; i++) {
-        const struct msg_id *m = &t->ring[place_of(t, i)];
-        if (m->seq != 0)
-            append(&to, m);
-    }
-    free(t->ring);
-    free(t->slots);
-    *t = to;
+    t->old = t->ring;
+    t->ring = to;
     return true;
 }
 
 static bool put(struct msg_ids *t, struct msg_id m)
 {
-    if (t->used == t->cap && !resize(t, t->cap == 0 ? RING_MIN : t->count > t->cap / 2 ? 2 * t->cap : t->cap))
+    struct msg_id_ring *r = &t->ring;
+    if (r->used == r->cap && !start_resize(t, r->cap == 0             ? RING_MIN
+                                              : t->count > r->cap / 2 ? 2 * r->cap
+                                                                      : r->cap))
         return false;
-    struct msg_id *before = find(t, &m);
+    move_some(t, MSG_IDS_MOVE_STEP);
+    struct msg_id *before = find_in(r, &m);
     if (before != NULL)
-        unlink_id(t, before);
-    append(t, &m);
+        forget(t, r, before);
+    else if ((before = find_in(&t->old, &m)) != NULL)
+        forget(t, &t->old, before);
+    assert(r->used < r->cap);
+    link_at(r, entry_at(r, r->used), &m);
+    t->count++;
     return true;
 }
 
@@ -119,58 +170,73 @@ static bool is_old(const struct msg_id *m, int64_t now, int64_t window)
 
 uint64_t msg_ids_find(const struct msg_ids *t, slice id, int64_t now, int64_t window)
 {
-    const struct msg_id key = key_of(t, id), *m = find(t, &key);
+    const struct msg_id key = key_of(t, id), *m = find_in(&t->ring, &key);
+    if (m == NULL)
+        m = find_in(&t->old, &key);
     return m == NULL || is_old(m, now, window) ? 0 : m->seq;
 }
 
 void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, int64_t *due)
 {
-    for (; t->used > 0; t->used--, max--) {
-        struct msg_id *m = &t->ring[t->begin];
-        if (max == 0 || (m->seq != 0 && !is_old(m, now, window)))
+    for (size_t n = 0; n < max && used(t) > 0; n++) {
+        struct msg_id_ring *r = t->old.used > 0 ? &t->old : &t->ring;
+        struct msg_id *m = entry_at(r, 0);
+        if (m->seq != 0 && !is_old(m, now, window))
             break;
-        if (m->seq != 0)
-            unlink_id(t, m);
-        t->begin = place_of(t, 1);
+        forget(t, r, m);
+        r->begin = (r->begin + 1) & (r->cap - 1);
+        r->used--;
     }
-    if (t->used == 0 || __builtin_add_overflow(t->ring[t->begin].ts, window, due))
+    if (t->old.cap == 0 && t->ring.cap >= 4 * RING_MIN && t->ring.used < t->ring.cap / 8)
+        (void)start_resize(t, t->ring.cap / 4); /* else it stays large */
+    move_some(t, max);
+    if (used(t) == 0 || __builtin_add_overflow(nth_entry(t, 0)->ts, window, due))
         *due = INT64_MIN; /* no id will expire */
-    if (t->cap >= 4 * RING_MIN && t->used < t->cap / 8)
-        (void)resize(t, t->cap / 4); /* else it stays large */
 }
 
 void msg_ids_shift(struct msg_ids *t, int64_t step, int64_t now)
 {
-    for (size_t i = 0; i < t->used; i++) {
-        struct msg_id *m = &t->ring[place_of(t, i)];
+    t->rewinds++;
+    for (size_t i = 0; i < used(t); i++) {
+        struct msg_id *m = nth_entry(t, i);
         m->ts = m->ts < now - step ? wrap_add(m->ts, step) : now;
     }
 }
 
 void msg_ids_undo(struct msg_ids *t, uint64_t last)
 {
-    for (; t->used > 0; t->used--) {
-        struct msg_id *m = &t->ring[place_of(t, t->used - 1)];
+    t->rewinds++;
+    while (used(t) > 0) {
+        struct msg_id_ring *r = t->ring.used > 0 ? &t->ring : &t->old;
+        struct msg_id *m = entry_at(r, r->used - 1);
         if (m->seq != 0 && m->seq <= last)
             break;
-        if (m->seq != 0)
-            unlink_id(t, m);
+        forget(t, r, m);
+        r->used--;
     }
 }
 
 uint64_t msg_ids_newest(const struct msg_ids *t)
 {
     uint64_t seq = 0;
-    for (size_t i = t->used; seq == 0 && i-- > 0;)
-        seq = t->ring[place_of(t, i)].seq;
+    for (size_t i = used(t); seq == 0 && i-- > 0;)
+        seq = nth_entry(t, i)->seq;
     return seq;
 }
 
 void msg_ids_free(struct msg_ids *t)
 {
-    free(t->ring);
-    free(t->slots);
-    *t = (struct msg_ids){.seed = t->seed, .other_seed = t->other_seed};
+    free_ring(&t->ring);
+    free_ring(&t->old);
+    t->count = 0;
+    t->rewinds++;
+}
+
+void msg_ids_replace(struct msg_ids *t, struct msg_ids with)
+{
+    msg_ids_free(t);
+    with.rewinds = t->rewinds;
+    *t = with;
 }
 
 /* ---- a file of them ---- */
@@ -183,36 +249,79 @@ static uint64_t sample(const struct msg_ids *t)
     return hash_bytes(file_name, t->seed);
 }
 
-void msg_ids_write(const struct msg_ids *t, uint64_t through, struct byte_buf *out)
+void msg_ids_write_begin(const struct msg_ids *t, uint64_t through, struct msg_ids_writer *w,
+                         struct byte_buf *out)
 {
-    const struct hash_key key = hash_key_of(file_name);
-    uint8_t sum[STORE_SUM_SIZE];
-    uint64_t seq = 0, count = 0;
-    int64_t ts = 0;
-    size_t start = out->len;
+    *w = (struct msg_ids_writer){.through = through, .rewinds = t->rewinds, .start = out->len};
+    (void)buf_room(out, HEAD + t->count * ENTRY_USUAL + STORE_SUM_SIZE); /* growing would copy it all */
     buf_u8(out, VERSION);
     buf_u64(out, 0);
     buf_u64(out, through);
     buf_u64(out, t->seed);
     buf_u64(out, t->other_seed);
     buf_u64(out, sample(t));
-    for (size_t i = 0; i < t->used; i++) {
-        const struct msg_id *m = &t->ring[place_of(t, i)];
-        if (m->seq == 0 || m->seq > through)
-            continue;
-        buf_u64(out, m->hash);
-        buf_u32(out, m->more);
-        buf_uv(out, m->seq - seq);
-        buf_sv(out, wrap_sub(m->ts, ts));
-        seq = m->seq;
-        ts = m->ts;
-        count++;
+}
+
+bool msg_ids_is_stale(const struct msg_ids *t, const struct msg_ids_writer *w)
+{
+    return w->rewinds != t->rewinds;
+}
+
+/* Returns the position after the last entry whose sequence is at most `seq`. */
+static size_t position_after(const struct msg_ids *t, uint64_t seq)
+{
+    size_t lo = 0, hi = used(t);
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2, live = mid;
+        while (live < hi && nth_entry(t, live)->seq == 0)
+            live++;
+        if (live < hi && nth_entry(t, live)->seq <= seq)
+            lo = live + 1;
+        else
+            hi = mid;
     }
+    return lo;
+}
+
+static void end_file(const struct msg_ids_writer *w, struct byte_buf *out)
+{
+    const struct hash_key key = hash_key_of(file_name);
+    uint8_t sum[STORE_SUM_SIZE];
     if (out->failed)
         return;
-    put_u64(out->ptr + start + 1, count);
-    hash_sum(&key, slice_from(buf_view(out), start), sum);
+    put_u64(out->ptr + w->start + 1, w->count);
+    hash_sum(&key, slice_from(buf_view(out), w->start), sum);
     buf_bytes(out, sum, sizeof sum);
+}
+
+/* A step pauses only where the sequence rises, so that the next one finds its position by the sequence. */
+bool msg_ids_write_some(const struct msg_ids *t, struct msg_ids_writer *w, size_t most, struct byte_buf *out)
+{
+    const uint64_t count = w->count, seq = w->seq;
+    assert(!msg_ids_is_stale(t, w));
+    for (size_t i = position_after(t, seq); i < used(t); i++) {
+        const struct msg_id *m = nth_entry(t, i);
+        if (m->seq == 0 || m->seq > w->through)
+            continue;
+        if (w->count - count >= most && m->seq > w->seq && w->seq > seq)
+            return false;
+        buf_u64(out, m->hash);
+        buf_u32(out, m->more);
+        buf_uv(out, m->seq - w->seq);
+        buf_sv(out, wrap_sub(m->ts, w->ts));
+        w->seq = m->seq;
+        w->ts = m->ts;
+        w->count++;
+    }
+    end_file(w, out);
+    return true;
+}
+
+void msg_ids_write(const struct msg_ids *t, uint64_t through, struct byte_buf *out)
+{
+    struct msg_ids_writer w;
+    msg_ids_write_begin(t, through, &w, out);
+    (void)msg_ids_write_some(t, &w, SIZE_MAX, out);
 }
 
 static bool is_whole(slice bytes)

@@ -43,6 +43,11 @@ void stream_ids_write(const struct stream *s, struct byte_buf *out)
         msg_ids_write(&s->ids, stream_visible(s), out);
 }
 
+const struct msg_ids *stream_ids(const struct stream *s)
+{
+    return &s->ids;
+}
+
 size_t stream_ids_count(const struct stream *s, uint64_t *newest)
 {
     *newest = msg_ids_newest(&s->ids);

@@ -398,7 +398,8 @@ static void forget_ids(struct stream *s, int64_t now)
     if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > now))
         return;
     msg_ids_expire(&s->ids, now, s->config.duplicate_window, FORGET_STEP, &s->forget_at);
-    if (s->forget_at != STORE_TIME_NONE && s->forget_at < now + FORGET_APART)
+    /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
+    if (s->forget_at > now && s->forget_at < now + FORGET_APART)
         s->forget_at = now + FORGET_APART;
 }
 

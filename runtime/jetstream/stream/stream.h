@@ -40,6 +40,7 @@
 
 #define STREAM_NOW 0 /* a time that is always due */
 
+struct msg_ids;
 struct stream;
 
 /* ---- effects ---- */
@@ -268,6 +269,8 @@ void stream_schedules_read(struct stream *, slice bytes);
 /* Appends the ids of the duplicate window, including those of removed messages. Appends nothing if there
  * are none, or more than STREAM_IDS_MAX. */
 void stream_ids_write(const struct stream *, struct byte_buf *);
+/* Returns the table of those ids, for a caller that writes it in steps (msg_ids.h). */
+const struct msg_ids *stream_ids(const struct stream *);
 /* Loads what stream_ids_write saved, and ignores damaged bytes. Call it between stream_new and
  * stream_open. */
 void stream_ids_read(struct stream *, slice bytes);

@@ -3,12 +3,17 @@
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/stream/history.h"
+#include "jetstream/stream/msg_ids.h"
 #include "store/files.h"
 
-#define IDS       "ids.db"
-#define IDS_MAX   (UINT64_C(64) * STREAM_IDS_MAX)
-#define SAVED_NS  INT64_C(10000000000) /* at the soonest, and a second later for each so many ids */
-#define IDS_A_SEC 10000
+#include <errno.h>
+#include <stdlib.h>
+
+#define IDS        "ids.db"
+#define IDS_MAX    (UINT64_C(64) * STREAM_IDS_MAX)
+#define SAVED_NS   INT64_C(10000000000) /* at the soonest, and a second later for each so many ids */
+#define IDS_A_SEC  10000
+#define WRITE_STEP ((size_t)128 << 10)
 
 static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
 {
@@ -25,36 +30,155 @@ void hosted_ids_load(struct hosted_stream *h)
     buf_free(&bytes);
 }
 
+static struct disk *disk_of(const struct hosted_stream *h)
+{
+    return h->shard->node->options.env->disk;
+}
+
+/* Returns whether the stream has a file, and its IDs differ from those that were saved last. */
+static bool needs_saving(const struct hosted_stream *h, uint64_t newest)
+{
+    return h->dir != NULL && stream_ready(h->engine) &&
+           (newest != h->ids_newest || stream_losses(h->engine) != h->ids_losses);
+}
+
+/* Records the end of a save of the IDs up to sequence `newest`, and sets the time of the next one. */
+static void note_saved(struct hosted_stream *h, enum store_rc rc, uint64_t newest)
+{
+    size_t count = stream_ids(h->engine)->count;
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s/" IDS "\": %s", h->dir,
+                store_rc_text(rc));
+    h->ids_newest = newest;
+    h->ids_losses = stream_losses(h->engine);
+    h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * INT64_C(1000000000);
+}
+
+/* The IDs after the visible sequence are not durable yet, and are not written. */
+static uint64_t newest_saved(const struct hosted_stream *h, uint64_t newest)
+{
+    uint64_t visible = stream_visible(h->engine);
+    return newest < visible ? newest : visible;
+}
+
 /* Where no id is left the file goes, so that it cannot speak of other messages under the same numbers. */
 void hosted_ids_save(struct hosted_stream *h)
 {
     char path[DISK_PATH_MAX];
-    struct disk *disk = h->shard->node->options.env->disk;
     struct byte_buf bytes = {0};
     uint64_t newest;
-    size_t count = stream_ids_count(h->engine, &newest);
-    uint64_t losses = stream_losses(h->engine);
-    if (!path_of(h, path) || !stream_ready(h->engine) || (newest == h->ids_newest && losses == h->ids_losses))
+    hosted_ids_cancel(h);
+    stream_ids_count(h->engine, &newest);
+    if (!needs_saving(h, newest) || !path_of(h, path))
         return;
     stream_ids_write(h->engine, &bytes);
     enum store_rc rc = bytes.failed    ? STORE_NO_MEMORY
-                       : bytes.len > 0 ? files_replace(disk, path, buf_view(&bytes))
-                                       : files_rc(disk_unlink(disk, path));
-    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
-        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path, store_rc_text(rc));
+                       : bytes.len > 0 ? files_replace(disk_of(h), path, buf_view(&bytes))
+                                       : files_rc(disk_unlink(disk_of(h), path));
     buf_free(&bytes);
-    uint64_t visible = stream_visible(h->engine);
-    h->ids_newest = newest < visible ? newest : visible; /* the rest is not safe yet, and was not written */
-    h->ids_losses = losses;
-    h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * INT64_C(1000000000);
+    note_saved(h, rc, newest_saved(h, newest));
+}
+
+/* ---- in steps ---- */
+
+/* The save first encodes the IDs, then writes the temporary file, and then renames that. */
+struct ids_save {
+    struct msg_ids_writer writer;
+    struct byte_buf bytes;
+    uint64_t newest;
+    struct disk_file *file; /* open after the encoding */
+    size_t written;
+    char temporary[DISK_PATH_MAX];
+};
+
+void hosted_ids_cancel(struct hosted_stream *h)
+{
+    struct ids_save *s = h->ids_save;
+    if (s == NULL)
+        return;
+    if (s->file != NULL) {
+        (void)disk_close(s->file);
+        (void)disk_unlink(disk_of(h), s->temporary); /* If it stays, the next save overwrites it. */
+    }
+    buf_free(&s->bytes);
+    free(s);
+    h->ids_save = NULL;
+}
+
+/* Returns false if the IDs are to be saved in one piece: they are few or too many, or memory is short. */
+static bool begin_steps(struct hosted_stream *h)
+{
+    uint64_t newest;
+    size_t count = stream_ids_count(h->engine, &newest);
+    if (count <= HOSTED_IDS_STEP || count > STREAM_IDS_MAX || !needs_saving(h, newest))
+        return false;
+    struct ids_save *s = calloc(1, sizeof *s);
+    if (s == NULL || !files_path(s->temporary, h->dir, IDS ".tmp")) {
+        free(s);
+        return false;
+    }
+    s->newest = newest_saved(h, newest);
+    msg_ids_write_begin(stream_ids(h->engine), stream_visible(h->engine), &s->writer, &s->bytes);
+    h->ids_save = s;
+    return true;
+}
+
+static enum store_rc encode_some(struct hosted_stream *h, struct ids_save *s)
+{
+    if (!msg_ids_write_some(stream_ids(h->engine), &s->writer, HOSTED_IDS_STEP, &s->bytes))
+        return STORE_MORE;
+    if (s->bytes.failed)
+        return STORE_NO_MEMORY;
+    struct disk_file *file;
+    int rc = disk_open(disk_of(h), s->temporary, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &file);
+    if (rc < 0)
+        return files_rc(rc);
+    s->file = file;
+    return STORE_MORE;
+}
+
+static enum store_rc write_some(struct hosted_stream *h, struct ids_save *s)
+{
+    char path[DISK_PATH_MAX];
+    size_t left = s->bytes.len - s->written, len = left < WRITE_STEP ? left : WRITE_STEP;
+    ssize_t n = disk_pwrite(s->file, s->bytes.ptr + s->written, len, s->written);
+    s->written += len;
+    if (n < 0 || len < left)
+        return n < 0 ? files_rc((int)n) : STORE_MORE;
+    int rc = disk_close(s->file);
+    s->file = NULL;
+    if (rc == 0)
+        rc = path_of(h, path) ? disk_rename(disk_of(h), s->temporary, path) : -ENAMETOOLONG;
+    if (rc < 0)
+        (void)disk_unlink(disk_of(h), s->temporary);
+    return files_rc(rc);
+}
+
+static void step(struct hosted_stream *h)
+{
+    struct ids_save *s = h->ids_save;
+    enum store_rc rc = s->file == NULL ? encode_some(h, s) : write_some(h, s);
+    if (rc == STORE_MORE) {
+        hosted_stream_wake(h);
+        return;
+    }
+    note_saved(h, rc, s->newest);
+    hosted_ids_cancel(h);
 }
 
 void hosted_ids_turn(struct hosted_stream *h, int64_t now)
 {
     uint64_t newest;
-    if (h->replica != NULL &&
-        (now < h->ids_due || stream_ids_count(h->engine, &newest) <= STREAM_HISTORY_IDS_MAX))
-        return; /* its snapshot and log have them */
-    if (now >= h->ids_due || h->ids_losses != stream_losses(h->engine))
-        hosted_ids_save(h);
+    bool lost = h->ids_losses != stream_losses(h->engine);
+    if (h->ids_save != NULL && (lost || msg_ids_is_stale(stream_ids(h->engine), &h->ids_save->writer)))
+        hosted_ids_cancel(h);
+    if (h->ids_save == NULL) {
+        if (h->replica != NULL &&
+            (now < h->ids_due || stream_ids_count(h->engine, &newest) <= STREAM_HISTORY_IDS_MAX))
+            return; /* its snapshot and log have them */
+        if (lost || (now >= h->ids_due && !begin_steps(h)))
+            hosted_ids_save(h);
+    }
+    if (h->ids_save != NULL)
+        step(h);
 }

@@ -9,12 +9,17 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
+#define HOSTED_IDS_STEP 8192
+
 /* Gives the saved IDs to the engine, before that gets its store. An unreadable file counts as empty. */
 void hosted_ids_load(struct hosted_stream *);
 /* Call it at the end of each turn. It saves the IDs at most every ten seconds, or at once after the store has
- * lost messages. A replica saves only a window that is too large for its Raft snapshot. */
+ * lost messages. A replica saves only a window that is too large for its Raft snapshot. The
+ * periodic save of more than HOSTED_IDS_STEP IDs takes several turns. */
 void hosted_ids_turn(struct hosted_stream *, int64_t now);
 /* Replaces the file now if the IDs have changed, or deletes it if none is left. */
 void hosted_ids_save(struct hosted_stream *);
+/* Abandons a save in steps, if there is one. Call it before the engine is freed. */
+void hosted_ids_cancel(struct hosted_stream *);
 
 #endif

@@ -588,6 +588,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     if (destroy)
         hosted_source_leave(h);
     hosted_source_close(h);
+    hosted_ids_cancel(h);
     if (hosted_stream_is_open(h) && !destroy)
         hosted_ids_save(h);
     unsubscribe(h, h->subs, h->sub_count);

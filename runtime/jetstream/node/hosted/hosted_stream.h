@@ -23,6 +23,7 @@
 
 #include <stdio.h>
 
+struct ids_save;
 struct js_account;
 
 /* The queue group of direct gets. The replicas of a stream and its mirrors share the requests. */
@@ -89,6 +90,7 @@ struct hosted_stream {
     /* When ids.db and sched.db are written next, and which state of the stream they hold. */
     int64_t ids_due;
     uint64_t ids_newest, ids_losses;
+    struct ids_save *ids_save; /* a write of ids.db in steps, or NULL */
     int64_t schedules_due;
     uint64_t schedules_of;
 
