@@ -8,7 +8,11 @@
  *
  * A write costs all entries (pending and redelivered) however few have changed. A large state with few
  * deliveries and acks therefore waits 100 ms for each CONSUMER_FLUSH_ENTRIES entries, but no longer than
- * CONSUMER_FLUSH_MAX_NS, and only until one entry in CONSUMER_FLUSH_SHARE has changed. No other change waits.
+ * CONSUMER_FLUSH_MAX_NS, and only until one entry in CONSUMER_FLUSH_SHARE has changed.
+ *
+ * A write also costs one replaced file. Without `sync`, the deliveries and acks of many busy consumers on one
+ * port therefore take turns (storage_book_replacement), again within CONSUMER_FLUSH_MAX_NS. No other change
+ * waits.
  *
  * Owner: the stream's thread. Transitions and flush never wait for the disk, all others may. (A host without
  * a port has no storage: there flush writes itself.) STORE_BAD_STATE at open means that o.dat cannot be read:

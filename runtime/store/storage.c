@@ -66,7 +66,6 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     queue_init(&st->replacing);
     pthread_mutex_init(&st->lock, NULL);
     pthread_mutex_init(&st->claim_lock, NULL);
-    pthread_cond_init(&st->completed, NULL);
     *out = st;
     return 0;
 }
@@ -78,11 +77,14 @@ struct storage_port *storage_port_new(struct storage *st, void (*notify)(void *c
         return NULL;
     *p = (struct storage_port){.storage = st, .notify = notify, .ctx = ctx};
     queue_init(&p->done);
+    pthread_cond_init(&p->completed, NULL);
     return p;
 }
 
 void storage_port_free(struct storage_port *p)
 {
+    if (p != NULL)
+        pthread_cond_destroy(&p->completed);
     free(p);
 }
 
@@ -98,7 +100,6 @@ int storage_close(struct storage *st)
     rc = done;
     storage_free_lists(st); /* what could not be synced stays in the journal */
     int closed = journal_close(st->journal, rc == 0);
-    pthread_cond_destroy(&st->completed);
     pthread_mutex_destroy(&st->claim_lock);
     pthread_mutex_destroy(&st->lock);
     free(st->dir);
@@ -233,7 +234,7 @@ static void deliver(struct storage *st, struct storage_job *j)
     pthread_mutex_lock(&st->lock);
     bool was_empty = p->done.first == NULL;
     queue_push(&p->done, j);
-    pthread_cond_broadcast(&st->completed);
+    pthread_cond_broadcast(&p->completed);
     if (was_empty && p->notify != NULL)
         p->notify(p->ctx);
     pthread_mutex_unlock(&st->lock);
@@ -404,6 +405,16 @@ bool storage_do_now(struct storage_port *p, struct storage_job *j)
     return true;
 }
 
+int64_t storage_book_replacement(struct storage_port *p, int64_t now, int64_t most)
+{
+    int64_t earliest = now - (STORAGE_REPLACE_BURST - 1) * STORAGE_REPLACE_GAP_NS, latest = now + most;
+    if (p->replace_at < earliest || p->replace_at > latest + most) /* or the clock was set back */
+        p->replace_at = earliest;
+    int64_t at = p->replace_at < latest ? p->replace_at : latest;
+    p->replace_at = at + STORAGE_REPLACE_GAP_NS;
+    return at;
+}
+
 bool storage_withdraw(struct storage_port *p, struct storage_job *j)
 {
     struct storage *st = p->storage;
@@ -446,7 +457,7 @@ void storage_wait(struct storage_port *p)
     pthread_mutex_lock(&st->lock);
     while (p->done.first == NULL && st->opt.wake != NULL) {
         if (st->opt.help == NULL) {
-            pthread_cond_wait(&st->completed, &st->lock);
+            pthread_cond_wait(&p->completed, &st->lock);
             continue;
         }
         pthread_mutex_unlock(&st->lock);

@@ -87,6 +87,12 @@ void storage_submit(struct storage_port *, struct storage_job *);
  * it is one for storage_submit. Nothing of the same files may be with the storage, so the order is that of
  * the calls. */
 bool storage_do_now(struct storage_port *, struct storage_job *);
+/* Replacing a file costs the kernel about 0.1 ms, so a port spreads the replacements that can wait: after
+ * STORAGE_REPLACE_BURST at once, one follows every STORAGE_REPLACE_GAP_NS. Books one and returns the time
+ * from which to submit it. That may be in the past, and is at most `most` after `now`. */
+#define STORAGE_REPLACE_BURST  64
+#define STORAGE_REPLACE_GAP_NS 500000LL
+int64_t storage_book_replacement(struct storage_port *, int64_t now, int64_t most);
 /* A job that replaces a file is taken back, unless it has begun: then it completes as if nothing had been
  * said. */
 bool storage_withdraw(struct storage_port *, struct storage_job *);

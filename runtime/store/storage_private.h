@@ -59,14 +59,15 @@ struct storage_port {
     struct storage *storage;
     void (*notify)(void *ctx);
     void *ctx;
-    struct job_queue done; /* under the storage's lock */
+    struct job_queue done;    /* under the storage's lock */
+    pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
+    int64_t replace_at;       /* the owner's: the next time that storage_book_replacement gives out */
 };
 
 struct storage {
     struct storage_options opt;
     char *dir;
     pthread_mutex_t lock;
-    pthread_cond_t completed;
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
     struct job_queue replacing;    /* under the lock: jobs that replace a file */

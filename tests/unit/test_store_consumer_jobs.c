@@ -3,6 +3,7 @@
 #include "store_rig.h"
 #include "store/consumer_store.h"
 #include "store/files.h"
+#include "store/storage_job.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -69,8 +70,10 @@ static void test_flush_returns_at_once(void)
     }
     uint64_t before = calls_of(&r);
     for (size_t i = 0; i < MANY; i++) {
-        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW, &due), STORE_OK);
-        CU_ASSERT_EQUAL(due, NOW + STEP);
+        int64_t now =
+            NOW - (int64_t)(MANY - i) * STORAGE_REPLACE_GAP_NS; /* so that none waits for its turn */
+        CU_ASSERT_EQUAL(consumer_store_flush(c[i], now, &due), STORE_OK);
+        CU_ASSERT_EQUAL(due, now + STEP);
         CU_ASSERT_FALSE(consumer_store_is_saved(c[i]));
     }
     CU_ASSERT_EQUAL(calls_of(&r), before);
@@ -296,6 +299,91 @@ static void test_a_slow_write_is_not_polled_in_a_loop(void)
     stop(&r);
 }
 
+/* ---- many busy consumers ---- */
+
+enum { CROWD_MAX = 3000 };
+
+struct crowd {
+    unsigned writes;
+    int64_t longest_lag; /* from a change to its write */
+};
+
+/* Each consumer changes again as soon as it was written, and flushes when it is due, for two seconds. */
+static struct crowd keep_busy(size_t count, bool sync)
+{
+    static struct consumer_store *c[CROWD_MAX];
+    static int64_t changed[CROWD_MAX], due[CROWD_MAX];
+    struct crowd seen = {0};
+    struct rig r;
+    start(&r, 1);
+    up(&r);
+    for (size_t i = 0; i < count; i++) {
+        c[i] = open_one(&r.host, i, sync);
+        deliver(c[i]);
+        changed[i] = NOW;
+        due[i] = NOW + STEP;
+    }
+    for (int64_t now = NOW; now <= NOW + 20 * STEP; now += STEP / 20) {
+        for (size_t i = 0; i < count; i++) {
+            if (due[i] > now)
+                continue;
+            CU_ASSERT_EQUAL(consumer_store_flush(c[i], now, &due[i]), STORE_OK);
+            CU_ASSERT(due[i] > now);
+            let_run(&r);
+            seen.longest_lag = now - changed[i] > seen.longest_lag ? now - changed[i] : seen.longest_lag;
+            if (!consumer_store_is_saved(c[i]))
+                continue;
+            seen.writes++;
+            deliver(c[i]);
+            changed[i] = now;
+        }
+    }
+    sim_disk_kill(r.sim);
+    for (size_t i = 0; i < count; i++)
+        consumer_store_close(c[i], NOW);
+    stop(&r);
+    return seen;
+}
+
+static void test_busy_consumers_share_one_rate_of_writes(void)
+{
+    const unsigned rate = (unsigned)(20 * STEP / STORAGE_REPLACE_GAP_NS);
+    struct crowd few = keep_busy(STORAGE_REPLACE_BURST, false), many = keep_busy(1000, false);
+    CU_ASSERT(few.writes == 20 * STORAGE_REPLACE_BURST && few.longest_lag == STEP);
+    CU_ASSERT(many.writes > rate * 9 / 10 && many.writes <= rate && many.longest_lag <= 6 * STEP);
+    CU_ASSERT_EQUAL(keep_busy(CROWD_MAX, false).longest_lag, CONSUMER_FLUSH_MAX_NS);
+    CU_ASSERT_EQUAL(keep_busy(STORAGE_REPLACE_BURST + 20, true).longest_lag, STEP);
+}
+
+static void test_what_ends_the_wait_for_a_turn(void)
+{
+    struct rig r;
+    struct consumer_store *c[3];
+    int64_t due;
+    start(&r, 1);
+    up(&r);
+    for (int i = 0; i < 1000; i++)
+        (void)storage_book_replacement(r.host.port, NOW, CONSUMER_FLUSH_MAX_NS);
+    for (size_t i = 0; i < 3; i++) {
+        c[i] = open_one(&r.host, i, false);
+        deliver(c[i]);
+        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW, &due), STORE_OK);
+        let_run(&r);
+        CU_ASSERT_FALSE(consumer_store_is_saved(c[i]));
+    }
+    CU_ASSERT_EQUAL(consumer_store_close(c[0], NOW), STORE_OK);
+    c[0] = open_one(&r.host, 0, false);
+    CU_ASSERT_EQUAL(delivered(c[0]), 1);
+    CU_ASSERT_TRUE(consumer_store_reconcile(c[1], 0)); /* the stream will use that sequence again */
+    CU_ASSERT_EQUAL(consumer_store_flush(c[1], due, NULL), STORE_OK);
+    CU_ASSERT_EQUAL(consumer_store_flush(c[2], NOW - 600 * STEP, NULL), STORE_OK); /* the clock is set back */
+    let_run(&r);
+    CU_ASSERT(consumer_store_is_saved(c[1]) && consumer_store_is_saved(c[2]));
+    for (size_t i = 0; i < 3; i++)
+        CU_ASSERT_EQUAL(consumer_store_close(c[i], NOW), STORE_OK);
+    stop(&r);
+}
+
 /* ---- large states ---- */
 
 struct large {
@@ -399,6 +487,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_leaving_takes_back),
     UNIT_TEST(test_beside_a_thread),
     UNIT_TEST(test_a_slow_write_is_not_polled_in_a_loop),
+    UNIT_TEST(test_busy_consumers_share_one_rate_of_writes),
+    UNIT_TEST(test_what_ends_the_wait_for_a_turn),
     UNIT_TEST(test_a_trickle_of_acks_costs_the_same_among_more_pending),
     UNIT_TEST(test_only_a_trickle_waits),
 };

@@ -35,6 +35,7 @@ struct consumer_store {
     uint64_t changed; /* entries that deliveries and acks have changed since the last write; see may_wait */
     bool found;       /* as it was in the file: who wrote that may have been killed before it was safe */
     int64_t tried_at; /* the last write, even one that failed; STORE_TIME_NONE: none */
+    int64_t booked;   /* when the next write may start; STORE_TIME_NONE: not booked */
     char *path;       /* of o.dat */
     struct state_write write;
 };
@@ -133,6 +134,7 @@ static enum store_rc write_state_as(struct consumer_store *c, bool sync, int64_t
     c->dirty = rc != STORE_OK;
     c->found &= rc != STORE_OK;
     c->tried_at = now;
+    c->booked = STORE_TIME_NONE;
     c->write.rc = STORE_OK;
     buf_free(&bytes);
     return rc;
@@ -147,6 +149,7 @@ static enum store_rc write_state(struct consumer_store *c, int64_t now)
 static enum store_rc hand_over(struct consumer_store *c, int64_t now)
 {
     c->tried_at = now;
+    c->booked = STORE_TIME_NONE;
     enum store_rc rc = encode(c, now, &c->write.bytes);
     if (rc != STORE_OK) {
         buf_free(&c->write.bytes);
@@ -298,7 +301,7 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     c->brief = o->brief;
     c->sync_start = o->sync_start;
     c->keys = o->keys;
-    c->tried_at = STORE_TIME_NONE;
+    c->tried_at = c->booked = STORE_TIME_NONE;
     c->stream = copy_slice(o->stream);
     c->name = copy_slice(o->name);
     enum store_rc rc = c->stream == NULL || c->name == NULL ? STORE_NO_MEMORY : STORE_OK;
@@ -470,6 +473,19 @@ static bool may_wait(const struct consumer_store *c, int64_t age)
            (uint64_t)(age / CONSUMER_FLUSH_NS) * CONSUMER_FLUSH_ENTRIES < entries;
 }
 
+/* Returns whether the write must wait for those of the port's other consumers. Books its time at the first
+ * call. A large state has had its own wait. */
+static bool awaits_booking(struct consumer_store *c, int64_t now)
+{
+    const int64_t most = CONSUMER_FLUSH_MAX_NS - CONSUMER_FLUSH_NS;
+    if (c->dirty || c->sync || c->dir == NULL || c->host.port == NULL ||
+        entry_count(c) > CONSUMER_FLUSH_ENTRIES)
+        return false;
+    if (c->booked == STORE_TIME_NONE || c->booked > now + most) /* or the clock was set back */
+        c->booked = storage_book_replacement(c->host.port, now, most);
+    return c->booked > now;
+}
+
 enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_t *due)
 {
     if (c->tried_at > now) /* the clock was set back */
@@ -477,15 +493,19 @@ enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_
     int64_t age = c->tried_at == STORE_TIME_NONE ? INT64_MAX : now - c->tried_at;
     bool early = age < CONSUMER_FLUSH_NS;
     enum store_rc rc = STORE_OK;
-    if (has_changes(c) && !early && !c->write.out && !may_wait(c, age))
+    bool wanted = has_changes(c) && !early && !c->write.out && !may_wait(c, age);
+    bool waits = wanted && awaits_booking(c, now);
+    if (wanted && !waits)
         rc = c->dir == NULL || c->host.port == NULL ? write_state(c, now) : hand_over(c, now);
     if (rc == STORE_OK)
         rc = c->write.rc;
     c->write.rc = STORE_OK;
     /* The caller also returns for a write in progress, which may fail or take long. */
-    int64_t from = early ? c->tried_at : now;
+    int64_t next = (early ? c->tried_at : now) + CONSUMER_FLUSH_NS;
+    if (waits && c->booked < next) /* The caller also returns in between, for a change that may not wait. */
+        next = c->booked;
     if (due != NULL)
-        *due = has_changes(c) || c->write.out ? from + CONSUMER_FLUSH_NS : STORE_TIME_NONE;
+        *due = has_changes(c) || c->write.out ? next : STORE_TIME_NONE;
     return rc;
 }
 
