@@ -5,18 +5,17 @@
 #include "jetstream/config/fields.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/adopt_list.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_restored.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
-#include "store/files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define SECOND INT64_C(1000000000)
 #define AGAIN  (2 * SECOND)
-#define MARK   "adopt"
 
 struct found {
     void *memory;
@@ -50,16 +49,49 @@ static void ask(struct js_clustered *c, const struct found *f, struct codec_out 
     free(config->ptr);
 }
 
-static size_t adopt_consumers(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
+/* Requests the assignment of a stored stream. Returns false if there is nothing to adopt any more. */
+static bool adopt_stream(struct js_clustered *c, struct js_account *a, slice name)
 {
+    const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
+    struct stream_config config;
+    int64_t created = js_load_stream(a, name, &config);
+    if (created == STORE_TIME_NONE)
+        return false; /* the log has said why it cannot be read */
+    if (s == NULL) {
+        struct codec_out json = js_out();
+        struct codec_json_writer w = codec_json_writer_on(&json);
+        const struct found found = {.account = a->account->name,
+                                    .stream = name,
+                                    .peer = slice_str(c->self),
+                                    .created = js_time_at(created)};
+        stream_config_write(&w, &config);
+        ask(c, &found, &json);
+    } else if (js_time_ns(s->now->created) != created) {
+        log_wrn(c->node->options.log,
+                "JetStream stream '%.*s > %.*s' is not adopted by the cluster, which has another one of that "
+                "name",
+                LOG_SLICE(a->account->name), LOG_SLICE(name));
+    }
+    stream_config_free(&config);
+    return s == NULL;
+}
+
+/* Requests the assignments of the listed consumers that the table lacks, and appends them to `left`. */
+static void adopt_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
+                            struct byte_buf *left)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->stream);
+    if (g->consumers.count == 0 || s == NULL ||
+        js_time_ns(s->now->created) != js_load_created(a, g->stream, SLICE_EMPTY))
+        return;
     struct found_consumer *all = js_load_read_consumers(a, s->name);
-    size_t left = 0;
     for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
         struct found_consumer_info named = js_load_describe(f);
         struct codec_out body = js_out();
-        if (named.config->direct || meta_engine_consumer(s, named.name) != NULL)
+        if (named.config->direct || names_get(&g->consumers, named.name) == NULL ||
+            meta_engine_consumer(s, named.name) != NULL)
             continue;
-        left++;
+        adopt_list_add(left, g->account, g->stream, named.name);
         js_clustered_put_consumer(&body, s, &named, false);
         if (codec_out_ok(&body))
             js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
@@ -67,69 +99,61 @@ static size_t adopt_consumers(struct js_clustered *c, struct js_account *a, cons
         free(body.ptr);
     }
     js_load_free_consumers(all);
-    return left;
 }
 
-static size_t adopt_stream(struct js_clustered *c, struct js_account *a, const char *name)
+/* Appends to `left` what the cluster has not adopted yet. An account may get JetStream later. */
+static void adopt_group(struct js_clustered *c, const struct adopt_group *g, struct byte_buf *left)
 {
-    const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, slice_str(name));
-    struct stream_config config;
-    int64_t created = js_load_stream(a, slice_str(name), &config);
-    if (created == STORE_TIME_NONE)
-        return 0; /* the log has said why it cannot be read */
-    size_t left = 1;
-    if (s == NULL) {
-        struct codec_out json = js_out();
-        struct codec_json_writer w = codec_json_writer_on(&json);
-        const struct found found = {.account = a->account->name,
-                                    .stream = slice_str(name),
-                                    .peer = slice_str(c->self),
-                                    .created = js_time_at(created)};
-        stream_config_write(&w, &config);
-        ask(c, &found, &json);
-    } else if (js_time_ns(s->now->created) == created) {
-        left = adopt_consumers(c, a, s);
-    } else {
-        log_wrn(
-            c->node->options.log,
-            "JetStream stream '%.*s > %s' is not adopted by the cluster, which has another one of that name",
-            LOG_SLICE(a->account->name), name);
-        left = 0;
-    }
-    stream_config_free(&config);
-    return left;
+    struct js_account *a = js_account_find(c->node, g->account);
+    if (a == NULL || a->state != JS_ACCOUNT_ON || (g->has_stream && adopt_stream(c, a, g->stream)))
+        buf_slice(left, g->entries);
+    else
+        adopt_consumers(c, a, g, left);
 }
 
-static size_t adopt_account(struct js_clustered *c, struct js_account *a)
+/* Returns true if the adoption is complete. */
+static bool adopt_listed(struct js_clustered *c)
 {
-    char dir[DISK_PATH_MAX];
-    struct files_list list = {0};
-    size_t left = 0;
-    if ((size_t)snprintf(dir, sizeof(dir), "%s/%.*s/streams", c->node->dir, LOG_SLICE(a->account->name)) <
-            sizeof(dir) &&
-        files_list_dir(c->node->options.env->disk, dir, &list) == STORE_OK) {
-        for (size_t i = 0; i < list.count; i++)
-            left += list.is_dir[i] && list.names[i][0] != '.' ? adopt_stream(c, a, list.names[i]) : 0;
+    const struct js_node *n = c->node;
+    struct byte_buf list = {0}, left = {0};
+    enum store_rc rc = adopt_list_read(n->options.env->disk, n->dir, &list);
+    for (slice rest = buf_view(&list); rc == STORE_OK && rest.len > 0;) {
+        struct adopt_group g;
+        if (adopt_list_next(&rest, &g))
+            adopt_group(c, &g, &left);
+        else
+            rc = STORE_NO_MEMORY;
+        free(g.consumers.items);
     }
-    files_free_list(&list);
-    return left;
+    if (rc == STORE_OK && left.failed)
+        rc = STORE_NO_MEMORY;
+    if (rc == STORE_OK && left.len != list.len)
+        rc = adopt_list_write(n->options.env->disk, n->dir, buf_view(&left));
+    bool complete = rc == STORE_NOT_FOUND || (rc == STORE_OK && left.len == 0);
+    if (rc != STORE_OK && !complete)
+        log_limited_key(n->options.log, LOG_ERR, SLICE_LIT(ADOPT_LIST_FILE),
+                        "JetStream could not update \"%s/" ADOPT_LIST_FILE "\": %s", n->dir,
+                        store_rc_text(rc));
+    buf_free(&list);
+    buf_free(&left);
+    return complete;
 }
 
 static void adopt(void *ctx)
 {
     struct js_clustered *c = ctx;
-    struct js_node *n = c->node;
-    char mark[DISK_PATH_MAX];
-    size_t left = 0;
-    bool ready = c->settled && c->leaderless == 0;
-    for (struct js_account *a = n->accounts; ready && a != NULL; a = a->next)
-        left += a->state == JS_ACCOUNT_ON ? adopt_account(c, a) : 0;
-    if (ready && left == 0) {
-        if (files_path(mark, n->dir, MARK))
-            disk_unlink(n->options.env->disk, mark);
-        return;
-    }
-    net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
+    struct net_loop *l = c->node->api_loop;
+    if (!c->settled || c->leaderless != 0 || !adopt_listed(c))
+        net_arm(l, &c->adopt, l->now + AGAIN, adopt, c);
+}
+
+static bool was_clustered(const struct js_node *n)
+{
+    char peers[DISK_PATH_MAX];
+    struct disk_stat st;
+    return (size_t)snprintf(peers, sizeof(peers), "%s/%.*s/_js_/_meta_/peers.idx", n->dir,
+                            LOG_SLICE(n->options.system_account)) >= sizeof(peers) ||
+           disk_stat(n->options.env->disk, peers, &st) == 0;
 }
 
 void js_clustered_adopt(struct js_clustered *c)
@@ -137,23 +161,25 @@ void js_clustered_adopt(struct js_clustered *c)
     JS_ASSERT_API_LOOP(c->node);
     const struct js_node *n = c->node;
     struct disk *d = n->options.env->disk;
-    char mark[DISK_PATH_MAX], peers[DISK_PATH_MAX];
-    struct disk_stat st;
-    struct disk_file *f;
-    if (!files_path(mark, n->dir, MARK) ||
-        (size_t)snprintf(peers, sizeof(peers), "%s/%.*s/_js_/_meta_/peers.idx", n->dir,
-                         LOG_SLICE(n->options.system_account)) >= sizeof(peers))
-        return;
-    if (disk_stat(d, mark, &st) != 0) {
-        if (disk_stat(d, peers, &st) == 0) /* it was in a cluster before */
-            return;
-        if (disk_open(d, mark, DISK_WRITE | DISK_CREATE, &f) != 0 || disk_sync_dir(d, n->dir) != 0) {
-            log_err(n->options.log, "JetStream could not write \"%s\": it keeps its streams to itself", mark);
-            return;
+    struct byte_buf list = {0};
+    enum store_rc rc = adopt_list_read(d, n->dir, &list);
+    bool marked = rc == STORE_OK && list.len == 0; /* by an earlier release, which listed nothing */
+    if (marked || (rc != STORE_OK && !was_clustered(n))) {
+        list.len = 0;
+        rc = adopt_list_scan(d, n->dir, &list);
+        if (!list.failed && (list.len > 0 || (marked && rc == STORE_OK))) {
+            enum store_rc written = adopt_list_write(d, n->dir, buf_view(&list));
+            rc = rc == STORE_OK ? written : rc;
         }
-        disk_close(f);
     }
-    net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+        log_err(n->options.log,
+                "JetStream could not list its streams in \"%s/" ADOPT_LIST_FILE
+                "\", so the cluster may not adopt them: %s",
+                n->dir, store_rc_text(rc));
+    if (rc != STORE_NOT_FOUND && (rc != STORE_OK || list.len > 0))
+        net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
+    buf_free(&list);
 }
 
 /* ---- the leader ---- */

@@ -1,8 +1,9 @@
 /* clustered_adopt.h: brings the streams of a formerly standalone server into its cluster.
  *
- * The server requests the meta leader to assign it each stored stream, and then its consumers, every two
- * seconds until the table has them. This happens only after the first start in a cluster; later, a stream
- * that the table lacks was deleted while the server was down. The file "adopt" marks an unfinished adoption.
+ * At its first start in a cluster the server lists its streams and consumers (adopt_list.h). Every two
+ * seconds it requests the meta leader to assign it the listed ones, and takes those off the list that the
+ * table has. Nothing else is adopted: any other asset that the table lacks was deleted while the server was
+ * down.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_ADOPT_H

@@ -1,0 +1,170 @@
+/* A server brings its own streams into its first cluster, and nothing that the cluster has deleted since
+ * (clustered_adopt.h). All times are virtual. */
+#include "jetstream/node/clustered/adopt_list.h"
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "unit.h"
+
+#define DIR      "/data/jetstream"
+#define NAMES    "$JS.API.STREAM.NAMES"
+#define CONSUMER "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"%s\"}}"
+#define ALONE                                                                                           \
+    "server_name: s3\nlisten: \"10.0.0.3:4222\"\nno_auth_user: a\njetstream { store_dir: \"/data\" }\n" \
+    "accounts { A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+
+enum { FIRST, SECOND, LATE /* joins a cluster of the other two */ };
+
+static struct cluster_rig rig;
+
+static void demand(unsigned server, const char *subject, const char *body, const char *wanted)
+{
+    CU_ASSERT_FATAL(rig_await(&rig, server, subject, body, wanted));
+}
+
+static void create_stream(unsigned server, const char *name, const char *subject, unsigned replicas)
+{
+    char api[64], body[128];
+    snprintf(api, sizeof api, "$JS.API.STREAM.CREATE.%s", name);
+    snprintf(body, sizeof body, "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"num_replicas\":%u}", name, subject,
+             replicas);
+    demand(server, api, body, "\"created\"");
+}
+
+static void create_consumer(unsigned server, const char *name)
+{
+    char api[64], body[128];
+    snprintf(api, sizeof api, "$JS.API.CONSUMER.CREATE.S.%s", name);
+    snprintf(body, sizeof body, CONSUMER, name);
+    demand(server, api, body, "\"created\"");
+}
+
+/* The first reply is lost if the asset's leader is down. */
+static void delete_asset(const char *subject)
+{
+    demand(FIRST, subject, "", "not found");
+}
+
+static struct disk *late_disk(void)
+{
+    return sim_disk_base(sim_server_disk(rig.servers[LATE]));
+}
+
+static bool list_is(slice wanted)
+{
+    struct byte_buf list = {0};
+    enum store_rc rc = adopt_list_read(late_disk(), DIR, &list);
+    bool same = wanted.len == 0 ? rc == STORE_NOT_FOUND : rc == STORE_OK && slice_eq(buf_view(&list), wanted);
+    buf_free(&list);
+    return same;
+}
+
+/* Starts a cluster of two, and LATE alone with the streams S and T and the consumers c and d of S. */
+static void open_apart(void)
+{
+    rig_open(&rig, 1, 2, "");
+    rig.servers[rig.count++] = sim_server_beside(rig.servers[FIRST], 1, ALONE);
+    create_stream(LATE, "S", "s.>", 1);
+    create_stream(LATE, "T", "t", 1);
+    create_consumer(LATE, "c");
+    create_consumer(LATE, "d");
+    CU_ASSERT_FATAL(strstr(rig_request(&rig, LATE, false, "s.1", "kept", RIG_SECOND), "\"seq\":1") != NULL);
+    rig_stop(&rig, LATE);
+}
+
+/* The other servers replace their meta logs by snapshots, so LATE will not see the entries of the deletes. */
+static void return_after_snapshots(void)
+{
+    rig_run(&rig, 130 * RIG_SECOND);
+    rig_start(&rig, LATE);
+    CU_ASSERT_FATAL(rig_await_monitor(&rig, LATE, "HEALTHZ", "\"status\":\"ok\""));
+    rig_run(&rig, 10 * RIG_SECOND);
+}
+
+static void await_adoption_of_s(void)
+{
+    demand(FIRST, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,");
+    demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "[\"c\",\"d\"]");
+    rig_run(&rig, 3 * RIG_SECOND);
+}
+
+/* The server dies at several points of its first seconds in the cluster. */
+static void an_empty_server_brings_back_nothing(void)
+{
+    for (int64_t life = 0; life <= 3 * RIG_SECOND; life += RIG_SECOND) {
+        rig_open(&rig, 1, 2, "");
+        rig_grow(&rig);
+        create_stream(FIRST, "S", "s.>", 3);
+        create_stream(FIRST, "T", "t", 3);
+        create_consumer(FIRST, "c");
+        rig_run(&rig, 100 * RIG_MS + life);
+        sim_server_end(rig.servers[LATE], SIM_END_POWER);
+        delete_asset("$JS.API.STREAM.DELETE.T");
+        delete_asset("$JS.API.CONSUMER.DELETE.S.c");
+        return_after_snapshots();
+        demand(FIRST, NAMES, "", "[\"S\"]");
+        demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":0");
+        CU_ASSERT(list_is(SLICE_EMPTY));
+        rig_close(&rig);
+    }
+}
+
+/* T is never adopted, because the cluster has a stream with its subject. */
+static void an_unfinished_adoption_brings_back_nothing(void)
+{
+    open_apart();
+    create_stream(FIRST, "U", "t", 1);
+    rig_start(&rig, LATE);
+    await_adoption_of_s();
+    CU_ASSERT(list_is(SLICE_LIT("A/T\0")));
+    create_stream(FIRST, "V", "v", 3);
+    create_consumer(FIRST, "e");
+    rig_stop(&rig, LATE);
+    delete_asset("$JS.API.STREAM.DELETE.V");
+    delete_asset("$JS.API.CONSUMER.DELETE.S.c");
+    delete_asset("$JS.API.CONSUMER.DELETE.S.e");
+    return_after_snapshots();
+    demand(FIRST, NAMES, "", "[\"S\",\"U\"]");
+    demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "[\"d\"]");
+
+    delete_asset("$JS.API.STREAM.DELETE.U");
+    demand(FIRST, NAMES, "", "[\"S\",\"T\"]");
+    rig_run(&rig, 3 * RIG_SECOND);
+    CU_ASSERT(list_is(SLICE_EMPTY));
+    rig_close(&rig);
+}
+
+static void an_adoption_survives_power_cuts(void)
+{
+    for (int64_t life = 0; life <= 5 * RIG_SECOND; life += 1100 * RIG_MS) {
+        open_apart();
+        rig_start(&rig, LATE);
+        rig_run(&rig, life);
+        sim_server_end(rig.servers[LATE], SIM_END_POWER);
+        rig_start(&rig, LATE);
+        await_adoption_of_s();
+        demand(FIRST, NAMES, "", "[\"S\",\"T\"]");
+        CU_ASSERT(list_is(SLICE_EMPTY));
+        rig_close(&rig);
+    }
+}
+
+static void the_empty_file_of_an_earlier_release_lists_everything(void)
+{
+    open_apart();
+    rig_start(&rig, LATE);
+    rig_run(&rig, RIG_SECOND);
+    rig_stop(&rig, LATE);
+    CU_ASSERT_EQUAL(files_write(late_disk(), DIR "/" ADOPT_LIST_FILE, SLICE_EMPTY, DIR), STORE_OK);
+    rig_start(&rig, LATE);
+    await_adoption_of_s();
+    CU_ASSERT(list_is(SLICE_EMPTY));
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(an_empty_server_brings_back_nothing),
+    UNIT_TEST(an_unfinished_adoption_brings_back_nothing),
+    UNIT_TEST(an_adoption_survives_power_cuts),
+    UNIT_TEST(the_empty_file_of_an_earlier_release_lists_everything),
+};
+UNIT_MAIN("streams that a server brings into a cluster", tests)
