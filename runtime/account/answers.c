@@ -186,6 +186,14 @@ struct answer *answers_find(struct answers *t, uint64_t id, int64_t now)
     return a;
 }
 
+bool answers_has(struct answers *t, uint64_t id)
+{
+    pthread_mutex_lock(&t->lock);
+    bool found = lookup(t, id) != NULL;
+    pthread_mutex_unlock(&t->lock);
+    return found;
+}
+
 bool answers_remove(struct answers *t, struct answer *a)
 {
     pthread_mutex_lock(&t->lock);

@@ -74,6 +74,9 @@ bool answers_add(struct answers *t, struct answer *a, struct answer **full);
  * the request wants one answer. */
 struct answer *answers_find(struct answers *t, uint64_t id, int64_t now);
 
+/* Returns true if the table has an entry with this id. */
+bool answers_has(struct answers *t, uint64_t id);
+
 /* Take out: true for the one who did it, who has the table's reference then. */
 bool answers_remove(struct answers *t, struct answer *a);
 

@@ -65,4 +65,11 @@ extern const struct delivery_ops import_service_ops;
  * Elsewhere no server has screened it, and the result is empty. */
 slice import_checked(const struct origin *from, const struct message *m);
 
+/* Returns the `_R_.AAAAAA.RRRRRR` subject at the end of a reply subject, which a gateway may have prefixed.
+ * The result is empty if there is none. */
+slice import_reply_subject(slice reply);
+/* Returns true if this server has imported a request into `owner` with that reply subject, and would still
+ * pass a response on. */
+bool import_is_pending(const struct delivery *d, struct account *owner, slice reply);
+
 #endif

@@ -67,6 +67,22 @@ static bool read_reply_subject(const struct delivery *d, slice subject, uint64_t
            slice_eq_str(slice_from(tail, 1 + IMPORT_HASH_CHARS), ".T");
 }
 
+slice import_reply_subject(slice reply)
+{
+    if (reply.len < REPLY_LEN || (reply.len > REPLY_LEN && reply.ptr[reply.len - REPLY_LEN - 1] != '.'))
+        return SLICE_EMPTY;
+    slice tail = slice_from(reply, reply.len - REPLY_LEN);
+    return slice_starts(tail, SLICE_LIT("_R_.")) ? tail : SLICE_EMPTY;
+}
+
+bool import_is_pending(const struct delivery *d, struct account *owner, slice reply)
+{
+    const struct sub *answers = atomic_load_explicit(&owner->answers_sub, memory_order_acquire);
+    uint64_t id;
+    return answers != NULL && slice_starts(reply, slice_first(sub_subject(answers), REPLY_PREFIX_LEN)) &&
+           read_reply_subject(d, reply, &id) && answers_has(&owner->answers, id);
+}
+
 /* An answer may want one in turn: then both change their places. */
 static bool ask_back(struct delivery *d, struct account *owner, const struct answer *a, struct message *m,
                      char text[REPLY_MEASURED_LEN], struct answer **back)

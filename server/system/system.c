@@ -3,6 +3,7 @@
 #include "base/container_of.h"
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
+#include "jetstream/cluster/groups/peers.h"
 #include "server/config/options.h"
 
 #include <midge/headers.h>
@@ -38,12 +39,22 @@ static slice token(slice subject, unsigned n)
     return slice_make(subject.ptr + at, end - at);
 }
 
+/* A new JetStream leader asks whether a request that came from this server still needs a reply. */
+static void on_pending_request(struct system *s, const struct internal_msg *l)
+{
+    bool pending = import_is_pending(s->delivery, s->account, l->data);
+    if (l->reply.len > 0)
+        system_send(s, s->delivery, s->account, l->reply, SLICE_EMPTY, slice_str(pending ? "true" : "false"));
+}
+
 /* $SYS.REQ.SERVER.<id or PING>.<what> */
 static void on_server_request(struct system *s, const struct internal_msg *l)
 {
     slice name = token(l->subject, 4);
     if (name.len == 0 || slice_eq_str(name, "STATSZ"))
         statsz_request(s, l);
+    else if (slice_eq_str(name, JS_PEER_PENDING_REQUEST))
+        on_pending_request(s, l);
     else if (!system_monitor_request(s, l, name, SLICE_EMPTY) && l->tag == TAG_SERVER)
         system_control(s, l, name);
 }
@@ -87,7 +98,8 @@ static bool is_known(const struct message *m)
     if (slice_starts(m->subject, SLICE_LIT("$SYS.REQ.ACCOUNT.")))
         return slice_eq_str(name, "CONNS") || system_is_monitor_request(name, true);
     return slice_eq_str(name, "STATSZ") || system_is_monitor_request(name, false) ||
-           (!slice_eq_str(whom, "PING") && system_is_control(name));
+           (!slice_eq_str(whom, "PING") &&
+            (system_is_control(name) || slice_eq_str(name, JS_PEER_PENDING_REQUEST)));
 }
 
 /* ---- answers ---- */

@@ -60,6 +60,16 @@ static bool is_read_only(const struct route *r)
            r->asked == JS_SCOPE_CONSUMER_INFO;
 }
 
+bool js_api_is_change(slice subject, bool of_system, slice *stream)
+{
+    const struct route *r = js_route_find(subject, of_system);
+    if (r == NULL || is_read_only(r) || r->start == start_msg_get || r->start == start_stream_snapshot ||
+        r->asked == JS_SCOPE_CONSUMER)
+        return false;
+    *stream = r->asked == JS_SCOPE_STREAM ? token_at(subject, r->stream_at) : SLICE_EMPTY;
+    return true;
+}
+
 static bool has_room(const struct js_api *api, const struct route *r)
 {
     return is_read_only(r) ? api->info_inflight + 1 < api->options.max_info_inflight

@@ -237,6 +237,9 @@ struct js_api_request {
 bool js_api_level_too_high(slice hdr);
 /* [any thread] Returns true if the body has no bytes or is an empty JSON object. */
 bool js_body_is_empty(slice data);
+/* [any thread] Returns true if a request on this subject changes a stream, a consumer or the cluster.
+ * `*stream` is then the stream whose leader carries it out, or empty for the meta leader. */
+bool js_api_is_change(slice subject, bool of_system, slice *stream);
 /* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
  * allocation fails. */
 void js_api_request(struct js_api *, const struct js_api_request *, int64_t now);

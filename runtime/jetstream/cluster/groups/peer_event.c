@@ -135,6 +135,7 @@ void peer_event_to_peer(const struct peer_event *p, struct js_peer *out)
         .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
+        .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
         .max_memory = js->config.max_memory,
         .max_storage = js->config.max_storage,
         .memory = js->stats.memory,

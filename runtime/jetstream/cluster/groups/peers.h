@@ -16,8 +16,13 @@
 /* Returns the id of the server with this name: eight characters of the name's hash. */
 raft_id js_peer_id(slice server_name);
 
-/* A bit of the `flags` that a clustered server announces, far above the Go server's. */
+/* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
+#define JS_PEER_PENDING           (UINT64_C(1) << 29)
+/* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
+ * request that it has imported into the system account. It replies "true" while the client waits, and "false"
+ * after the request was answered or the client has gone. */
+#define JS_PEER_PENDING_REQUEST "PENDING"
 
 struct js_peer {
     raft_id id;
@@ -30,6 +35,7 @@ struct js_peer {
     bool selectable; /* it has reported its JetStream limits, so streams may be placed on it */
     bool binary_snapshots, account_nrg;
     bool consumer_settings; /* it supports ordering by key and dead letters */
+    bool pending_requests;  /* it announces JS_PEER_PENDING */
     /* Its configured limits, in bytes. */
     int64_t max_memory, max_storage;
     /* The bytes in use, and those reserved for streams with max_bytes. */

@@ -16,6 +16,7 @@
 #ifndef JETSTREAM_NODE_CLUSTERED_H
 #define JETSTREAM_NODE_CLUSTERED_H
 
+#include "base/table.h"
 #include "delivery/internal_sub.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
 #include "jetstream/node/node_state.h"
@@ -80,6 +81,12 @@ struct js_clustered {
     size_t fetching_bytes;   /* the size of those requests */
     struct names unresolved; /* accounts that have assignments and are not loaded */
     struct net_timer resolve;
+
+    /* clustered_late.h */
+    struct names late_origins; /* the servers whose requests were checked, by peer ID */
+    struct table late_queries; /* held requests, by the token of their query */
+    uint64_t late_serial;      /* of the last query; it starts at random */
+    size_t late_bytes;         /* the size of the held requests */
 
     /* clustered_system.h */
     struct js_task *removal; /* the request that waits until server `removed` has left the meta group */

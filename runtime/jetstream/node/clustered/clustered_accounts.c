@@ -1,7 +1,6 @@
 #include "jetstream/node/clustered/clustered_accounts.h"
 
 #include "account/loader.h"
-#include "codec/bytes.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_api.h"
@@ -15,8 +14,7 @@
 
 struct held_request {
     struct held_request *next;
-    struct internal_msg letter; /* its slices lie in `bytes` */
-    uint8_t bytes[];
+    struct internal_msg *msg;
 };
 
 /* An account that is being fetched for requests. */
@@ -52,7 +50,8 @@ static void release(struct js_clustered *c, struct awaited_account *a, bool serv
     for (struct held_request *r = a->first, *next; r != NULL; r = next) {
         next = r->next;
         if (serve)
-            js_clustered_request(c, &r->letter, false);
+            js_clustered_request(c, r->msg, CLUSTERED_FETCHED);
+        free(r->msg);
         free(r);
     }
     free(a);
@@ -85,18 +84,16 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
 
 static bool hold(struct js_clustered *c, struct awaited_account *a, const struct internal_msg *l)
 {
-    size_t size = sizeof(struct held_request) + l->subject.len + l->reply.len + l->hdr.len + l->data.len;
+    size_t size = sizeof(struct held_request) + js_clustered_request_size(l);
     bool fits =
         c->fetching_bytes + size <= HELD_BYTES_MAX && (a->bytes == 0 || a->bytes + size <= HELD_ACCOUNT_MAX);
-    struct held_request *r = fits ? calloc(1, size) : NULL;
-    if (r == NULL)
+    struct held_request *r = fits ? malloc(sizeof *r) : NULL;
+    struct internal_msg *copy = r == NULL ? NULL : js_clustered_copy_request(l);
+    if (copy == NULL) {
+        free(r);
         return false;
-    uint8_t *to = r->bytes;
-    r->letter = (struct internal_msg){.tag = l->tag, .from = l->from, .client = l->client, .came = l->came};
-    r->letter.subject = bytes_keep(&to, l->subject);
-    r->letter.reply = bytes_keep(&to, l->reply);
-    r->letter.hdr = bytes_keep(&to, l->hdr);
-    r->letter.data = bytes_keep(&to, l->data);
+    }
+    *r = (struct held_request){.msg = copy};
     *a->last = r;
     a->last = &r->next;
     a->bytes += size;

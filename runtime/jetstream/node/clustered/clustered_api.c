@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_api.h"
 
+#include "codec/bytes.h"
 #include "delivery/client_info.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
@@ -9,6 +10,7 @@
 #include "jetstream/node/clustered/clustered_converge.h"
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
+#include "jetstream/node/clustered/clustered_late.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
 #include "jetstream/node/clustered/clustered_restored.h"
@@ -141,11 +143,30 @@ static bool has_leafs(const struct js_clustered *c, slice account)
     return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
 }
 
-void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, bool may_wait)
+size_t js_clustered_request_size(const struct internal_msg *m)
+{
+    return sizeof *m + m->subject.len + m->reply.len + m->hdr.len + m->data.len;
+}
+
+struct internal_msg *js_clustered_copy_request(const struct internal_msg *m)
+{
+    struct internal_msg *copy = malloc(js_clustered_request_size(m));
+    if (copy == NULL)
+        return NULL;
+    uint8_t *to = (uint8_t *)(copy + 1);
+    *copy = (struct internal_msg){.tag = m->tag, .from = m->from, .client = m->client, .came = m->came};
+    copy->subject = bytes_keep(&to, m->subject);
+    copy->reply = bytes_keep(&to, m->reply);
+    copy->hdr = bytes_keep(&to, m->hdr);
+    copy->data = bytes_keep(&to, m->data);
+    return copy;
+}
+
+void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, enum clustered_stage stage)
 {
     JS_ASSERT_API_LOOP(c->node);
     uint8_t room[CLIENT_INFO_ROOM];
-    struct client_info info;
+    struct client_info info = {.server = SLICE_EMPTY};
     struct js_api_request r = {.account = c->system->name,
                                .subject = l->subject,
                                .reply = l->reply,
@@ -162,7 +183,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
-    if (may_wait && js_clustered_hold_request(c, r.account, l))
+    if (stage < CLUSTERED_FETCHED && js_clustered_hold_request(c, r.account, l))
+        return;
+    if (stage < CLUSTERED_CONFIRMED && js_clustered_hold_late(c, r.account, info.server, l))
         return;
     r.elsewhere = has_leafs(c, r.account);
     if (slice_eq(r.account, c->system->name) && slice_eq_str(l->subject, "$JS.API.META.RESCUE")) {
@@ -180,7 +203,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         return true;
     switch (l->tag) {
     case TAG_API:
-        js_clustered_request(c, l, true);
+        js_clustered_request(c, l, CLUSTERED_RECEIVED);
         break;
     case TAG_STREAM_INFO:
     case TAG_CONSUMER_INFO:
@@ -193,7 +216,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         js_clustered_usage_receive(c, l->subject, l->data);
         break;
     default:
-        js_clustered_on_reply(c, l->subject, l->data);
+        if (!js_clustered_late_on_reply(c, l))
+            js_clustered_on_reply(c, l->subject, l->data);
     }
     return true;
 }
@@ -220,6 +244,7 @@ bool js_clustered_listen(struct js_clustered *c)
     if (system == NULL)
         return false;
     c->system = account_ref(system);
+    env_random(c->node->options.env, &c->late_serial, sizeof c->late_serial);
     internal_sub_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES,
                       on_internal_msg);
     for (uint32_t i = 0; i < CLUSTERED_SUBS; i++) {
@@ -248,6 +273,7 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
     js_clustered_drop_queries(c);
     js_clustered_drop_backups(c);
     js_clustered_drop_deferred(c);
+    js_clustered_drop_late(c);
     js_clustered_drop_restored(c);
     js_converge_end(c);
     if (c->system == NULL)

@@ -15,8 +15,18 @@
 bool js_clustered_listen(struct js_clustered *);
 /* Unsubscribes, stops all timers of this directory, and drops the waiting requests without a reply. */
 void js_clustered_end(struct js_clustered *, struct net_loop *);
-/* Serves an API request. With `may_wait`, a copy is held first if its account has to be fetched. */
-void js_clustered_request(struct js_clustered *, const struct internal_msg *, bool may_wait);
+/* What a request has already waited for. */
+enum clustered_stage {
+    CLUSTERED_RECEIVED,  /* nothing */
+    CLUSTERED_FETCHED,   /* its account; clustered_accounts.h */
+    CLUSTERED_CONFIRMED, /* its account, and the server that it came from; clustered_late.h */
+};
+/* Serves an API request, or holds a copy until it has reached the next stage. */
+void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
+/* Returns a copy of the request for the caller to free, or NULL on allocation failure. */
+struct internal_msg *js_clustered_copy_request(const struct internal_msg *);
+/* Returns the size of that copy in bytes. */
+size_t js_clustered_request_size(const struct internal_msg *);
 /* Publishes a message in the system account. Does nothing after js_clustered_end. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
 

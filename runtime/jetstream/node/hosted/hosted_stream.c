@@ -354,6 +354,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->shard = s;
     h->js_account = a;
     atomic_init(&h->leads, true);
+    atomic_init(&h->led_since, s->node->api_loop->now);
     h->turn.fn = run_turn;
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
     const struct js_node_options *o = &s->node->options;

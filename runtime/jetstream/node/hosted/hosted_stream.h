@@ -56,8 +56,9 @@ struct hosted_stream {
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
-    /* Any loop may read these two. */
+    /* Any loop may read these three. */
     atomic_bool leads;          /* this server leads the stream, or has its only replica */
+    _Atomic int64_t led_since;  /* since when (monotonic); it is stored before `leads` */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
 
     struct replica *replica; /* NULL for an R1 stream */

@@ -355,6 +355,7 @@ static void follow_lead(struct replica *r, bool leads, int64_t now)
     if (leads == is_leader(r))
         return;
     set_state(r, leads ? REPLICA_LEADER : REPLICA_FOLLOWER);
+    atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, leads);
     reads_lead(&r->reads, leads);
     if (!hosted_stream_subscribe(h))
@@ -739,6 +740,7 @@ bool replica_release(struct hosted_stream *h)
         return false;
     replica_close(h, true);
     atomic_store(&h->leaderless, 0);
+    atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, true);
     if (!hosted_stream_subscribe(h))
         log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);

@@ -1,0 +1,262 @@
+#include "jetstream/node/clustered/clustered_late.h"
+
+#include "delivery/import.h"
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/shard.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define AGAIN          INT64_C(250000000)
+#define TIMEOUT        INT64_C(4000000000) /* clients usually wait five seconds */
+#define HELD_BYTES_MAX ((size_t)64 << 20)
+#define TOKEN_PREFIX   "pending-" /* longer than the other tokens of the inbox */
+
+enum { QUERIES_AT_ONCE = 1024 /* for one origin; well below what its queue of system requests takes */ };
+
+enum verdict { UNKNOWN, SERVE, DROP };
+
+struct late_request {
+    struct table_item item; /* first; in js_clustered.late_queries while its query has no reply */
+    struct late_request *next;
+    struct late_origin *origin;
+    enum verdict verdict;
+    int64_t asked_at; /* when the first query was sent; 0: none was */
+    char token[32];
+    struct internal_msg *msg;
+};
+
+struct late_origin {
+    struct js_clustered *clustered;
+    raft_id id;
+    char name[9]; /* the id as text; the key in js_clustered.late_origins */
+    /* Requests that have arrived since `fresh_from` were sent after `sent_after`. Both are monotonic. */
+    int64_t fresh_from, sent_after;
+    struct late_request *first, **last, *unasked;
+    size_t asked;     /* requests before `unasked` */
+    int64_t heard_at; /* the last reply, or when the queue last was empty */
+    struct net_timer timer;
+};
+
+/* ---- queries ---- */
+
+static void send_query(const struct late_request *r)
+{
+    struct js_clustered *c = r->origin->clustered;
+    const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), r->origin->id);
+    char subject[128], reply[64];
+    if (p == NULL)
+        return;
+    snprintf(subject, sizeof subject, "$SYS.REQ.SERVER.%.*s." JS_PEER_PENDING_REQUEST,
+             LOG_SLICE(p->server_id));
+    snprintf(reply, sizeof reply, "$SYS._INBOX.%s.%s", c->self, r->token);
+    js_clustered_publish(c, slice_str(subject), slice_str(reply), import_reply_subject(r->msg->reply));
+}
+
+static bool is_fresh(const struct late_origin *o, const struct internal_msg *m, int64_t led_since)
+{
+    return o->sent_after >= led_since && m->came >= o->fresh_from;
+}
+
+static void ask_more(struct late_origin *o)
+{
+    struct js_clustered *c = o->clustered;
+    for (; o->unasked != NULL && o->asked < QUERIES_AT_ONCE; o->unasked = o->unasked->next, o->asked++) {
+        struct late_request *r = o->unasked;
+        if (r->verdict != UNKNOWN)
+            continue;
+        r->asked_at = c->node->api_loop->now;
+        snprintf(r->token, sizeof r->token, TOKEN_PREFIX "%" PRIu64, ++c->late_serial);
+        table_put(&c->late_queries, &r->item, slice_str(r->token));
+        send_query(r);
+    }
+}
+
+/* ---- the queue of an origin ---- */
+
+static void decide(struct late_request *r, enum verdict verdict)
+{
+    if (r->verdict == UNKNOWN && r->asked_at != 0)
+        table_drop(&r->origin->clustered->late_queries, &r->item);
+    r->verdict = verdict;
+}
+
+/* Serves or drops the decided requests at the head of the queue. */
+static void release(struct late_origin *o)
+{
+    struct js_clustered *c = o->clustered;
+    while (o->first != NULL && o->first->verdict != UNKNOWN) {
+        struct late_request *r = o->first;
+        o->first = r->next;
+        if (o->unasked == r)
+            o->unasked = r->next;
+        else
+            o->asked--;
+        if (r->verdict == SERVE)
+            js_clustered_request(c, r->msg, CLUSTERED_CONFIRMED);
+        c->late_bytes -= sizeof *r + js_clustered_request_size(r->msg);
+        free(r->msg);
+        free(r);
+    }
+    ask_more(o);
+    if (o->first != NULL)
+        return;
+    assert(o->asked == 0 && o->unasked == NULL);
+    o->last = &o->first;
+    net_disarm(c->node->api_loop, &o->timer);
+}
+
+static void drop_all(struct late_origin *o)
+{
+    for (struct late_request *r = o->first; r != NULL; r = r->next)
+        decide(r, DROP);
+    release(o);
+}
+
+/* After a timeout the delayed copies have had time to arrive. Later requests pass, so that an origin which
+ * the queries cannot reach does not lose all its requests. */
+static void on_timer(void *ctx)
+{
+    struct late_origin *o = ctx;
+    const struct js_node *n = o->clustered->node;
+    int64_t now = n->api_loop->now;
+    if (now - o->heard_at < TIMEOUT) {
+        for (const struct late_request *r = o->first; r != o->unasked; r = r->next) {
+            if (r->verdict == UNKNOWN && now - o->heard_at >= AGAIN)
+                send_query(r);
+        }
+        net_arm(n->api_loop, &o->timer, now + AGAIN, on_timer, o);
+        return;
+    }
+    const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), o->id);
+    log_wrn(n->options.log,
+            "JetStream requests from server \"%.*s\" dropped: it did not confirm them after a leader change",
+            LOG_SLICE(p != NULL ? p->name : slice_str(o->name)));
+    o->sent_after = o->heard_at;
+    o->fresh_from = now;
+    drop_all(o);
+}
+
+static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum verdict verdict)
+{
+    struct js_clustered *c = o->clustered;
+    struct net_loop *l = c->node->api_loop;
+    size_t size = sizeof(struct late_request) + js_clustered_request_size(m);
+    struct late_request *r = c->late_bytes + size <= HELD_BYTES_MAX ? malloc(sizeof *r) : NULL;
+    struct internal_msg *copy = r == NULL ? NULL : js_clustered_copy_request(m);
+    if (copy == NULL) {
+        free(r);
+        return false;
+    }
+    *r = (struct late_request){.origin = o, .verdict = verdict, .msg = copy};
+    c->late_bytes += size;
+    if (o->first == NULL) {
+        o->heard_at = l->now;
+        net_arm(l, &o->timer, l->now + AGAIN, on_timer, o);
+    }
+    *o->last = r;
+    o->last = &r->next;
+    if (o->unasked == NULL)
+        o->unasked = r;
+    ask_more(o);
+    return true;
+}
+
+/* Returns NULL on allocation failure. The table of peers bounds the number of origins. */
+static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
+{
+    char name[9];
+    raft_id_text(id, name);
+    struct late_origin *o = names_get(&c->late_origins, slice_str(name));
+    if (o != NULL)
+        return o;
+    o = calloc(1, sizeof *o);
+    if (o == NULL)
+        return NULL;
+    o->clustered = c;
+    o->id = id;
+    o->last = &o->first;
+    memcpy(o->name, name, sizeof name);
+    if (names_put(&c->late_origins, slice_str(o->name), o))
+        return o;
+    free(o);
+    return NULL;
+}
+
+/* ---- requests ---- */
+
+/* Returns since when this server is the leader that would carry out the request, or 0 if it is not, or the
+ * request changes nothing. */
+static int64_t responsible_since(const struct js_clustered *c, slice account, slice subject)
+{
+    slice stream;
+    if (!js_api_is_change(subject, slice_eq(account, c->system->name), &stream))
+        return 0;
+    if (stream.len == 0)
+        return c->lead != NULL ? c->led_since : 0;
+    const struct js_account *a = js_account_find(c->node, account);
+    struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, stream);
+    return h != NULL && atomic_load(&h->leads) ? atomic_load(&h->led_since) : 0;
+}
+
+bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin, const struct internal_msg *m)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    slice reply = import_reply_subject(m->reply);
+    int64_t since = reply.len == 0 || origin.len == 0 ? 0 : responsible_since(c, account, m->subject);
+    if (since == 0)
+        return false;
+    if (slice_eq(origin, c->node->options.server))
+        return m->came < since && !import_is_pending(c->node->api_shard->delivery, c->system, reply);
+    const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), js_peer_id(origin));
+    if (p == NULL || !p->pending_requests)
+        return false;
+    struct late_origin *o = origin_of(c, p->id);
+    bool fresh = o != NULL && is_fresh(o, m, since);
+    if (fresh && o->first == NULL)
+        return false;
+    if (o == NULL || !enqueue(o, m, fresh ? SERVE : UNKNOWN))
+        log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("late requests"),
+                        "JetStream request from server \"%.*s\" dropped: too many wait for its confirmation",
+                        LOG_SLICE(origin));
+    return true;
+}
+
+bool js_clustered_late_on_reply(struct js_clustered *c, const struct internal_msg *m)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    slice token = slice_from(m->subject, sizeof "$SYS._INBOX." + strlen(c->self));
+    if (!slice_starts(token, SLICE_LIT(TOKEN_PREFIX)))
+        return false;
+    struct late_request *r = table_get(&c->late_queries, token);
+    bool pending = slice_eq_str(m->data, "true");
+    if (r == NULL || (!pending && !slice_eq_str(m->data, "false")))
+        return true;
+    struct late_origin *o = r->origin;
+    o->heard_at = c->node->api_loop->now;
+    if (r->asked_at > o->sent_after) {
+        o->sent_after = r->asked_at;
+        o->fresh_from = m->came;
+    }
+    decide(r, pending ? SERVE : DROP);
+    release(o);
+    return true;
+}
+
+void js_clustered_drop_late(struct js_clustered *c)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    for (size_t i = 0; i < c->late_origins.count; i++) {
+        drop_all(c->late_origins.items[i].value);
+        free(c->late_origins.items[i].value);
+    }
+    free(c->late_origins.items);
+    c->late_origins = (struct names){0};
+    assert(c->late_bytes == 0 && c->late_queries.count == 0);
+}
