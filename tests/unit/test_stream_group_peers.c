@@ -133,6 +133,30 @@ static void an_empty_replica_gets_what_was_before(void)
     stop(&w);
 }
 
+/* Without the news the replica would pause for ten seconds after its third try. */
+static void a_catch_up_asks_a_new_leader_at_once(void)
+{
+    static struct world w;
+    struct stream_group_status s;
+    start(&w, "\"subjects\":[\"s.*\"]");
+    put(&w, 0, "s.a", NULL, "1");
+    commit_without(&w, 2);
+    put(&w, 0, "s.a", NULL, "2");
+    w.cut = 1u << 2;
+    commit(&w);
+    for (int i = 0; i < 17; i++)
+        pass(&w, 1);
+    w.cut = 0;
+    pass(&w, 1);
+    stream_group_status(w.replicas[2].group, &s);
+    CU_ASSERT(s.catching_up);
+    stream_group_new_leader(w.replicas[2].group);
+    turns(&w);
+    pass(&w, 1);
+    equal(&w);
+    stop(&w);
+}
+
 static void request(struct world *w, uint64_t last, uint64_t min_applied)
 {
     struct byte_buf b = {0};
@@ -324,6 +348,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(what_is_missing_comes_from_the_leader),
     UNIT_TEST(a_lost_message_is_asked_for_again),
     UNIT_TEST(an_empty_replica_gets_what_was_before),
+    UNIT_TEST(a_catch_up_asks_a_new_leader_at_once),
     UNIT_TEST(leaders_know_what_they_can_send),
     UNIT_TEST(states_take_the_place_of_a_long_log),
     UNIT_TEST(a_state_is_tried_again_and_then_forced),

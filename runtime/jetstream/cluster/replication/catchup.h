@@ -79,6 +79,9 @@ static inline bool catchup_fetch_runs(const struct catchup_fetch *f)
 /* Sends the request to the stream's `sync` subject, or times it out and schedules a retry. Call it at the
  * time in `at`. The fetch retries until it is ended. */
 void catchup_fetch_turn(struct catchup_fetch *, slice sync, int64_t now);
+/* Abandons the current request or pause, and schedules a new request soon. Does nothing if no fetch is
+ * running. */
+void catchup_fetch_restart(struct catchup_fetch *, int64_t now);
 /* Stores and acknowledges a message from the inbox, and ignores other subjects. Returns true once the
  * stream has reached `last`. */
 bool catchup_fetch_message(struct catchup_fetch *, slice subject, slice reply, slice body, int64_t now);

@@ -13,6 +13,7 @@
 #define AGAIN      (2 * S)
 #define TRIES      3 /* then it takes a longer rest */
 #define REST       (10 * S)
+#define SOON       (S / 4) /* a new leader subscribes after it has applied its first entry */
 
 static void say(const struct catchup_fetch *f, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -96,6 +97,15 @@ void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
         give_up(f, "no answer", now);
     else
         send_request(f, sync, now);
+}
+
+void catchup_fetch_restart(struct catchup_fetch *f, int64_t now)
+{
+    if (f->stream == NULL)
+        return;
+    hang_up(f);
+    f->tries = 0;
+    f->at = now + SOON;
 }
 
 /* Removes what the feeder no longer has, without moving the last sequence. Returns NULL, or why it failed. */

@@ -117,6 +117,9 @@ void stream_group_free(struct stream_group *);
 /* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
 void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
+/* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
+ */
+void stream_group_new_leader(struct stream_group *);
 /* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
  * leader. */
 void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);

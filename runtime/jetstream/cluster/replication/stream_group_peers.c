@@ -29,6 +29,13 @@ void group_fetch(struct stream_group *g, uint64_t last, uint64_t min_applied, in
     catchup_fetch_begin(&g->fetch, &g->link, g->stream, g->self, last, min_applied, now);
 }
 
+void stream_group_new_leader(struct stream_group *g)
+{
+    g->new_leader = catchup_fetch_runs(&g->fetch);
+    if (g->new_leader)
+        g->sink.wake(g->sink.ctx);
+}
+
 /* A replica asks for messages. The leader answers; where there is none, because those with the longest logs
  * miss messages, so does whoever has them. */
 static void take_request(struct stream_group *g, slice inbox, slice body, int64_t now)
@@ -97,6 +104,9 @@ static uint64_t store_index(const struct stream_group *g)
 bool group_peers_turn(struct stream_group *g, int64_t now)
 {
     bool any = false, more;
+    if (g->new_leader)
+        catchup_fetch_restart(&g->fetch, now);
+    g->new_leader = false;
     if (catchup_fetch_runs(&g->fetch) && g->fetch.at <= now)
         catchup_fetch_turn(&g->fetch, slice_str(g->sync), now);
     for (struct feed **at = &g->feeds; *at != NULL;) {

@@ -67,9 +67,10 @@ struct stream_group {
 
     /* Leadership. */
     bool leads;
-    bool alone;   /* the adopted stream does not use the log yet */
-    bool adopted; /* see stream_group_adopt; the store may sync by a timer */
-    bool leaving; /* see stream_group_release */
+    bool alone;      /* the adopted stream does not use the log yet */
+    bool new_leader; /* see stream_group_new_leader */
+    bool adopted;    /* see stream_group_adopt; the store may sync by a timer */
+    bool leaving;    /* see stream_group_release */
     uint64_t term;
     bool changed; /* the next turn adopts `will_lead` and `will_term` */
     bool will_lead;

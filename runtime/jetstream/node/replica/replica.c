@@ -309,6 +309,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
             js_waiters_free(&r->waiters); /* the leader replies */
+            stream_group_new_leader(r->engine);
         }
         replica_repair_led(&r->repair, false, note->term);
         return;
