@@ -236,10 +236,20 @@ void imports_end(struct imports *im, struct epoch_reader *r)
 
 /* ---- what is due ---- */
 
+#define UNWANTED_SYSTEM_NS INT64_C(10000000000)
+
 static bool is_wanted(void *ctx, const struct answer *a)
 {
     struct delivery *d = ctx;
     return sublist_has_interest(a->requestor->sublist, a->reply, d->scratch);
+}
+
+/* A new JetStream leader takes a missing entry for a request that was answered (import_is_pending). So the
+ * entry of a client that does not listen for its reply stays for a while. */
+static bool is_wanted_in_system(void *ctx, const struct answer *a)
+{
+    const struct delivery *d = ctx;
+    return d->loop->now - (a->deadline - a->threshold) < UNWANTED_SYSTEM_NS || is_wanted(ctx, a);
 }
 
 /* Those whose time is over have another status than those that nobody waits for. */
@@ -258,7 +268,8 @@ static void sweep_account(struct delivery *d, struct account *a, int *steps)
 {
     bool more = true;
     for (; *steps > 0 && more && answers_count(&a->answers) > 0; --*steps)
-        settle_due(d, answers_expire(&a->answers, d->loop->now, is_wanted, d, &more));
+        settle_due(d, answers_expire(&a->answers, d->loop->now, a->system ? is_wanted_in_system : is_wanted,
+                                     d, &more));
 }
 
 static bool any_pending(const struct accounts *t)

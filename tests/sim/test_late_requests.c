@@ -127,6 +127,52 @@ static void a_delayed_request_without_a_reply_is_served(void)
     rig_close(&rig);
 }
 
+/* A source deletes its consumer in this way. The query takes longer than a sweep of the response mappings. */
+static void a_request_whose_reply_nobody_reads_is_served(void)
+{
+    open_cluster(true);
+    CU_ASSERT_FATAL(rig_lead(&rig, NEW));
+    sim_delay(sim_server_host(rig.servers[NEW]), sim_server_host(rig.servers[ORIGIN]), 400 * RIG_MS);
+    sim_client_send(rig_client(&rig, ORIGIN, false), "PUB " PURGE " nobody 0\r\n\r\n");
+    rig_run(&rig, RIG_SECOND);
+    request(OLD, INFO, "", "\"messages\":0");
+    rig_close(&rig);
+}
+
+#define WITHOUT_JETSTREAM                                                                            \
+    "server_name: s4\nlisten: \"10.0.0.4:4222\"\nno_auth_user: a\nsystem_account: SYS\n"             \
+    "accounts { SYS { users: [{user: s, password: s}] }, A { jetstream: enabled, users: [{user: a, " \
+    "password: a}] } }\n"                                                                            \
+    "cluster { name: c, listen: \"10.0.0.4:6222\", routes: [\"nats://10.0.0.2:6222\"] }\n"
+
+/* After its restart it gets its routes between two of its STATSZ events, so the leader knows only its old id.
+ */
+static void the_origin_may_be_a_server_without_jetstream(void)
+{
+    enum { PLAIN = SERVERS };
+    open_cluster(true);
+    rig.servers[rig.count++] = sim_server_beside(rig.servers[ORIGIN], 1, WITHOUT_JETSTREAM);
+    rig_run(&rig, 5 * RIG_SECOND);
+    stall(PLAIN, NEW, true);
+    request(PLAIN, PURGE, "", "\"purged\":3");
+    CU_ASSERT_FATAL(rig_publish(&rig, OLD, 4, 5, 1, 20));
+    CU_ASSERT_FATAL(rig_lead(&rig, NEW));
+    stall(PLAIN, NEW, false);
+    rig_run(&rig, SETTLE);
+    request(OLD, INFO, "", "\"messages\":2");
+
+    rig_stop(&rig, PLAIN);
+    CU_ASSERT_FATAL(rig_lead(&rig, OLD));
+    rig_isolate(&rig, PLAIN, true);
+    rig.clients[PLAIN][0] = NULL;
+    sim_server_again(rig.servers[PLAIN], WITHOUT_JETSTREAM);
+    rig_run(&rig, 16 * RIG_SECOND);
+    rig_isolate(&rig, PLAIN, false);
+    CU_ASSERT_FATAL(rig_await(&rig, PLAIN, INFO, "", "\"messages\":2"));
+    request(PLAIN, PURGE, "", "\"purged\":2");
+    rig_close(&rig);
+}
+
 /* More requests than are queried at once. Each purge removes one message only if they keep their order. */
 static void a_burst_after_an_election_keeps_its_order(void)
 {
@@ -174,6 +220,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_deleted_consumer_does_not_return),
     UNIT_TEST(a_purge_spares_later_messages),
     UNIT_TEST(a_delayed_request_without_a_reply_is_served),
+    UNIT_TEST(a_request_whose_reply_nobody_reads_is_served),
+    UNIT_TEST(the_origin_may_be_a_server_without_jetstream),
     UNIT_TEST(a_burst_after_an_election_keeps_its_order),
     UNIT_TEST(a_silent_origin_loses_only_its_first_requests),
     UNIT_TEST(a_server_stops_with_held_requests),

@@ -21,7 +21,7 @@ raft_id js_peer_id(slice server_name);
 #define JS_PEER_PENDING           (UINT64_C(1) << 29)
 /* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
- * after the request was answered or the client has gone. */
+ * after the request was answered or when the client has been gone for a while. */
 #define JS_PEER_PENDING_REQUEST "PENDING"
 
 struct js_peer {

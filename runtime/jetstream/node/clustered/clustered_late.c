@@ -39,8 +39,9 @@ struct late_origin {
     /* Requests that have arrived since `fresh_from` were sent after `sent_after`. Both are monotonic. */
     int64_t fresh_from, sent_after;
     struct late_request *first, **last, *unasked;
-    size_t asked;     /* requests before `unasked` */
-    int64_t heard_at; /* the last reply, or when the queue last was empty */
+    size_t asked;      /* requests before `unasked` */
+    int64_t heard_at;  /* the last reply, or when the queue last was empty */
+    int64_t statsz_at; /* when the servers were last asked for their STATSZ events */
     struct net_timer timer;
 };
 
@@ -127,6 +128,12 @@ static void on_timer(void *ctx)
     const struct js_node *n = o->clustered->node;
     int64_t now = n->api_loop->now;
     if (now - o->heard_at < TIMEOUT) {
+        if (now - o->heard_at >= AGAIN &&
+            o->statsz_at < o->heard_at) { /* a restarted origin has another server id */
+            o->statsz_at = now;
+            js_clustered_publish(o->clustered, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY,
+                                 SLICE_EMPTY);
+        }
         for (const struct late_request *r = o->first; r != o->unasked; r = r->next) {
             if (r->verdict == UNKNOWN && now - o->heard_at >= AGAIN)
                 send_query(r);
