@@ -53,7 +53,7 @@ static void freeze(unsigned server, bool on)
 
 /* ---- restores ---- */
 
-/* Creates S, stores its backup in `backup`, and deletes it. The backup fits one chunk. */
+/* Creates S unless it exists, stores its backup in `backup`, and deletes it. The backup fits one chunk. */
 static void back_up_and_delete(unsigned server)
 {
     CU_ASSERT_FATAL(rig_create(&rig, server, "\"num_replicas\":3"));
@@ -113,6 +113,61 @@ static void a_restored_stream_has_a_leader_at_once(void)
         }
         rig_close(&rig);
     }
+}
+
+static void a_restored_consumer_stays_deleted(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c",
+                              "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\"}}", "num_pending"));
+    back_up_and_delete(0);
+    CU_ASSERT_FATAL(restore(0, 0));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "num_pending"));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.DELETE.S.c", "", "\"success\":true"));
+    rig_run(&rig, 12 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":0"));
+    rig_close(&rig);
+}
+
+/* The upload never begins. The stream is deleted and created again before the restore times out. */
+static void a_stalled_restore_spares_a_later_stream(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.RESTORE.S", "{\"config\":" CONFIG ",\"state\":{}}",
+                              "$JS.SNAPSHOT.RESTORE"));
+    rig_request(&rig, 0, false, "$JS.API.STREAM.DELETE.S", "", 200 * RIG_MS);
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    rig_run(&rig, 60 * RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+    rig_close(&rig);
+}
+
+static void report_failure(const char *created, const char *kind)
+{
+    char body[256];
+    snprintf(body, sizeof body, "{\"account\":\"A\",\"stream\":\"S\",%s\"%s\":{\"error\":{\"code\":500}}}",
+             created, kind);
+    rig_request(&rig, 0, true, "$SYS.JSC.STREAM.ASSIGNMENT.RESULT", body, 200 * RIG_MS);
+}
+
+/* The second report has no creation time, like those of a Go server. The third is about this stream. */
+static void a_late_failure_report_spares_a_later_stream(void)
+{
+    char created[80];
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    const char *at = strstr(rig.reply, "\"created\":");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(at);
+    snprintf(created, sizeof created, "%.*s", (int)strcspn(at, ",") + 1, at);
+    report_failure("\"created\":\"2026-01-01T00:00:00Z\",", "create_response");
+    report_failure("", "restore_response");
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.NAMES", "", "[\"S\"]"));
+    report_failure(created, "create_response");
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.NAMES", "", "\"total\":0"));
+    rig_close(&rig);
 }
 
 static void a_stream_is_restored_beside_a_dead_server(void)
@@ -240,6 +295,9 @@ static void a_stream_is_created_across_a_restart_beside_a_dead_server(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
+    UNIT_TEST(a_restored_consumer_stays_deleted),
+    UNIT_TEST(a_stalled_restore_spares_a_later_stream),
+    UNIT_TEST(a_late_failure_report_spares_a_later_stream),
     UNIT_TEST(a_stream_is_restored_beside_a_dead_server),
     UNIT_TEST(streams_and_consumers_do_not_wait_longer_than_their_late_members),
     UNIT_TEST(a_stream_grows_onto_late_members),

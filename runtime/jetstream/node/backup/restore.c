@@ -73,6 +73,7 @@ struct js_restore {
     bool finish;         /* the job that is out is the last one */
     bool over;           /* no more chunks are taken */
     bool silent;         /* and nobody is told */
+    bool cancelled;      /* its assignment has gone; the name may be another stream's */
     bool stopped;        /* the server ends */
     struct js_failure failure;
     struct net_task last;
@@ -264,14 +265,16 @@ static void end(struct js_restore *r, slice state)
     else
         log_inf(n->options.log, "Completed restore of %llu bytes for stream '%.*s > %s'",
                 (unsigned long long)r->bytes, LOG_SLICE(r->account->account->name), r->name);
-    js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));
-    if (failed && n->clustered != NULL) {
+    if (!r->cancelled)
+        js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));
+    if (failed && n->clustered != NULL && !r->cancelled) {
         log_wrn(n->options.log, "Stream restore failed for '%.*s > %s': %s",
                 LOG_SLICE(r->account->account->name), r->name, r->failure.text);
         js_clustered_failed(n->clustered,
                             &(struct js_task){.kind = JS_STREAM_RESTORE,
                                               .account = r->account->account->name,
-                                              .stream = slice_str(r->name)},
+                                              .stream = slice_str(r->name),
+                                              .created = r->start},
                             &r->failure);
     }
     release(r);
@@ -320,13 +323,33 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
     end(r, answer->state);
 }
 
-bool js_restore_is_running(const struct js_node *n, slice account, slice stream)
+static struct js_restore *find(const struct js_node *n, slice account, slice stream)
 {
     JS_ASSERT_API_LOOP(n);
-    const struct js_restore *r = n->restores;
+    struct js_restore *r = n->restores;
     while (r != NULL && !(slice_eq_str(stream, r->name) && slice_eq(r->account->account->name, account)))
         r = r->next;
-    return r != NULL;
+    return r;
+}
+
+bool js_restore_is_running(const struct js_node *n, slice account, slice stream)
+{
+    return find(n, account, stream) != NULL;
+}
+
+int64_t js_restore_created(const struct js_node *n, slice account, slice stream)
+{
+    const struct js_restore *r = find(n, account, stream);
+    return r == NULL ? STORE_TIME_NONE : r->start;
+}
+
+void js_restore_cancel(struct js_node *n, slice account, slice stream)
+{
+    struct js_restore *r = find(n, account, stream);
+    if (r == NULL || r->cancelled)
+        return;
+    r->cancelled = true;
+    give_up(r, "was cancelled, because the stream was deleted", true);
 }
 
 /* Restoring a consumer creates it, so the same rules hold for its midge.* settings. */
@@ -410,6 +433,8 @@ static void job_done(void *ctx)
     }
     note_failure(r);
     if (r->over) {
+        if (r->finish && r->unpacker.rc == STORE_OK) /* the job has moved the stream into its place */
+            files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
         end(r, SLICE_EMPTY);
         return;
     }

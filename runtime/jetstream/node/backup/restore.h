@@ -21,6 +21,12 @@ struct js_restore;
 void js_restore_begin(struct js_node *, struct js_account *, struct js_task *);
 /* Returns whether that stream is being restored. */
 bool js_restore_is_running(const struct js_node *, slice account, slice stream);
+/* Returns the creation time that the stream's running restore began with, or STORE_TIME_NONE if there is
+ * none. */
+int64_t js_restore_created(const struct js_node *, slice account, slice stream);
+/* Ends a restore whose assignment has gone, without a reply or a report. It still runs until its current disk
+ * job is done. The stream must not be open. */
+void js_restore_cancel(struct js_node *, slice account, slice stream);
 /* Ends a restore with the result of opening its stream, and replies to the last chunk. A failure deletes the
  * files. The caller keeps the list of consumers, and must not use the restore again. */
 void js_restore_opened(struct js_restore *, const struct js_task_result *, const struct found_consumer *);

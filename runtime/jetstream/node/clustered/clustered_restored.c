@@ -6,6 +6,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/node/account.h"
+#include "jetstream/node/backup/restore.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_replicas.h"
@@ -117,6 +118,19 @@ static void ask(void *ctx)
         net_arm(c->node->api_loop, &c->missing, c->node->api_loop->now + AGAIN, ask, c);
 }
 
+void js_clustered_consumer_known(struct js_clustered *c, const struct meta_change *m)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    for (struct clustered_restored_consumer **at = &c->restored_consumers; *at != NULL; at = &(*at)->next) {
+        const struct clustered_restored_consumer *b = *at;
+        if (slice_eq(b->consumer, m->consumer->name) && slice_eq(b->stream, m->stream->config.name) &&
+            slice_eq(b->account, m->account)) {
+            drop(at);
+            return;
+        }
+    }
+}
+
 static bool remember(struct js_clustered *c, const struct asset_stream *s,
                      const struct found_consumer_info *k)
 {
@@ -185,7 +199,7 @@ static void look(void *ctx)
     const struct js_account *a = js_account_find(c->node, account);
     const struct asset_stream *s = meta_engine_stream(c->table, account, name);
     bool wanted = a != NULL && s != NULL && s->now == w->now;
-    if (wanted && names_get(&a->streams, name) != NULL) {
+    if (wanted && (names_get(&a->streams, name) != NULL || js_restore_is_running(c->node, account, name))) {
         net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
         return;
     }

@@ -17,11 +17,13 @@
 /* Lets a restored, open stream join its Raft group, and requests its consumers. The caller keeps the list. */
 void js_clustered_restored(struct js_clustered *, struct js_account *, slice stream,
                            const struct found_consumer *);
+/* Stops requesting a restored consumer once the table has had it, so that its deletion lasts. */
+void js_clustered_consumer_known(struct js_clustered *, const struct meta_change *);
 /* Appends the body of such a request, which is compressed if it has the state. After an allocation failure
  * codec_out_ok is false. */
 void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *,
                                const struct found_consumer_info *, bool with_state);
-/* Delays the assignment of a restore until an older stream of that name has left this server. Then calls
+/* Delays an assignment until an older stream or restore of that name has left this server. Then calls
  * js_clustered_run, if the assignment is still current. */
 void js_clustered_await_end(struct js_clustered *, const struct meta_change *);
 /* Drops the repeated requests and delayed assignments, when the API loop stops. */

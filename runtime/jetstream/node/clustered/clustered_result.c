@@ -13,7 +13,8 @@ struct result {
     void *memory;
     slice account, stream, consumer;
     slice create_response, restore_response, response; /* JSON: what the client is to get */
-    bool is_update;
+    bool is_update, has_created;
+    struct js_time created; /* of the assignment that failed; Go servers and 315967e send none */
 };
 
 #define R struct result
@@ -21,7 +22,7 @@ static const struct codec_json_field rows[] = {
     FIELD(R, account, CODEC_JSON_T_STRING, KEEP),       FIELD(R, stream, CODEC_JSON_T_STRING, KEEP),
     FIELD(R, consumer, CODEC_JSON_T_STRING, OMIT),      FIELD(R, create_response, CODEC_JSON_T_RAW, OMIT),
     FIELD(R, restore_response, CODEC_JSON_T_RAW, OMIT), FIELD(R, response, CODEC_JSON_T_RAW, OMIT),
-    FIELD(R, is_update, CODEC_JSON_T_BOOL, OMIT),
+    FIELD(R, is_update, CODEC_JSON_T_BOOL, OMIT),       FIELD_TIME(R, created),
 };
 #undef R
 static const struct codec_json_table table = CODEC_JSON_TABLE("server.assignmentResult", struct result, rows);
@@ -32,12 +33,18 @@ static bool is_young(struct js_time created, int64_t now)
     return js_time_ns(created) > now - YOUNG && js_time_ns(created) < now + YOUNG;
 }
 
+/* The name may belong to a newer asset by now. */
+static bool is_for_another(const struct result *r, struct js_time created)
+{
+    return r->has_created && js_time_ns(r->created) != js_time_ns(created);
+}
+
 static void consumer_failed(struct js_clustered *c, const struct asset_stream *s, const struct result *r,
                             int64_t now)
 {
     const struct consumer_assignment *a = meta_engine_consumer(s, r->consumer);
     struct js_failure why = {0};
-    if (a == NULL)
+    if (a == NULL || is_for_another(r, a->created))
         return;
     if (a->reply.len > 0)
         js_clustered_publish(c, a->reply, SLICE_EMPTY, r->response);
@@ -51,6 +58,9 @@ static void stream_failed(struct js_clustered *c, const struct asset_stream *s, 
 {
     const struct stream_assignment *a = s->now;
     struct js_failure why = {0};
+    if (is_for_another(r, a->created) ||
+        (r->restore_response.len > 0 && a->restore_state.len == 0 && !r->has_created))
+        return;
     if (a->reply.len > 0)
         js_clustered_publish(c, a->reply, SLICE_EMPTY,
                              r->create_response.len > 0 ? r->create_response : r->restore_response);

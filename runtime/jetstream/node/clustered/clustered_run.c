@@ -180,6 +180,7 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
     codec_json_put_string(&w, "stream", t->stream);
     if (consumer)
         codec_json_put_string(&w, "consumer", t->consumer);
+    js_time_put(&w, "created", t->created);
     bool restore = t->kind == JS_STREAM_RESTORE;
     codec_json_key(&w, consumer  ? SLICE_LIT("response")
                        : restore ? SLICE_LIT("restore_response")
@@ -283,6 +284,21 @@ static void take_backup(struct js_clustered *c, const struct whose *w, const str
     run_order(c, o, o != NULL && m != NULL && stream_config_copy(&o->task.stream_config, &s->config));
 }
 
+/* Cancels a restore of this name whose assignment the change removes or replaces. Returns true if the change
+ * runs later: after its own restore is complete, or after the cancelled one has ended. */
+static bool waits_for_restore(struct js_clustered *c, const struct meta_change *m)
+{
+    slice name = m->stream->config.name;
+    bool same = js_restore_created(c->node, m->account, name) == js_time_ns(m->stream->created);
+    if (same == (m->effect == META_REMOVED))
+        js_restore_cancel(c->node, m->account, name);
+    if (m->effect != META_RUN || !js_restore_is_running(c->node, m->account, name))
+        return false;
+    if (!same)
+        js_clustered_await_end(c, m);
+    return true;
+}
+
 static void run_stream(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
@@ -296,10 +312,10 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
                             .group = s->group.name,
                             .created = js_time_ns(s->created),
                             .answer = m->member && !s->recovered};
+    if (!here && waits_for_restore(c, m))
+        return;
     if (!here)
         clear(c, &w, runs ? w.created : STORE_TIME_NONE, runs ? INT64_MAX : w.created);
-    if (!here && runs && js_restore_is_running(c->node, m->account, s->config.name))
-        return; /* it is looked at when it is whole */
     if (runs && m->old_stream == NULL && gets_backup(c, s)) {
         if (here) /* the one that had its name is still on its way out */
             js_clustered_await_end(c, m);
@@ -377,6 +393,8 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
 {
     struct js_clustered *c = ctx;
     JS_ASSERT_API_LOOP(c->node);
+    if (m->consumer != NULL)
+        js_clustered_consumer_known(c, m);
     if (js_clustered_lacks_account(c, m->account))
         return; /* js_clustered_account runs it later */
     if (c->lead == NULL)
