@@ -27,7 +27,7 @@ static enum store_rc remove_account_dir(const struct js_node *n, slice account)
     if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s", n->dir, LOG_SLICE(account)) >= sizeof dir)
         return STORE_OK; /* then there is none */
     enum store_rc rc = files_remove_tree(n->options.env->disk, dir);
-    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    return rc == STORE_OK ? files_rc(disk_sync_dir(n->options.env->disk, n->dir)) : rc;
 }
 
 static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc rc)

@@ -393,12 +393,13 @@ static void read_stream(struct js_loader *l, const char *name)
 bool js_load_remove(const struct js_account *a, slice stream)
 {
     JS_ASSERT_API_LOOP(a->node);
-    char dir[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 2];
+    char dir[DISK_PATH_MAX], hidden[DISK_PATH_MAX], streams[DISK_PATH_MAX], name[JS_NAME_MAX + 2];
     struct disk *disk = a->node->options.env->disk;
     struct disk_stat st;
     snprintf(name, sizeof name, ".%.*s", LOG_SLICE(stream));
     return js_load_dir(a, name + 1, dir) && js_load_dir(a, name, hidden) && disk_stat(disk, dir, &st) == 0 &&
            files_remove_tree(disk, hidden) == STORE_OK && disk_rename(disk, dir, hidden) == 0 &&
+           js_load_dir(a, "", streams) && disk_sync_dir(disk, streams) == 0 &&
            files_remove_tree(disk, hidden) == STORE_OK;
 }
 
