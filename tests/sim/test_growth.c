@@ -380,6 +380,27 @@ static uint64_t interest_of_a_leaf_among_n_isolated(unsigned loops, unsigned n)
     return changes_of_interest(join_leaf(n, false));
 }
 
+static void change_shared_interest(struct sim_client *leaf, char sign)
+{
+    for (unsigned i = 0; i < JOB / 3; i++)
+        sim_client_send(leaf, "LS%c shared.%u\r\n", sign, i);
+    sim_client_sync(leaf);
+}
+
+/* The leaf has joined in the middle of the fleet, so a search from either end would be long. */
+static uint64_t a_leaf_drops_what_n_others_want(unsigned loops, unsigned n)
+{
+    struct sim_client *middle = start_fleet(loops, 1);
+    for (unsigned i = 1; i < n; i++) {
+        struct sim_client *leaf = join_leaf(i, true);
+        change_shared_interest(leaf, '+');
+        middle = i == n / 2 ? leaf : middle;
+    }
+    count();
+    change_shared_interest(middle, '-');
+    return count();
+}
+
 /* Each leaf has a subject of its own, and shares others with the rest and with a client of the hub. */
 static uint64_t an_isolated_leaf_joins_n_others(unsigned loops, unsigned n)
 {
@@ -424,6 +445,7 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(a_stream_with_n_crossing_subjects, 200, 10) \
     X(a_start_with_n_accounts, 30, 10)            \
     X(an_isolated_leaf_joins_n_others, 10, 1)     \
+    X(a_leaf_drops_what_n_others_want, 30, 1)     \
     X(interest_of_a_leaf_among_n_isolated, 10, 1) \
     X(interest_of_an_isolated_leaf_among_n, 10, 1)
 

@@ -57,7 +57,7 @@ static struct remote_sub *first_wish(const struct table *t, uint64_t hash)
 
 static struct remote_sub *next_wish(const struct remote_sub *w)
 {
-    return CONTAINER_OF(table_next(&w->link), struct remote_sub, link);
+    return w->next;
 }
 
 /* Walks both tables, the one that reaches isolated connections first. `w` is NULL at the start. */
@@ -76,24 +76,55 @@ static void count_interest(const struct sub *sub, int64_t by)
         f->interests += (uint64_t)by;
 }
 
+static uint64_t hash_of_address(const struct leaf_account *a, const struct sub *sub)
+{
+    return table_hash_u64(&a->later_subs, (uint64_t)(uintptr_t)sub);
+}
+
 static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
-    struct remote_sub *w = malloc(sizeof *w);
+    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
+    struct remote_sub *w = malloc(sizeof *w), *head = first_wish(table_for(a, kind), hash);
     if (w == NULL)
         return;
-    *w = (struct remote_sub){.sub = sub, .kind = kind};
-    table_add(table_for(a, kind), &w->link, hash_of(a, sub_subject(sub), sub_queue(sub)));
+    *w = (struct remote_sub){.sub = sub, .kind = kind, .previous = head};
+    if (head == NULL) {
+        table_add(table_for(a, kind), &w->link, hash);
+    } else {
+        w->next = head->next;
+        head->next = w;
+        if (w->next != NULL)
+            w->next->previous = w;
+        table_add(&a->later_subs, &w->link, hash_of_address(a, sub));
+    }
     count_interest(sub, 1);
 }
 
+static struct remote_sub *find_later_wish(const struct leaf_account *a, const struct sub *sub)
+{
+    struct table_link *link = table_first(&a->later_subs, hash_of_address(a, sub));
+    while (link != NULL && CONTAINER_OF(link, struct remote_sub, link)->sub != sub)
+        link = table_next(link);
+    return CONTAINER_OF(link, struct remote_sub, link);
+}
+
+/* Takes constant time, however many servers want the subject. */
 static void remove_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
-    struct remote_sub *w = first_wish(table_for(a, kind), hash_of(a, sub_subject(sub), sub_queue(sub)));
-    while (w != NULL && w->sub != sub)
-        w = next_wish(w);
+    uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
+    struct remote_sub *head = first_wish(table_for(a, kind), hash);
+    struct remote_sub *w = head != NULL && head->sub == sub ? head : find_later_wish(a, sub);
     if (w == NULL)
         return; /* there was no memory for it */
-    table_remove(table_for(a, kind), &w->link);
+    if (w->next != NULL)
+        w->next->previous = w->previous;
+    if (w != head) {
+        w->previous->next = w->next;
+    } else if (w->next != NULL) {
+        table_remove(&a->later_subs, &w->next->link);
+        table_add(table_for(a, kind), &w->next->link, hash);
+    }
+    table_remove(w == head ? table_for(a, kind) : &a->later_subs, &w->link);
     count_interest(sub, -1);
     free(w);
 }
@@ -108,7 +139,8 @@ struct leaf_account *leaf_account_new(struct env *env)
     pthread_mutex_init(&a->lock, NULL);
     env_random(env, random, sizeof random);
     env_random(env, &a->server_subs.seed, sizeof a->server_subs.seed);
-    a->leaf_subs.seed = a->accepted.seed = a->catalog.subjects.table.seed = a->server_subs.seed;
+    a->leaf_subs.seed = a->later_subs.seed = a->accepted.seed = a->catalog.subjects.table.seed =
+        a->server_subs.seed;
     char *to = stpcpy(a->loop_subject, "$LDS.");
     for (size_t i = 0; i < sizeof random; i++)
         *to++ = letters[random[i] % 62];
@@ -121,6 +153,7 @@ void leaf_account_free(struct leaf_account *a)
         return;
     table_free_items(&a->server_subs);
     table_free_items(&a->leaf_subs);
+    table_free_items(&a->later_subs);
     (void)table_take_all(&a->accepted);
     adverts_free(&a->catalog.subjects);
     pthread_mutex_destroy(&a->lock);

@@ -73,9 +73,11 @@ struct leaf {
     uint64_t interests;         /* in the table of its account, under that lock */
 };
 
-/* A subscription that belongs to another server or to an import, not to a local client. */
+/* A subscription that belongs to another server or to an import, not to a local client. Those with
+ * the same hash of subject and queue form a list, of which only the head is in the table by that hash. */
 struct remote_sub {
-    struct table_link link; /* first */
+    struct table_link link; /* first; of a head in server_subs or leaf_subs, of the others in later_subs */
+    struct remote_sub *next, *previous;
     const struct sub *sub;
     unsigned kind; /* enum remote_sub_kind of leaf_interest.c */
 };
@@ -102,6 +104,7 @@ struct leaf_account {
     /* The remote_subs by subject and queue. Both tables have the same seed. */
     struct table server_subs; /* of imports and of other servers' clients */
     struct table leaf_subs;   /* of leaf nodes and hubs, which isolated connections do not receive */
+    struct table later_subs;  /* those that are not the head of their list, by the address of `sub` */
     struct leaf_catalog catalog;
     char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
 };

@@ -174,12 +174,13 @@ static void add_subjects(const struct leaf_account *a, struct views *v, size_t f
 {
     for (struct table_link *at = table_after(&a->leaf_subs, NULL); at != NULL;
          at = table_after(&a->leaf_subs, at)) {
-        const struct remote_sub *w = CONTAINER_OF(at, struct remote_sub, link);
-        struct leaf_view *of = whose(v, first, w->sub);
-        if (of == NULL)
-            continue;
-        codec_out_put(&of->subjects, sub_subject(w->sub));
-        codec_out_byte(&of->subjects, '\0');
+        for (const struct remote_sub *w = CONTAINER_OF(at, struct remote_sub, link); w != NULL; w = w->next) {
+            struct leaf_view *of = whose(v, first, w->sub);
+            if (of == NULL)
+                continue;
+            codec_out_put(&of->subjects, sub_subject(w->sub));
+            codec_out_byte(&of->subjects, '\0');
+        }
     }
 }
 
