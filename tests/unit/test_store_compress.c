@@ -234,6 +234,33 @@ static void test_a_compacted_block_is_compressed_by_a_job(void)
     check_and_stop(&r);
 }
 
+static uint64_t file_bytes(struct store *s)
+{
+    uint64_t total, live;
+    store_utilization(s, &total, &live);
+    return total;
+}
+
+/* The job is for the first block, and does not run until the other one, or that one, is compacted. */
+static void test_compaction_does_not_wait_for_a_job(void)
+{
+    for (uint64_t block = 0; block < FULL_BLOCKS; block++) {
+        struct rig r;
+        start(&r, 1, false);
+        maintain(r.s);
+        for (uint64_t i = 2; i < PER_BLOCK * 5 / 8; i++)
+            remove_message(&r, block * PER_BLOCK + i, STORE_REMOVE);
+        uint64_t before = file_bytes(r.s);
+        CU_ASSERT_TRUE(has_backlog(r.s));
+        for (int i = 0; i < 4 * FULL_BLOCKS && has_backlog(r.s); i++)
+            maintain(r.s);
+        CU_ASSERT(!has_backlog(r.s) && file_bytes(r.s) < before - SIZE * PER_BLOCK / 2);
+        finish_maintenance(&r);
+        CU_ASSERT_TRUE(is_compressed(&r, "S", 1));
+        check_and_stop(&r);
+    }
+}
+
 static void test_the_block_or_the_store_goes_meanwhile(void)
 {
     for (int how = 0; how < 4; how++) {
@@ -391,6 +418,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_compacted_block_is_compressed_by_a_job),
     UNIT_TEST(test_the_block_or_the_store_goes_meanwhile),
     UNIT_TEST(test_stores_take_turns),
+    UNIT_TEST(test_compaction_does_not_wait_for_a_job),
     UNIT_TEST(test_a_damaged_block_stays_as_it_is),
     UNIT_TEST(test_a_restart_compresses_nothing_again),
     UNIT_TEST(test_a_power_cut_in_each_call_of_the_replacement),

@@ -34,5 +34,6 @@ void fs_status(struct store *s, struct store_status *st)
 {
     const struct file_store *fs = fs_of(s);
     st->failure = fs->failed != STORE_OK ? fs->failed : fs->failure;
-    st->backlog = fs->maintain_left > 0 && st->failure == STORE_OK && !compression_is_pending(fs);
+    st->backlog =
+        (compression_is_pending(fs) ? fs->compact_left : fs->maintain_left) > 0 && st->failure == STORE_OK;
 }

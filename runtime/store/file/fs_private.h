@@ -353,9 +353,10 @@ struct file_store {
     bool over_limits;      /* there may be too much, because a removal has failed */
     int64_t index_due;
     int64_t sync_due;
-    size_t maintain_at;    /* block to look at next */
-    size_t maintain_left;  /* blocks to look at without delay: store_status.backlog */
-    int64_t minor_at;      /* when a compaction of little use was last done */
+    size_t maintain_at;              /* block to look at next */
+    size_t maintain_left;            /* blocks to look at without delay: store_status.backlog */
+    size_t compact_at, compact_left; /* the same for the compactions while a compression is pending */
+    int64_t minor_at;                /* when a compaction of little use was last done */
     bool reclaimed;        /* records were deleted from the disk since `tomb_bytes` were last reset */
     uint64_t idle_mark;    /* `written` when it was last seen to change ... */
     int64_t idle_since;    /* ... and when */

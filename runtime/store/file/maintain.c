@@ -27,9 +27,16 @@ static bool is_minor(const struct block *b)
     return b->raw - b->bytes < MAJOR_GAIN || (b->first == b->fs->first && b->deleted.count == 0);
 }
 
+static bool needs_major_compaction(const struct block *b)
+{
+    return !is_last(b) && worth_compacting(b) && !is_minor(b);
+}
+
 void fs_may_need_care(struct block *b)
 {
-    if (!is_last(b) && (worth_compressing(b) || (worth_compacting(b) && !is_minor(b))))
+    if (needs_major_compaction(b))
+        b->fs->compact_left = b->fs->maintain_left = b->fs->block_count;
+    else if (!is_last(b) && worth_compressing(b))
         b->fs->maintain_left = b->fs->block_count;
 }
 
@@ -78,9 +85,31 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
         rc = foreign ? block_convert(b) : block_compact(b);
     if (rc != STORE_OK || !worth_compressing(b))
         return rc;
-    if (compression_needs_job(fs, b->raw))
+    if (!compression_needs_job(fs, b->raw))
+        return foreign || compact ? STORE_OK : block_compress(b);
+    if (fs->compression == NULL)
         return compression_start(b);
-    return foreign || compact ? STORE_OK : block_compress(b);
+    fs->maintain_left = fs->block_count; /* The round comes back to the block after the present job. */
+    return STORE_OK;
+}
+
+/* A compression may wait long behind those of other stores. The major compactions have a round of their own
+ * for that time, because garbage keeps coming. */
+static enum store_rc compact_meanwhile(struct file_store *fs, int64_t now)
+{
+    bool worked = false;
+    enum store_rc rc = STORE_OK;
+    for (size_t n = 0; rc == STORE_OK && !worked && n < BLOCKS_A_CALL && fs->compact_left > 0; n++) {
+        size_t blocks = fs->block_count;
+        if (fs->compact_at >= blocks)
+            fs->compact_at = 0;
+        size_t left = fs->compact_left;
+        if (needs_major_compaction(fs->blocks[fs->compact_at]))
+            rc = care_for(fs, fs->blocks[fs->compact_at], now, &worked);
+        fs->compact_at += fs->block_count >= blocks;
+        fs->compact_left = left - 1;
+    }
+    return rc;
 }
 
 /* Goes round the blocks from the oldest, whose compaction makes the tombstones in newer ones unneeded. */
@@ -89,7 +118,7 @@ static enum store_rc care_for_some(struct file_store *fs, int64_t now)
     bool worked = false;
     enum store_rc rc = compression_continue(fs);
     if (fs->compression != NULL) /* the round continues after the job */
-        return rc;
+        return rc == STORE_OK ? compact_meanwhile(fs, now) : rc;
     for (size_t n = 0; rc == STORE_OK && !worked && n < BLOCKS_A_CALL && n < fs->block_count; n++) {
         size_t blocks = fs->block_count, left = fs->maintain_left;
         if (fs->maintain_at >= blocks)
@@ -203,7 +232,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     if (rc == STORE_OK && fs->written != written) /* files that were dropped are deleted by a commit */
         rc = fs_commit(s);
     if (rc != STORE_OK)
-        fs->maintain_left = 0;
+        fs->maintain_left = fs->compact_left = 0;
     close_idle(fs, now);
     return rc != STORE_OK ? rc : recorded;
 }

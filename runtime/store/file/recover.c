@@ -276,7 +276,7 @@ void fs_forget_all(struct file_store *fs)
     fs->msg_count = fs->byte_count = fs->first = fs->last = 0;
     fs->first_ts = fs->last_ts = 0;
     fs->last_ts_set = fs->ttl_counts_known = false;
-    fs->maintain_at = fs->maintain_left = 0;
+    fs->maintain_at = fs->maintain_left = fs->compact_at = fs->compact_left = 0;
     fs_forget_searches(fs);
     fs->limit_work = (struct limit_work){0}; /* a reload enforces all limits */
     fs->floor_due = 0;
