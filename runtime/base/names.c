@@ -26,16 +26,23 @@ void *names_get(const struct names *n, slice name)
     return is_at(n, at, name) ? n->items[at].value : NULL;
 }
 
+bool names_reserve(struct names *n)
+{
+    if (n->count < n->cap)
+        return true;
+    size_t cap = n->cap == 0 ? 8 : n->cap * 2;
+    struct named *grown = reallocarray(n->items, cap, sizeof(*grown));
+    if (grown == NULL)
+        return false;
+    n->items = grown;
+    n->cap = cap;
+    return true;
+}
+
 bool names_put(struct names *n, slice name, void *value)
 {
-    if (n->count == n->cap) {
-        size_t cap = n->cap == 0 ? 8 : n->cap * 2;
-        struct named *grown = reallocarray(n->items, cap, sizeof(*grown));
-        if (grown == NULL)
-            return false;
-        n->items = grown;
-        n->cap = cap;
-    }
+    if (!names_reserve(n))
+        return false;
     size_t at = place_of(n, name);
     memmove(n->items + at + 1, n->items + at, (n->count - at) * sizeof(*n->items));
     n->items[at] = (struct named){name, value};

@@ -21,6 +21,8 @@ struct names {
 
 /* NULL: there is none of that name. */
 void *names_get(const struct names *, slice name);
+/* Makes room for one more, so that the next names_put succeeds. Returns false on allocation failure. */
+bool names_reserve(struct names *);
 /* A name that is not there yet, for a value that is not NULL. false without memory. */
 bool names_put(struct names *, slice name, void *value);
 /* Take out; NULL when there was none. */

@@ -138,18 +138,24 @@ static void count_stream(const struct placement_state *placement_view, const str
     }
 }
 
-struct placement_state *lead_refresh(struct meta_lead *l, bool counted)
+void lead_count_loads(struct meta_lead *l)
 {
     const struct names *accounts = meta_engine_accounts(l->ahead);
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++)
+            count_stream(&l->placement_view, streams->items[j].value);
+    }
+}
+
+struct placement_state *lead_refresh(struct meta_lead *l, bool counted)
+{
     l->options.look(l->options.ctx, &l->placement_view);
     for (size_t i = 0; i < l->placement_view.count; i++) {
         struct placement_member *m = &l->placement_view.members[i];
         m->streams = m->ha_assets = m->promised_memory = m->promised_storage = 0;
     }
-    for (size_t i = 0; counted && i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++)
-            count_stream(&l->placement_view, streams->items[j].value);
-    }
+    if (counted)
+        lead_count_loads(l);
     return &l->placement_view;
 }

@@ -300,7 +300,9 @@ bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req,
     if (s == NULL)
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
     const struct consumer_assignment *old = meta_engine_consumer(s, name);
-    lead_refresh(l, lead_consumer_replicas(&s->now->config, c) > 1);
+    /* A consumer is placed on its stream's servers whatever their load, so only the limit needs the count. */
+    if (lead_refresh(l, false)->max_ha_assets > 0 && lead_consumer_replicas(&s->now->config, c) > 1)
+        lead_count_loads(l);
     a.config = *c;
     if (old != NULL)
         return lead_change_consumer(l, s->now, old, &a, f);

@@ -43,6 +43,8 @@ struct stream_assignment lead_assignment_for(const struct meta_request *);
 /* Refreshes and returns the placement state. With `counted` it also computes each member's load, which
  * visits every stream and consumer. */
 struct placement_state *lead_refresh(struct meta_lead *, bool counted);
+/* Computes the loads after a lead_refresh without `counted`. Call it at most once for each refresh. */
+void lead_count_loads(struct meta_lead *);
 /* Returns true if none of the group's servers is online. */
 bool lead_is_offline(const struct placement_state *, const struct asset_group *);
 /* Gets a stream's target servers. Older servers move a stream by enlarging its group; its last servers are

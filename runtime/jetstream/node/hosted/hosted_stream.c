@@ -563,6 +563,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     account_unref(h->account, &l->reader);
     free(h->subs);
     free(h->consumers.items);
+    free(h->consumer_replica_names.items);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);
 }

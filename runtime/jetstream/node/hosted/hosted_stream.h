@@ -63,6 +63,7 @@ struct hosted_stream {
 
     struct replica *replica; /* NULL for an R1 stream */
     struct consumer_replica *consumer_replicas;
+    struct names consumer_replica_names;   /* the same by name */
     bool awaits_removal;                   /* a reset or reopen waits until the old Raft groups have closed */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;

@@ -348,7 +348,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     JS_ASSERT_OWNER(h->shard);
     struct consumer_replica *r = calloc(1, sizeof *r + c->peer_count * sizeof(raft_id));
     if (r == NULL || name.len >= sizeof r->name || c->group.len >= sizeof r->group_name ||
-        !consumer_config_copy(&r->config, config)) {
+        !names_reserve(&h->consumer_replica_names) || !consumer_config_copy(&r->config, config)) {
         free(r);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
@@ -381,6 +381,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->meta_index = c->waiter != NULL ? c->meta_index : 0;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
+    (void)names_put(&h->consumer_replica_names, consumer_replica_name(r), r); /* The room is reserved. */
     queue_turn(r);
     return true;
 }
@@ -388,10 +389,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
 struct consumer_replica *consumer_replica_find(const struct hosted_stream *h, slice name)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct consumer_replica *r = h->consumer_replicas;
-    while (r != NULL && !slice_eq_str(name, r->name))
-        r = r->next;
-    return r;
+    return names_get(&h->consumer_replica_names, name);
 }
 
 struct consumer_replica *consumer_replica_next(const struct consumer_replica *r)
@@ -461,6 +459,7 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
     while (*at != r)
         at = &(*at)->next;
     *at = r->next;
+    (void)names_take(&h->consumer_replica_names, consumer_replica_name(r));
     leader_check_close(&r->check);
     r->end = destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN;
     consumer_group_leave(r->engine);
