@@ -554,10 +554,26 @@ static void any_history_ends_at_home(void)
     }
 }
 
+static void consumers_count_against_max_ha_assets(void)
+{
+    struct meta_cluster c;
+    cluster_open(&c, 3, 1);
+    c.max_ha_assets = 2;
+    CU_ASSERT_EQUAL(cluster_create(&c, "{\"name\":\"S\",\"storage\":\"file\",\"num_replicas\":3}", false),
+                    JS_OK);
+    CU_ASSERT_EQUAL(cluster_consume(&c, "S", "a", "{\"durable_name\":\"a\"}"), JS_OK);
+    CU_ASSERT_EQUAL(cluster_consume(&c, "S", "b", "{\"durable_name\":\"b\"}"), JS_ERR_INSUFFICIENT_RESOURCES);
+    CU_ASSERT_EQUAL(cluster_consume(&c, "S", "b", "{\"durable_name\":\"b\",\"num_replicas\":1}"), JS_OK);
+    c.max_ha_assets = 0;
+    CU_ASSERT_EQUAL(cluster_consume(&c, "S", "c", "{\"durable_name\":\"c\"}"), JS_OK);
+    cluster_close(&c);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(concurrent_requests_see_each_other),
     UNIT_TEST(room_is_given_once),
     UNIT_TEST(consumers_need_enough_servers),
+    UNIT_TEST(consumers_count_against_max_ha_assets),
     UNIT_TEST(streams_scale_up_and_down),
     UNIT_TEST(one_change_at_a_time),
     UNIT_TEST(moves_can_be_taken_back),

@@ -134,24 +134,37 @@ static bool start_resize(struct msg_ids *t, size_t cap)
     return true;
 }
 
-static bool put(struct msg_ids *t, struct msg_id m)
+/* Makes sure that the ring has a free place. Returns false on allocation failure. */
+static bool make_room(struct msg_ids *t)
 {
-    struct msg_id_ring *r = &t->ring;
-    if (r->used == r->cap && !start_resize(t, r->cap == 0             ? RING_MIN
-                                              : t->count > r->cap / 2 ? 2 * r->cap
-                                                                      : r->cap))
+    size_t cap = t->ring.cap;
+    if (t->ring.used == cap && !start_resize(t, cap == 0 ? RING_MIN : t->count > cap / 2 ? 2 * cap : cap))
         return false;
     move_some(t, MSG_IDS_MOVE_STEP);
-    struct msg_id *before = find_in(r, &m);
-    if (before != NULL)
-        forget(t, r, before);
-    else if ((before = find_in(&t->old, &m)) != NULL)
-        forget(t, &t->old, before);
-    assert(r->used < r->cap);
-    link_at(r, entry_at(r, r->used), &m);
+    assert(t->ring.used < t->ring.cap);
+    return true;
+}
+
+/* The analyzer loses track of a ring that is passed together with its table.
+ * NOLINTBEGIN(clang-analyzer-unix.Malloc) */
+static void forget_equal(struct msg_ids *t, struct msg_id_ring *r, const struct msg_id *key)
+{
+    struct msg_id *m = find_in(r, key);
+    if (m != NULL)
+        forget(t, r, m);
+}
+
+static bool put(struct msg_ids *t, struct msg_id m)
+{
+    if (!make_room(t))
+        return false;
+    forget_equal(t, &t->ring, &m);
+    forget_equal(t, &t->old, &m);
+    link_at(&t->ring, entry_at(&t->ring, t->ring.used), &m);
     t->count++;
     return true;
 }
+/* NOLINTEND(clang-analyzer-unix.Malloc) */
 
 /* ---- what a stream asks ---- */
 
