@@ -2,13 +2,16 @@
  * which means the same whatever the number of buckets. */
 #include "base/table.h"
 
+#include "base/prefetch.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
 enum {
-    CHAIN_MAX = 4,  /* items that need no buckets */
-    BITS_MIN = 4,   /* of a table with buckets */
-    MOVE_STEP = 16, /* buckets of the smaller array that one change moves */
+    CHAIN_MAX = 4,              /* items that need no buckets */
+    BITS_MIN = 4,               /* of a table with buckets */
+    MOVE_STEP = 16,             /* buckets of the smaller array that one change moves */
+    MOVE_AHEAD = 2 * MOVE_STEP, /* buckets by which the prefetch leads a move */
 };
 
 static size_t size_of(const struct table_buckets *b)
@@ -50,6 +53,17 @@ static void push(struct table_link **bucket, struct table_link *link)
     *bucket = link;
 }
 
+/* Fetches the items that later changes will move, since each is a cache miss in a large table: the first of
+ * a distant bucket, and the second of a nearer one, whose first has arrived by now. */
+static void prefetch_ahead(const struct table_buckets *from, struct table_link *const *b)
+{
+    if (from->bits == 0 || (size_t)(b - from->at) + MOVE_AHEAD >= size_of(from))
+        return;
+    prefetch(b[MOVE_AHEAD]);
+    if (b[MOVE_STEP] != NULL)
+        prefetch(b[MOVE_STEP]->next);
+}
+
 /* Moves the hashes of one bucket of the smaller array. The new buckets are cleared only now, so that starting
  * a resize touches no memory. */
 static void move_next(struct table *t)
@@ -58,6 +72,7 @@ static void move_next(struct table *t)
     for (struct table_link **b = bucket_in(&t->next, first); b <= bucket_in(&t->next, last); b++)
         *b = NULL;
     for (struct table_link **b = bucket_in(&t->now, first); b <= bucket_in(&t->now, last); b++) {
+        prefetch_ahead(&t->now, b);
         for (struct table_link *link = *b, *next; link != NULL; link = next) {
             next = link->next;
             push(bucket_in(&t->next, link->hash), link);

@@ -1,6 +1,7 @@
 #include "store/subject_index.h"
 #include "base/heap.h"
-#include "base/table_prefetch.h"
+#include "base/prefetch.h"
+#include "base/table.h"
 #include "store/subject_filter.h"
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
@@ -27,14 +28,6 @@ static struct subject_item *find(struct subject_index *x, slice subject)
         link = table_next(link);
     x->recent = CONTAINER_OF(link, struct subject_item, link);
     return x->recent;
-}
-
-void subject_index_prefetch(const struct subject_index *x, slice next, slice after_next)
-{
-    if (next.len > 0)
-        table_prefetch_item(&x->items, table_hash(&x->items, next), offsetof(struct subject_item, bytes));
-    if (after_next.len > 0)
-        table_prefetch_bucket(&x->items, table_hash(&x->items, after_next));
 }
 
 /* ---- life ---- */
@@ -201,11 +194,13 @@ void subject_index_prefetch_many(const struct subject_index *x, const slice *sub
         hashes[i] = table_hash(&x->items, subjects[i]);
     for (size_t i = 0; i < count; i++) {
         chains[i] = table_chain(&x->items, hashes[i]);
-        __builtin_prefetch(chains[i]);
+        prefetch(chains[i]);
+        if (chains[i] != NULL)
+            prefetch(CONTAINER_OF(chains[i], const struct subject_item, link)->bytes);
     }
     for (size_t i = 0; i < count; i++) {
         if (chains[i] != NULL && chains[i]->hash != hashes[i])
-            __builtin_prefetch(chains[i]->next);
+            prefetch(chains[i]->next);
     }
 }
 

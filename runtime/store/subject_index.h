@@ -59,9 +59,6 @@ struct subject_entry *subject_index_find(struct subject_index *, slice subject);
 enum { SUBJECT_PREFETCH_MAX = 32 };
 void subject_index_prefetch_many(const struct subject_index *, const slice *subjects, size_t count);
 
-/* Prepares the processor's cache for the next look-up and the one after it. An empty subject is skipped. */
-void subject_index_prefetch(const struct subject_index *, slice next, slice after_next);
-
 /* Number of subjects; bytes of memory in use. */
 uint64_t subject_index_count(const struct subject_index *);
 size_t subject_index_memory(const struct subject_index *);

@@ -2,6 +2,8 @@
 #include "store/subject_tree.h"
 #include "store/subject_memory.h"
 
+#include "base/prefetch.h"
+
 #include <stdlib.h>
 
 #define MERGE_BELOW (SUBJECT_FAN / 4)
@@ -143,8 +145,8 @@ struct subject_pos subject_tree_seek_on(const struct subject_tree *t, struct sub
 static void prefetch_items(const struct subject_node *leaf, uint32_t from, uint32_t end)
 {
     for (uint32_t i = from; i < end && i < leaf->count; i++) {
-        __builtin_prefetch(&leaf->item[i]->entry);
-        __builtin_prefetch((const char *)leaf->item[i] + sizeof(struct subject_item));
+        prefetch(&leaf->item[i]->entry);
+        prefetch((const char *)leaf->item[i] + sizeof(struct subject_item));
     }
 }
 

@@ -1,6 +1,8 @@
 /* Images of blocks, and the budget that they share. */
 #include "store/file/fs_private.h"
 
+#include "base/prefetch.h"
+
 #include <sys/mman.h>
 
 #define CAP_MIN      4096u
@@ -342,7 +344,7 @@ static void prefetch_record(const struct image *m, size_t i)
     enum { LINE = 64, MOST = 4 * LINE };
     size_t left = m->len - m->offsets[i];
     for (size_t at = LINE; at < left && at < MOST; at += LINE)
-        __builtin_prefetch(image_record(m, i) + at);
+        prefetch(image_record(m, i) + at);
 }
 
 size_t image_lower_bound(const struct image *m, uint64_t seq)

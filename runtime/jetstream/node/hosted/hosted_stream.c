@@ -39,6 +39,8 @@
 #define GETS_MSGS  100000
 #define GETS_BYTES ((size_t)64 << 20)
 
+enum { PREFETCH_BATCH = 16 };
+
 enum tag { TAG_PUBLISH, TAG_DIRECT };
 
 /* NEW leads to CLOSED when the engine cannot be allocated, and PREPARED to CLOSING when the store cannot be
@@ -178,11 +180,26 @@ void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, 
     hosted_stream_get_as(h, m, GET_CURRENT, now);
 }
 
-/* Returns the subject that a queued direct get names, or an empty slice for any other message. */
-static slice queued_get(const struct hosted_stream *h, size_t skip)
+/* Prefetches the index entries for `l` and the messages after it, once for PREFETCH_BATCH messages. */
+static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg *l)
 {
-    const struct internal_msg *l = mailbox_peek(&h->box.mail, skip);
-    return l != NULL && l->tag == TAG_DIRECT ? direct_subject(h, l->subject) : SLICE_EMPTY;
+    struct store *s = stream_store(h->engine);
+    slice subjects[PREFETCH_BATCH];
+    uint8_t count = 0;
+    if (h->prefetched > 0) {
+        h->prefetched--;
+        return;
+    }
+    h->prefetched = PREFETCH_BATCH - 1;
+    if (!store_prefetch_pays(s))
+        return;
+    while (l != NULL && count < PREFETCH_BATCH) {
+        subjects[count] = l->tag == TAG_DIRECT ? direct_subject(h, l->subject) : l->subject;
+        l = mailbox_peek(&h->box.mail, count++);
+    }
+    h->prefetched = count - 1;
+    if (count > 1)
+        store_prefetch(s, subjects, count);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -200,9 +217,10 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    if (h->replica == NULL)
+        prefetch_subjects(h, l);
     if (l->tag == TAG_DIRECT) {
         if (h->replica == NULL) {
-            store_prefetch(stream_store(h->engine), queued_get(h, 0), queued_get(h, 1));
             hosted_stream_get(h, &m, now);
         } else if (!replica_get(h, &m)) {
             return false;

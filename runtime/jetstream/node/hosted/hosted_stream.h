@@ -78,6 +78,7 @@ struct hosted_stream {
     struct net_task turn;
     struct long_task upkeep; /* shard.c queues it while the store has a backlog */
     bool turn_queued;
+    uint8_t prefetched; /* queued messages that the last prefetch covers */
     bool receiver_full; /* a direct get met backpressure, so the turn that repeats it is delayed */
     struct net_timer timer;
     struct names consumers; /* of struct hosted_consumer */
