@@ -42,11 +42,21 @@ uint32_t subject_dots(slice subject)
     return n;
 }
 
+/* Returns the length of the leading tokens that both have in common, each with its dot. */
+static size_t common_tokens(slice a, slice b)
+{
+    size_t shorter = a.len < b.len ? a.len : b.len, common = 0;
+    for (size_t i = 0; i < shorter && a.ptr[i] == b.ptr[i]; i++)
+        common = a.ptr[i] == '.' ? i + 1 : common;
+    return common;
+}
+
 bool store_subject_matches(slice subject, slice filter)
 {
     if (subject.len == 0)
         return false;
-    struct tokens s = tokens_of(subject), f = tokens_of(filter);
+    size_t common = common_tokens(subject, filter);
+    struct tokens s = tokens_of(slice_from(subject, common)), f = tokens_of(slice_from(filter, common));
     while (f.more && s.more) {
         slice want = token_next(&f);
         if (is_tail(want, &f))
@@ -73,9 +83,21 @@ bool store_filter_matches(struct store_filter f, slice subject)
                            : store_subject_matches_any(subject, f.subjects, f.count);
 }
 
+static bool is_whole_token(slice text, size_t at)
+{
+    return (at == 0 || text.ptr[at - 1] == '.') && (at + 1 == text.len || text.ptr[at + 1] == '.');
+}
+
+/* A store calls this for each message that a filtered consumer reads, so it does not split the filter. */
 bool store_subject_has_wildcard(slice filter)
 {
-    return !subject_filter_make(filter).literal;
+    if (filter.len == 0 || (filter.ptr[filter.len - 1] == '>' && is_whole_token(filter, filter.len - 1)))
+        return true;
+    for (size_t i = 0; i < filter.len; i++) {
+        if (filter.ptr[i] == '*' && is_whole_token(filter, i))
+            return true;
+    }
+    return false;
 }
 
 struct subject_filter subject_filter_make(slice text)

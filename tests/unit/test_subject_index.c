@@ -2,6 +2,7 @@
  * covers: ST-107 */
 #include "unit.h"
 #include "sim/sched.h"
+#include "store/subject_filter.h"
 #include "store/subject_index.h"
 
 #include <stdlib.h>
@@ -28,6 +29,39 @@ static void test_matches(void)
     CU_ASSERT(store_subject_matches_any(SLICE_LIT("c.d"), filters, 2));
     CU_ASSERT(!store_subject_matches_any(SLICE_LIT("a.c"), filters, 2));
     CU_ASSERT(store_subject_matches_any(SLICE_LIT("a.c"), filters, 0));
+}
+
+/* Writes the n-th of all texts over "a.*>", shortest first. */
+static slice nth_text(unsigned n, char *text)
+{
+    size_t len = 0;
+    for (; n > 0; n = (n - 1) / 4)
+        text[len++] = "a.*>"[(n - 1) % 4];
+    return slice_make(text, len);
+}
+
+/* The shortcuts agree with a filter that is split into tokens, for all texts of up to five bytes. */
+static void test_shortcuts_agree_with_the_split_filter(void)
+{
+    enum { TEXTS = 1 + 4 + 16 + 64 + 256 + 1024 };
+    char filter_text[8], subject_text[8];
+    unsigned wrong = 0;
+    CU_ASSERT(store_subject_has_wildcard(SLICE_EMPTY));
+    for (unsigned i = 1; i < TEXTS; i++) {
+        slice filter = nth_text(i, filter_text);
+        struct subject_filter split = subject_filter_make(filter);
+        struct subject_key next;
+        wrong += store_subject_has_wildcard(filter) == split.literal;
+        for (unsigned k = 1; k < TEXTS; k++) {
+            slice subject = nth_text(k, subject_text);
+            bool want = split.literal
+                            ? slice_eq(subject, filter)
+                            : slice_starts(subject, split.prefix) &&
+                                  subject_filter_test(&split, subject, subject_dots(subject), &next);
+            wrong += store_subject_matches(subject, filter) != want;
+        }
+    }
+    CU_ASSERT_EQUAL(wrong, 0);
 }
 
 /* first and last become bounds when an end is removed, and exact again when one message is left. */
@@ -243,6 +277,7 @@ static void test_many(void)
     subject_index_free(x);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_matches), UNIT_TEST(test_bounds),
-                                         UNIT_TEST(test_model), UNIT_TEST(test_many)};
+static const struct unit_test tests[] = {UNIT_TEST(test_matches),
+                                         UNIT_TEST(test_shortcuts_agree_with_the_split_filter),
+                                         UNIT_TEST(test_bounds), UNIT_TEST(test_model), UNIT_TEST(test_many)};
 UNIT_MAIN("subject_index", tests)
