@@ -102,7 +102,22 @@ static void test_no_room_for_markers(void)
     stop(&r);
 }
 
+/* The search for markers shares its listing with the search for leftovers and for blocks. The other listings
+ * are for the journal, an unfinished purge (two) and the Go server's batches. */
+static void test_start_lists_the_blocks_once(void)
+{
+    struct rig r;
+    start_unsynced(&r, 1);
+    down(&r);
+    uint64_t before = sim_disk_counts(r.sim)->calls[SIM_LIST];
+    up(&r);
+    CU_ASSERT(sim_disk_counts(r.sim)->calls[SIM_LIST] - before == 5);
+    CHECK(&r, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_failure_while_running), UNIT_TEST(test_failure_at_start),
-    UNIT_TEST(test_start_appends_to_last_block), UNIT_TEST(test_no_room_for_markers)};
+    UNIT_TEST(test_start_appends_to_last_block), UNIT_TEST(test_no_room_for_markers),
+    UNIT_TEST(test_start_lists_the_blocks_once)};
 UNIT_MAIN("store blocks in doubt", tests)

@@ -55,18 +55,14 @@ static enum store_rc renew(struct file_store *fs, uint32_t block)
     return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
 }
 
-enum store_rc doubt_renew_marked(struct file_store *fs)
+enum store_rc doubt_renew_marked(struct file_store *fs, const struct files_list *l)
 {
-    struct files_list l;
-    enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
-    if (rc != STORE_OK)
-        return rc;
-    for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
-        uint32_t block = l.is_dir[i] ? 0 : fs_block_number(l.names[i], MARKER);
+    enum store_rc rc = STORE_OK;
+    for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
+        uint32_t block = l->is_dir[i] ? 0 : fs_block_number(l->names[i], MARKER);
         if (block != 0)
             rc = renew(fs, block);
     }
-    files_free_list(&l);
     return rc;
 }
 

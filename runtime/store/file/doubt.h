@@ -20,8 +20,9 @@ void doubt_clear(struct file_store *, uint32_t block);
 void doubt_synced(struct file_store *, uint32_t block, int rc);
 /* Syncs a block's file that the caller has opened, under a marker. Returns 0 or -errno. */
 int doubt_sync_file(struct file_store *, uint32_t block, struct disk_file *);
-/* At a start, before anything is appended: replaces the marked blocks. */
-enum store_rc doubt_renew_marked(struct file_store *);
+/* At a start, before anything is appended: replaces the blocks that have a marker in this listing of `msgs`.
+ */
+enum store_rc doubt_renew_marked(struct file_store *, const struct files_list *);
 /* The same for the last of these blocks that has bytes. */
 enum store_rc doubt_renew_last(struct file_store *, const struct block_numbers *);
 

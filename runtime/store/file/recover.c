@@ -44,25 +44,31 @@ static int rising(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* Collects the numbers of the block files in a listing, in rising order. */
+static enum store_rc blocks_of(const struct files_list *l, struct block_numbers *out)
+{
+    *out = (struct block_numbers){.numbers = malloc((l->count + 1) * sizeof out->numbers[0])};
+    if (out->numbers == NULL)
+        return STORE_NO_MEMORY;
+    for (size_t i = 0; i < l->count; i++) {
+        uint32_t n = l->is_dir[i] ? 0 : fs_block_number(l->names[i], ".blk");
+        if (n != 0)
+            out->numbers[out->count++] = n;
+    }
+    qsort(out->numbers, out->count, sizeof out->numbers[0], rising);
+    return STORE_OK;
+}
+
 /* The numbers of the block files, rising. */
 enum store_rc fs_list_blocks(struct file_store *fs, struct block_numbers *out)
 {
     struct files_list l;
     *out = (struct block_numbers){0};
     enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
-    if (rc != STORE_OK)
-        return rc;
-    out->numbers = malloc((l.count + 1) * sizeof out->numbers[0]);
-    for (size_t i = 0; out->numbers != NULL && i < l.count; i++) {
-        uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".blk");
-        if (n != 0)
-            out->numbers[out->count++] = n;
-    }
+    if (rc == STORE_OK)
+        rc = blocks_of(&l, out);
     files_free_list(&l);
-    if (out->numbers == NULL)
-        return STORE_NO_MEMORY;
-    qsort(out->numbers, out->count, sizeof out->numbers[0], rising);
-    return STORE_OK;
+    return rc;
 }
 
 /* ---- keys that a crash left beside their blocks ---- */
@@ -102,26 +108,38 @@ static enum store_rc settle_key(struct file_store *fs, uint32_t number)
 }
 
 /* Names of former versions and of interrupted rewrites, and keys without a block. */
-static enum store_rc tidy_folder(struct file_store *fs)
+static enum store_rc tidy_folder(struct file_store *fs, const struct files_list *l)
 {
-    struct files_list l;
-    enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
-    if (rc != STORE_OK)
-        return rc;
-    for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
-        uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".key.new");
+    enum store_rc rc = STORE_OK;
+    for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
+        uint32_t n = l->is_dir[i] ? 0 : fs_block_number(l->names[i], ".key.new");
         if (n != 0 && fs->encrypted)
             rc = settle_key(fs, n);
     }
-    for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
+    for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
         static const char *const stale[] = {".idx", ".fss", ".blk.tmp", ".new", ".key.tmp", ".key.new.tmp"};
         char path[DISK_PATH_MAX];
         bool gone = false;
         for (size_t k = 0; k < sizeof stale / sizeof stale[0]; k++)
-            gone |= fs_block_number(l.names[i], stale[k]) != 0;
-        if (gone && !l.is_dir[i] && files_path(path, fs->msgs, l.names[i]))
+            gone |= fs_block_number(l->names[i], stale[k]) != 0;
+        if (gone && !l->is_dir[i] && files_path(path, fs->msgs, l->names[i]))
             disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
+    return rc;
+}
+
+/* Cleans up after a crash and finds the blocks. One listing serves all three steps, because the first two
+ * neither add nor remove the name of a block, and the first leaves the markers alone. */
+static enum store_rc survey_folder(struct file_store *fs, bool starting, struct block_numbers *out)
+{
+    struct files_list l;
+    enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
+    if (rc == STORE_OK)
+        rc = tidy_folder(fs, &l);
+    if (rc == STORE_OK && starting)
+        rc = doubt_renew_marked(fs, &l);
+    if (rc == STORE_OK)
+        rc = blocks_of(&l, out);
     files_free_list(&l);
     return rc;
 }
@@ -217,11 +235,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     struct block_numbers n;
     bool fits;
     bool starting = fs->generation == 0 && !blocks_alone;
-    enum store_rc rc = tidy_folder(fs);
-    if (rc == STORE_OK && starting)
-        rc = doubt_renew_marked(fs);
-    if (rc == STORE_OK)
-        rc = fs_list_blocks(fs, &n);
+    enum store_rc rc = survey_folder(fs, starting, &n);
     if (rc != STORE_OK)
         return rc;
     rc = fs_read_index(fs, n.count > 0 ? n.numbers[n.count - 1] : 0, &told, &fits);
