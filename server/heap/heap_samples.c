@@ -1,6 +1,8 @@
 /* Defines malloc and its kin in front of the allocator's, for heap profiles (server/monitor/heap.h). */
 #include "server/monitor/heap.h"
 
+#include "base/bulk_alloc.h"
+
 #include <execinfo.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -8,6 +10,7 @@
 #include <stdlib.h>
 
 #ifdef HEAP_ON_JEMALLOC
+#include <jemalloc/jemalloc.h>
 #define BACKING(name) jemalloc_##name /* renamed by cmake/allocator.cmake */
 #else
 #define BACKING(name) __libc_##name
@@ -154,6 +157,18 @@ void *malloc(size_t n)
     note(p, n);
     return p;
 }
+
+#ifdef HEAP_ON_JEMALLOC
+/* jemalloc starts a block of four pages or more at a random offset in its first page, so that 16 KiB take
+ * five pages. An aligned block takes four. It bypasses the thread's cache, so malloc must not do the same. */
+void *bulk_alloc(size_t size)
+{
+    enum { PAGE = 4096, LARGE_MIN = 4 * PAGE };
+    void *p = size >= LARGE_MIN ? mallocx(size, MALLOCX_ALIGN(PAGE)) : BACKING(malloc)(size);
+    note(p, size);
+    return p;
+}
+#endif
 
 void *calloc(size_t n, size_t size)
 {

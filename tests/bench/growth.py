@@ -3,7 +3,7 @@
 
     growth.py --list
     growth.py --server PROGRAM [--loops N] SHAPE...     prints lines of shape, metric and value
-    growth.py --server PROGRAM --check-memory           fails unless memory returns after a burst
+    growth.py --server PROGRAM --check-memory           fails if memory is wasted, or stays after a burst
 
 `cpu_s` is the server's processor time for the job at 10 N. `growth` is that time over the time at N, divided by the
 factor by which the job itself grows, so 1 is ideal. Linux only.
@@ -226,7 +226,28 @@ def measure(options, name):
         print(name, metric, f"{value:.6g}", flush=True)
 
 
+def has_small_pages():
+    """With larger pages, the gaps that an allocator leaves between its blocks are resident too."""
+    with contextlib.suppress(OSError), open("/sys/kernel/mm/transparent_hugepage/enabled") as file:
+        if "[always]" in file.read():
+            return False
+    return os.sysconf("SC_PAGE_SIZE") == 4096
+
+
+def check_large_payloads(server):
+    """A payload of 16 KiB in a memory stream takes four pages, not five."""
+    server.stream(storage="memory")
+    before = server.resident_mib()
+    for _ in range(512):
+        server.publish([b"s.large"] * 16, b"v" * 16384)
+    assert server.api("STREAM.INFO.S")["state"]["messages"] == 8192
+    wait_for(lambda: server.resident_mib() - before < 128 * 1.15)
+
+
 def check_memory(options):
+    if has_small_pages():
+        with running(options) as server:
+            check_large_payloads(server)
     with running(options) as server:
         before = server.resident_mib()
         fill_memory(server, 60000)

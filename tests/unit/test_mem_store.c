@@ -339,12 +339,67 @@ static void test_no_subject(void)
     store_close(s, NOW);
 }
 
+/* A payload from MEM_APART_MIN on has a block of exactly its size. Every kind of removal frees it, which
+ * AddressSanitizer checks. */
+static void test_large_payloads(void)
+{
+    static const size_t sizes[] = {
+        0, MEM_APART_MIN - 1, MEM_APART_MIN, MEM_APART_MIN + 1, 16384, 16384, 16384, 16384, 16384, 16384};
+    enum { COUNT = sizeof sizes / sizeof sizes[0] };
+    static char text[16384 + COUNT];
+    struct seen seen;
+    struct store *s = open_store(&seen, (struct mem_store_options){0});
+    struct store_msg m;
+    uint64_t seq, purged;
+    bool removed;
+    for (size_t i = 0; i < sizeof text; i++)
+        text[i] = (char)('a' + i % 23);
+    for (size_t i = 0; i < COUNT; i++) {
+        const struct store_append a = {.subject = i < 7 ? SLICE_LIT("odd") : SLICE_LIT("kept"),
+                                       .hdr = slice_make(text, i),
+                                       .data = slice_make(text + i, sizes[i]),
+                                       .ts = NOW};
+        CU_ASSERT_EQUAL_FATAL(store_append(s, &a, NOW, &seq), STORE_OK);
+        CU_ASSERT_EQUAL_FATAL(store_load(s, seq, &m), STORE_OK);
+        CU_ASSERT(slice_eq(m.subject, a.subject) && slice_eq(m.hdr, a.hdr) && slice_eq(m.data, a.data));
+        CU_ASSERT_EQUAL(mem_msg_block(pages_get(&mem_of(s)->pages, seq)) != NULL, sizes[i] >= MEM_APART_MIN);
+    }
+    CU_ASSERT(store_remove(s, 3, STORE_REMOVE_ERASE, &removed) == STORE_OK && removed);
+    CU_ASSERT(store_purge(s, SLICE_LIT("odd"), 0, 0, &purged) == STORE_OK && purged == 6);
+    CU_ASSERT(store_load(s, COUNT, &m) == STORE_OK && slice_eq(m.data, slice_make(text + COUNT - 1, 16384)));
+    store_close(s, NOW);
+}
+
+static void test_erase_clears_every_part(void)
+{
+    static char text[2 * MEM_APART_MIN];
+    static const char zeros[sizeof text];
+    memset(text, 'x', sizeof text);
+    for (size_t size = MEM_APART_MIN - 1; size <= MEM_APART_MIN; size++) {
+        struct mem_msg *m =
+            mem_msg_new(NOW, slice_make(text, 5), slice_make(text, 20), slice_make(text, size));
+        CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+        mem_msg_erase(m);
+        CU_ASSERT(slice_eq(mem_subject(m), slice_make(zeros, 5)) &&
+                  slice_eq(mem_hdr(m), slice_make(zeros, 20)));
+        CU_ASSERT(slice_eq(mem_msg_data(m), slice_make(zeros, size)));
+        mem_msg_free(m);
+    }
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_no_subject),  UNIT_TEST(test_highest_sequence),
-    UNIT_TEST(test_endless_ttl), UNIT_TEST(test_handed_up_is_forgotten),
-    UNIT_TEST(test_sizes),       UNIT_TEST(test_remove),
-    UNIT_TEST(test_passed_over), UNIT_TEST(test_gaps),
-    UNIT_TEST(test_markers),     UNIT_TEST(test_expire_bounded),
+    UNIT_TEST(test_no_subject),
+    UNIT_TEST(test_highest_sequence),
+    UNIT_TEST(test_endless_ttl),
+    UNIT_TEST(test_handed_up_is_forgotten),
+    UNIT_TEST(test_sizes),
+    UNIT_TEST(test_remove),
+    UNIT_TEST(test_passed_over),
+    UNIT_TEST(test_gaps),
+    UNIT_TEST(test_markers),
+    UNIT_TEST(test_expire_bounded),
     UNIT_TEST(test_sparse),
+    UNIT_TEST(test_large_payloads),
+    UNIT_TEST(test_erase_clears_every_part),
 };
 UNIT_MAIN("mem_store", tests)

@@ -202,7 +202,7 @@ void pages_free(struct mem_pages *p)
 {
     for (size_t i = 0; i < p->count; i++) {
         for (size_t k = 0; k < MEM_PAGE; k++)
-            free(page_at(p, i)->slot[k]);
+            mem_msg_free(page_at(p, i)->slot[k]);
         free(page_at(p, i));
     }
     free(p->page);

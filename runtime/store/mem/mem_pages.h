@@ -8,21 +8,13 @@
 #ifndef STORE_MEM_PAGES_H
 #define STORE_MEM_PAGES_H
 
+#include "store/mem/mem_msg.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define MEM_PAGE 256
-
-struct mem_msg {
-    int64_t ts;
-    uint64_t older; /* sequences of the neighbours on the same subject; 0: none */
-    uint64_t newer;
-    uint32_t hdr_len;
-    uint32_t data_len;
-    uint16_t subject_len;
-    uint8_t bytes[]; /* subject, headers, data */
-};
 
 struct mem_page {
     uint64_t base; /* a multiple of MEM_PAGE */

@@ -59,8 +59,7 @@ static inline uint64_t mem_size(const struct mem_msg *m)
 }
 static inline void mem_message(const struct mem_msg *m, uint64_t seq, struct store_msg *out)
 {
-    slice rest = slice_make(m->bytes + m->subject_len + m->hdr_len, m->data_len);
-    *out = (struct store_msg){seq, m->ts, mem_subject(m), mem_hdr(m), rest};
+    *out = (struct store_msg){seq, m->ts, mem_subject(m), mem_hdr(m), mem_msg_data(m)};
 }
 
 /* A filter made ready. */

@@ -41,8 +41,8 @@ void mem_remove_message(struct mem_store *ms, uint64_t seq, bool erase)
     struct mem_msg *m = take_out(ms, seq);
     mem_report(ms, -1, -(int64_t)mem_size(m), seq, mem_subject(m));
     if (erase)
-        explicit_bzero(m->bytes, (size_t)m->subject_len + m->hdr_len + m->data_len);
-    free(m);
+        mem_msg_erase(m);
+    mem_msg_free(m);
 }
 
 enum store_rc mem_remove(struct store *s, uint64_t seq, enum store_remove_how how, bool *removed)
@@ -83,9 +83,9 @@ static void drop(struct tally *t, uint64_t seq)
         t->first = m;
         return;
     }
-    free(t->first);
+    mem_msg_free(t->first);
     t->first = NULL;
-    free(m);
+    mem_msg_free(m);
 }
 
 static void report_drops(struct tally *t)
@@ -93,7 +93,7 @@ static void report_drops(struct tally *t)
     slice subject = t->first != NULL ? mem_subject(t->first) : SLICE_EMPTY;
     if (t->msgs > 0)
         mem_report(t->ms, -(int64_t)t->msgs, -(int64_t)t->bytes, t->first != NULL ? t->seq : 0, subject);
-    free(t->first);
+    mem_msg_free(t->first);
 }
 
 static void drop_range(struct tally *t, uint64_t first, uint64_t last)

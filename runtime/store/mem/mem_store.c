@@ -14,26 +14,6 @@ void mem_report(struct mem_store *ms, int64_t msgs, int64_t bytes, uint64_t seq,
 
 /* ---- appending ---- */
 
-static struct mem_msg *make_message(const struct store_append *a)
-{
-    size_t len = a->subject.len + a->hdr.len + a->data.len;
-    struct mem_msg *m = malloc(sizeof *m + len);
-    if (m == NULL)
-        return NULL;
-    *m = (struct mem_msg){.ts = a->ts,
-                          .hdr_len = (uint32_t)a->hdr.len,
-                          .data_len = (uint32_t)a->data.len,
-                          .subject_len = (uint16_t)a->subject.len};
-    uint8_t *p = m->bytes;
-    const slice parts[3] = {a->subject, a->hdr, a->data};
-    for (int i = 0; i < 3; i++) {
-        if (parts[i].len > 0)
-            memcpy(p, parts[i].ptr, parts[i].len);
-        p += parts[i].len;
-    }
-    return m;
-}
-
 /* Enter the message behind the last one of its subject. */
 static bool link_subject(struct mem_store *ms, struct mem_msg *m, uint64_t seq)
 {
@@ -52,9 +32,9 @@ static bool link_subject(struct mem_store *ms, struct mem_msg *m, uint64_t seq)
 /* Everything that can fail, and the message in its place when nothing did. */
 static enum store_rc insert(struct mem_store *ms, const struct store_append *a, uint64_t seq)
 {
-    struct mem_msg *m = make_message(a);
+    struct mem_msg *m = mem_msg_new(a->ts, a->subject, a->hdr, a->data);
     if (m == NULL || !pages_reserve(&ms->pages, seq) || !mem_ttl_reserve(ms) || !link_subject(ms, m, seq)) {
-        free(m);
+        mem_msg_free(m);
         pages_drop_spare(&ms->pages);
         return STORE_NO_MEMORY;
     }
@@ -208,7 +188,7 @@ static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cu
         mem_report(ms, -(int64_t)ms->msgs, -(int64_t)ms->bytes, 0, SLICE_EMPTY);
     ms->msgs = ms->bytes = 0;
     for (; budget > 0 && pages_next(&ms->pages, 0, &seq); budget--)
-        free(pages_take(&ms->pages, seq));
+        mem_msg_free(pages_take(&ms->pages, seq));
     if (!subject_index_free_some(ms->subjects, &budget))
         return STORE_MORE;
     ms->subjects = NULL;
