@@ -147,8 +147,8 @@ static bool was_member(const struct raft *r)
     return false;
 }
 
-/* One that is no member has done its duty. When its removal is what it has settled, it is done for good; else
- * it only brought its log to the others, and may be added yet. */
+/* One that is no member has done its duty. When its removal is what it has settled, it is an observer until
+ * it is added again; else it only brought its log to the others, and may be added yet. */
 void raft_changes_committed(struct raft *r)
 {
     if (r->role == RAFT_LEADER && r->peer_state_owed && !raft_change_in_progress(r))
@@ -162,6 +162,7 @@ void raft_changes_committed(struct raft *r)
     if (was_member(r)) {
         raft_note(r, RAFT_NOTE_REMOVED);
         raft_transfer_and_leave(r);
+        r->retired = r->cfg.managed;
     } else {
         raft_step_down(r, 0, &(struct raft_peers){0});
     }

@@ -77,6 +77,11 @@ void raft_members_changed(struct raft *r)
         raft_peer_track(r, now->ids[i]);
     drop_strangers(r);
     r->peers_dirty = true;
+    if (r->retired &&
+        raft_is_member(r, r->cfg.id)) { /* the group could never hand the lead to it otherwise */
+        r->retired = r->observer = false;
+        raft_reset_election(r);
+    }
     if (r->started)
         raft_note(r, RAFT_NOTE_MEMBERS);
 }
@@ -187,6 +192,7 @@ static void start(struct raft *r)
 
 static void observer(struct raft *r, bool on)
 {
+    r->retired = false;
     if (r->observer == on)
         return;
     r->observer = on;

@@ -109,6 +109,7 @@ struct raft {
     uint64_t refused;      /* the last term in which a candidate's log was worse than ours; 0: none */
     uint32_t double_votes; /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
+    bool retired; /* it is an observer only because it has committed its own removal */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending, stopping;
     bool campaign_on_resume;
 

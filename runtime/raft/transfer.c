@@ -62,6 +62,7 @@ void raft_transfer_and_leave(struct raft *r)
     else if (r->role == RAFT_CANDIDATE)
         raft_become_follower(r, 0);
     r->observer = true;
+    r->retired = false;
 }
 
 void raft_take_transfer(struct raft *r, raft_id to)

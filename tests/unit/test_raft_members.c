@@ -252,6 +252,21 @@ static void a_leader_that_removes_itself_hands_over_and_stops(void)
     probe_free(p);
 }
 
+static void a_removed_leader_that_is_added_again_can_lead(void)
+{
+    raft_id self = probe_id('A');
+    struct probe *p = leader_of("ABC", true);
+    remove_peer(p, 'A');
+    ack(p, 'B');
+    ack(p, 'C');
+    const struct raft_status left = probe_status(p);
+    CU_ASSERT(left.observer);
+    probe_append_one(p, 'B', left.term + 1, left.term, left.pindex,
+                     (struct raft_entry){RAFT_ADD_PEER, slice_make(&self, 8)});
+    CU_ASSERT(is_member(p, 'A') && !probe_status(p).observer);
+    probe_free(p);
+}
+
 /* covers: RF-114 */
 static void a_removal_that_is_undone_stops_nobody(void)
 {
@@ -675,6 +690,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_change_that_is_cut_off_never_was),
     UNIT_TEST(a_snapshot_holds_the_settled_membership),
     UNIT_TEST(a_leader_that_removes_itself_hands_over_and_stops),
+    UNIT_TEST(a_removed_leader_that_is_added_again_can_lead),
     UNIT_TEST(a_removal_that_is_undone_stops_nobody),
     UNIT_TEST(removals_that_are_refused_or_forwarded),
     UNIT_TEST(a_learner_stores_but_commits_nothing),
