@@ -128,6 +128,10 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
         s->scaling || (!w->stream->group.has_desired && s->kept.count > 0 && s->kept.count != s->goal->count);
     const struct peer_set gone = not_in(&d.peers, &w->stream->group);
     regroup_drop(&d, &gone);
+    /* A target that the stream has not reached yet may still be a Raft member from earlier. The others can
+     * evict it only while it is listed as removed. */
+    for (size_t i = 0; i < gone.count; i++)
+        peer_set_add(&d.removed, gone.ids[i]);
     if (d.peers.count == 0 && a.config.durable_name.len == 0)
         return lead_propose_consumer(w->lead, META_REMOVE_CONSUMER, &a, f);
     regroup_tidy(&d);

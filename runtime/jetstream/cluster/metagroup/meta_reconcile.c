@@ -121,8 +121,11 @@ static bool go_on(const struct step *s, struct group_builder *d)
     bool grown = take_members(s, d);
     if (same_set(&before, &d->peers) && !grown)
         return false;
-    for (size_t i = 0; i < d->peers.count; i++)
+    for (size_t i = 0; i < d->peers.count; i++) {
         d->group.scale_up |= !peer_set_has(&before, d->peers.ids[i]);
+        if (peer_set_has(&d->desired, d->peers.ids[i]))
+            peer_set_remove(&d->removed, d->peers.ids[i]);
+    }
     regroup_step(d, &s->lead->placement_view);
     return true;
 }
