@@ -116,6 +116,72 @@ static void the_only_replica_is_replaced_with_its_messages(void)
     rig_close(&rig);
 }
 
+/* The removal waits for the server, which is down only for a while. */
+static void the_only_replica_is_not_dropped_while_it_is_down(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                              "did_create"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    unsigned old = order[0], client = order[1];
+    rig_stop(&rig, old);
+    CU_ASSERT(rig_await(&rig, client, "$JS.API.STREAM.PEER.REMOVE.S", peer(old), "\"success\":true"));
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_request(&rig, client, false, "s.0", "early", RIG_SECOND), "\"seq\""));
+    rig_start(&rig, old);
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(rig_replicas(&rig, client, order), 1);
+    CU_ASSERT_NOT_EQUAL(order[0], old);
+    CU_ASSERT(rig_await_copy(&rig, order[0], MESSAGES));
+    rig_close(&rig);
+}
+
+/* The operator gives the messages up by removing the server from the cluster. */
+static void the_removal_of_its_server_ends_that_wait(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                              "did_create"));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                              "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    rig_kill(&rig, order[0]);
+    CU_ASSERT(rig_await(&rig, order[1], "$JS.API.STREAM.PEER.REMOVE.S", peer(order[0]), "\"success\":true"));
+    CU_ASSERT(rig_await_system(&rig, order[1], "$JS.API.SERVER.REMOVE", peer(order[0]), "\"success\":true"));
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(rig_publish(&rig, order[1], 1, 1, 1, 20));
+    CU_ASSERT(rig_await(&rig, order[1], "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "message-1-"));
+    rig_close(&rig);
+}
+
+/* A consumer with one replica keeps its position while its server is up. It starts again if that is dead. */
+static void a_single_consumer_leaves_a_removed_peer(void)
+{
+    for (int dead = 0; dead < 2; dead++) {
+        rig_open(&rig, 1, 4, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") &&
+                        rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                                  "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                                  "\"none\",\"num_replicas\":1}}",
+                                  "\"leader\":\"s"));
+        unsigned host = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[11] - '1'), client = (host + 1) % 4;
+        CU_ASSERT_FATAL(rig_await(&rig, client, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "message-1-"));
+        if (dead)
+            rig_kill(&rig, host);
+        rig_run(&rig, 10 * RIG_SECOND);
+        CU_ASSERT(rig_await(&rig, client, "$JS.API.STREAM.PEER.REMOVE.S", peer(host), "\"success\":true"));
+        rig_run(&rig, 30 * RIG_SECOND);
+        CU_ASSERT_EQUAL(rig_replicas(&rig, client, order), 3);
+        CU_ASSERT(order[3] == host && strstr(rig.reply, "\"desired\"") == NULL);
+        CU_ASSERT_PTR_NOT_NULL(
+            strstr(rig_request(&rig, client, false, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", RIG_SECOND),
+                   dead ? "message-1-" : "message-2-"));
+        rig_close(&rig);
+    }
+}
+
 static void a_server_joins_beside_a_dead_one(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -243,6 +309,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_leader_is_replaced_beside_a_dead_replica),
     UNIT_TEST(all_replicas_are_replaced_beside_a_dead_one),
     UNIT_TEST(the_only_replica_is_replaced_with_its_messages),
+    UNIT_TEST(the_only_replica_is_not_dropped_while_it_is_down),
+    UNIT_TEST(the_removal_of_its_server_ends_that_wait),
+    UNIT_TEST(a_single_consumer_leaves_a_removed_peer),
     UNIT_TEST(a_server_joins_beside_a_dead_one),
     UNIT_TEST(a_stream_that_shrinks_to_one_replica_is_no_ha_asset),
     UNIT_TEST(an_empty_disk_elects_no_replica_that_lags),

@@ -6,6 +6,7 @@
 struct leaving {
     struct peer_set ids;
     bool wait;                   /* until the others have the data */
+    bool may_return;             /* they stay in the cluster */
     size_t replicas;             /* the group grows to so many, if there are servers */
     const struct peer_set *only; /* that may be added; NULL: any */
     int64_t now;
@@ -50,21 +51,50 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
     return false;
 }
 
-/* Returns whether dropping the servers at once would leave the data only on servers that are down, or
- * nowhere, although one of them is up and has it. */
-static bool has_last_copy(const struct placement_state *placement_view, const struct group_builder *d,
-                          const struct peer_set *ids)
+/* Where the copies of a group's data are, with respect to the servers that leave. */
+struct copies {
+    bool stays, stays_online, leaves_online;
+};
+
+static struct copies find_copies(const struct placement_state *placement_view, const struct asset_group *g,
+                                 const struct peer_set *leaving)
 {
-    const struct peer_set *holders = d->members.count > 0 ? &d->members : &d->peers;
-    bool leaves = false;
+    const struct codec_json_strings *holders =
+        g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
+    struct copies c = {.stays = false};
     for (size_t i = 0; i < holders->count; i++) {
-        if (!placement_online(placement_view, holders->ids[i]))
-            continue;
-        if (!peer_set_has(ids, holders->ids[i]))
-            return false;
-        leaves = true;
+        bool online = placement_online(placement_view, holders->items[i]);
+        bool leaves = peer_set_has(leaving, holders->items[i]);
+        c.stays |= !leaves;
+        c.stays_online |= !leaves && online;
+        c.leaves_online |= leaves && online;
     }
-    return leaves;
+    return c;
+}
+
+/* Returns whether dropping the servers at once would leave the messages only on servers that are down
+ * although one of the dropped ones is up, or nowhere although they can return. */
+static bool has_last_copy(const struct placement_state *placement_view, struct group_builder *d,
+                          const struct leaving *w)
+{
+    const struct copies c = find_copies(placement_view, regroup_done(d), &w->ids);
+    return (c.leaves_online && !c.stays_online) || (!c.stays && w->may_return);
+}
+
+/* Returns the same for the state of any durable consumer. One that is configured with a single replica does
+ * not wait for a server that is down: it starts again on another one. */
+static bool has_last_state(const struct meta_lead *l, const struct asset_stream *s,
+                           const struct peer_set *leaving)
+{
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *consumer = s->consumers.items[i].value;
+        if (consumer->stopped != NULL || consumer->now->config.durable_name.len == 0)
+            continue;
+        const struct copies c = find_copies(&l->placement_view, &consumer->now->group, leaving);
+        if ((c.leaves_online && !c.stays_online) || (!c.stays && consumer->now->config.num_replicas != 1))
+            return true;
+    }
+    return false;
 }
 
 /* The group without them. false: nothing would change, or nobody would be left. */
@@ -90,8 +120,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
         d->group.desired.move = true;
         d->members.count = (size_t)a->config.num_replicas;
     }
-    if (!w->wait &&
-        !has_last_copy(&l->placement_view, d, &w->ids)) /* else it leaves when others have the data */
+    if (!w->wait && !has_last_copy(&l->placement_view, d, w)) /* else it leaves when others have the data */
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;
@@ -142,15 +171,17 @@ static slice id_in(const struct asset_group *g, slice peer, char hashed[8])
     return group_touches(g, by_name) ? by_name : group_touches(g, peer) ? peer : SLICE_EMPTY;
 }
 
-static bool replace_in_stream(struct meta_lead *l, const struct stream_assignment *a, slice peer, bool wait,
+static bool replace_in_stream(struct meta_lead *l, const struct asset_stream *s, slice peer, bool wait,
                               int64_t now, struct js_failure *f)
 {
-    struct leaving w = {.wait = wait, .now = now};
+    const struct stream_assignment *a = s->now;
+    struct leaving w = {.may_return = true, .now = now};
     struct group_builder d;
     peer_set_add(&w.ids, peer);
+    w.wait = wait || has_last_state(l, s, &w.ids);
     if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
         return js_fail(f, JS_ERR_PEER_REMAP);
-    return wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
+    return w.wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
 }
 
 bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req, slice stream, slice consumer,
@@ -169,7 +200,7 @@ bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req,
         return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
     lead_refresh(l, true);
     return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, req->now, f)
-                     : replace_in_stream(l, s->now, id, wait, req->now, f);
+                     : replace_in_stream(l, s, id, wait, req->now, f);
 }
 
 /* ---- all streams ---- */
