@@ -455,6 +455,12 @@ bool consumer_store_reconcile(struct consumer_store *c, uint64_t last)
     return changed;
 }
 
+enum store_rc consumer_store_sync_now(struct consumer_store *c, bool from_now_on, int64_t now)
+{
+    c->sync |= from_now_on;
+    return consumer_store_has_state(c) ? write_state_as(c, true, now) : STORE_OK;
+}
+
 void consumer_store_set_policy(struct consumer_store *c, const struct consumer_policy *p)
 {
     c->policy = *p;

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
 
 #include <stdlib.h>
@@ -9,7 +10,8 @@
 struct confirmation {
     struct confirmation *before, *next;
     struct hosted_stream *stream;
-    bool asked; /* the stream calls when it is safe */
+    bool asked;           /* the stream calls when it is safe */
+    uint64_t term, index; /* of the log entry that it waits for; 0: none */
     size_t len;
     uint8_t to[];
 };
@@ -52,8 +54,33 @@ static void safe(void *ctx, const struct js_failure *failure, uint64_t count)
     drop(c);
 }
 
+/* Only the leader removes messages, and by entries of the log. A confirmation is dropped if this server does
+ * not lead until they are applied. */
+static void follow_log(struct hosted_stream *h)
+{
+    struct raft_status s = {.leading = false};
+    if (atomic_load(&h->leads))
+        js_group_status(replica_group(h->replica), &s);
+    for (struct confirmation *c = h->confirmations, *next; c != NULL && !c->asked; c = next) {
+        next = c->next;
+        if (c->index == 0) {
+            c->term = s.term;
+            c->index = s.pindex;
+        }
+        bool leads = s.leading && s.term == c->term;
+        if (leads && s.applied >= c->index)
+            answer(h, slice_make(c->to, c->len));
+        if (!leads || s.applied >= c->index)
+            drop(c);
+    }
+}
+
 void js_confirm_turn(struct hosted_stream *h)
 {
+    if (h->confirmations != NULL && replica_uses_log(h->replica)) {
+        follow_log(h);
+        return;
+    }
     struct confirmation *c = h->confirmations;
     while (c != NULL && !c->asked && c->next != NULL && !c->next->asked)
         c = c->next;

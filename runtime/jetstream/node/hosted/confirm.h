@@ -4,6 +4,9 @@
  * cannot return after a crash. If the write fails or memory is short, no reply is sent, and the client
  * repeats the ack.
  *
+ * While such a stream is scaled or moved it can have a Raft log. The reply then waits until the removal is
+ * committed, and none is sent unless this server leads the stream.
+ *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_CONFIRM_H
 #define JETSTREAM_NODE_CONFIRM_H

@@ -28,6 +28,13 @@ bool consumer_instance_needs_fsync(const struct hosted_stream *s, const struct c
            (config->durable_name.len > 0 || s->shard->node->options.keys.key.len > 0);
 }
 
+/* A replicated consumer confirms an ack before the stream's leader has removed the message. Until then only
+ * the consumer's state keeps the message from being delivered again. */
+static bool guards_removals(const struct hosted_stream *s)
+{
+    return s->replica != NULL && stream_config(s->engine)->retention != RETENTION_LIMITS;
+}
+
 bool consumer_instance_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
                                bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
 {
@@ -35,6 +42,7 @@ bool consumer_instance_options(struct hosted_stream *s, slice name, const struct
         .stream = slice_str(s->name),
         .name = name,
         .keys = s->shard->node->options.keys,
+        .sync = !logged && guards_removals(s),
         .logged = logged,
         .salvage = true,
         .sync_start = !logged && config->durable_name.len > 0 && starts_at_the_end(config),
@@ -147,6 +155,13 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
     if (known)
         c->lent = lent;
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
+enum store_rc consumer_instance_drop_log(struct consumer_instance *c, const struct hosted_stream *s,
+                                         int64_t now)
+{
+    c->logged = false;
+    return consumer_store_sync_now(c->state, guards_removals(s), now);
 }
 
 void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *s, bool deleted)

@@ -487,6 +487,9 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     memcpy(name, r->name, sizeof name);
     consumer_group_leave(r->engine);
     consumer_instance_leave(&r->instance, h, false);
+    enum store_rc rc = consumer_instance_drop_log(&r->instance, h, js_shard_now(h->shard));
+    if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
+        complain(r, store_rc_text(rc));
     struct consumer_instance instance = r->instance;
     r->instance = (struct consumer_instance){.state = NULL};
     consumer_replica_close(r, true);

@@ -10,6 +10,7 @@
 #include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/clustered/clustered_waiter.h"
 #include "jetstream/node/hosted/config_watch.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
@@ -382,6 +383,8 @@ static bool awaits_consumers(struct replica *r, int64_t now)
     for (const struct consumer_replica *c = r->stream->consumer_replicas; c != NULL;
          c = consumer_replica_next(c))
         count++;
+    for (size_t i = 0; i < r->stream->consumers.count; i++) /* those that have one replica yet */
+        count += ((const struct hosted_consumer *)r->stream->consumers.items[i].value)->replica == NULL;
     if (count >= r->awaited || now >= r->consumers_deadline)
         r->awaited = 0;
     return r->awaited > 0;
@@ -746,6 +749,11 @@ bool replica_release(struct hosted_stream *h)
     if (!hosted_stream_subscribe(h))
         log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
     return true;
+}
+
+bool replica_uses_log(const struct replica *r)
+{
+    return r != NULL && r->state != REPLICA_ADOPTED;
 }
 
 bool replica_is_leaving(const struct hosted_stream *h)
