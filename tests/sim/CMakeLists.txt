@@ -199,3 +199,11 @@ foreach(program apply-sim test_apply_sim)
         target_link_options(${program} PRIVATE -Wl,--wrap=${function})
     endforeach()
 endforeach()
+
+# A stream that is scaled and moved beside crashes.
+midge_warnings_for(main_resize_sim.c test_resize_sim.c)
+add_executable(resize-sim main_resize_sim.c)
+target_link_libraries(resize-sim PRIVATE midge-sim)
+set_target_properties(resize-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_resize_sim test_resize_sim.c)
+target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})

@@ -1,0 +1,283 @@
+#include "sim/resize_sim.h"
+
+#include "sim/cluster_rig.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define STREAM_INFO   "$JS.API.STREAM.INFO.S"
+#define CONSUMER_INFO "$JS.API.CONSUMER.INFO.S.w"
+#define TIMEOUT       (300 * RIG_MS) /* short, so that changes overlap */
+#define CALM          (120 * RIG_SECOND)
+
+enum { SERVERS = 5, STEPS = 150, SEQS = STEPS + 2 };
+
+static struct game {
+    struct cluster_rig rig;
+    FILE *log;
+    bool down[SERVERS];
+    bool work_queue;
+    bool single; /* the stream may have one replica */
+    unsigned published, last_acked;
+    unsigned bodies[SEQS]; /* by sequence: the number in an acknowledged or delivered message; 0: unknown */
+    bool delivered[SEQS], confirmed[SEQS];
+    char violation[1024];
+} g;
+
+/* ---- helpers ---- */
+
+static unsigned below(unsigned n)
+{
+    return (unsigned)sched_below(sim_server_sched(g.rig.servers[0]), n);
+}
+
+__attribute__((format(printf, 1, 2))) static void trace(const char *format, ...)
+{
+    va_list args;
+    if (g.log == NULL)
+        return;
+    fprintf(g.log, "%11.6f - ", (double)sched_now(sim_server_sched(g.rig.servers[0])) / 1e9);
+    va_start(args, format);
+    vfprintf(g.log, format, args);
+    va_end(args);
+    fputc('\n', g.log);
+}
+
+__attribute__((format(printf, 1, 2))) static void violation(const char *format, ...)
+{
+    va_list args;
+    if (g.violation[0] != '\0')
+        return;
+    va_start(args, format);
+    vsnprintf(g.violation, sizeof g.violation, format, args);
+    va_end(args);
+}
+
+/* Sends a request through a random server. Returns "" if that is down, or no reply comes in time. */
+static const char *request(bool system, const char *subject, const char *body)
+{
+    unsigned server = below(SERVERS);
+    if (g.down[server])
+        return "";
+    trace("s%u %s %s", server + 1, subject, body);
+    const char *reply = rig_request(&g.rig, server, system, subject, body, TIMEOUT);
+    trace("reply: %s", reply);
+    return reply;
+}
+
+/* Returns the number after `key`, or 0. */
+static unsigned number_after(const char *text, const char *key)
+{
+    const char *at = strstr(text, key);
+    return at == NULL ? 0 : (unsigned)strtoul(at + strlen(key), NULL, 10);
+}
+
+static unsigned count_of(const char *text, const char *part)
+{
+    unsigned count = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        count++;
+    return count;
+}
+
+/* ---- messages ---- */
+
+static bool place(unsigned seq, unsigned body)
+{
+    if (seq >= SEQS || body == 0 || (g.bodies[seq] != 0 && g.bodies[seq] != body)) {
+        violation("sequence %u was message %u, and is %u", seq, seq < SEQS ? g.bodies[seq] : 0, body);
+        return false;
+    }
+    g.bodies[seq] = body;
+    return true;
+}
+
+static bool publish(void)
+{
+    char body[16];
+    snprintf(body, sizeof body, "job-%u", ++g.published);
+    const char *reply = request(false, "s.1", body);
+    unsigned seq = strstr(reply, "\"error\"") != NULL ? 0 : number_after(reply, "\"seq\":");
+    if (seq != 0 && place(seq, g.published) && seq > g.last_acked)
+        g.last_acked = seq;
+    return seq != 0;
+}
+
+static void consume(void)
+{
+    char subject[128];
+    unsigned seq;
+    const char *reply = request(false, "$JS.API.CONSUMER.MSG.NEXT.S.w", "{\"batch\":1,\"no_wait\":true}");
+    const char *ack = strstr(reply, "$JS.ACK.");
+    if (ack == NULL || sscanf(ack, "$JS.ACK.S.w.%*u.%u.", &seq) != 1 ||
+        !place(seq, number_after(reply, "job-")))
+        return;
+    if (g.confirmed[seq])
+        violation("sequence %u was delivered after its ack was confirmed", seq);
+    g.delivered[seq] = true;
+    snprintf(subject, sizeof subject, "%.*s", (int)strcspn(ack, " "), ack);
+    g.confirmed[seq] = strncmp(request(false, subject, "+ACK"), "MSG ", 4) == 0;
+}
+
+/* ---- changes and faults ---- */
+
+static const char *configure(const char *subject)
+{
+    static const unsigned sizes[] = {2, 3, 3, 5, 1, 1};
+    char body[160];
+    snprintf(body, sizeof body,
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"%s\",\"num_replicas\":%u}",
+             g.work_queue ? "workqueue" : "limits", sizes[below(g.single ? 6 : 4)]);
+    return request(false, subject, body);
+}
+
+static void change(void)
+{
+    char body[32];
+    unsigned what = below(12);
+    snprintf(body, sizeof body, "{\"%s\":\"s%u\"}", what == 9 ? "server" : "peer", 1 + below(SERVERS));
+    if (what < 5)
+        configure("$JS.API.STREAM.UPDATE.S");
+    else if (what < 8)
+        request(false, "$JS.API.STREAM.PEER.REMOVE.S", body);
+    else if (what == 8)
+        request(false, "$JS.API.STREAM.PEER.EVACUATE.S", body);
+    else if (what == 9)
+        request(true, "$JS.API.ACCOUNT.STREAM.MOVE.A.S", body);
+    else if (what == 10)
+        request(false, "$JS.API.STREAM.CANCEL_MOVE.S", "");
+    else
+        request(false, "$JS.API.STREAM.LEADER.STEPDOWN.S", "");
+}
+
+static void start(unsigned server)
+{
+    trace("s%u starts", server + 1);
+    rig_start(&g.rig, server);
+    g.down[server] = false;
+}
+
+static void fault(void)
+{
+    static const char *const ends[] = {"stops", "is killed", "loses power"};
+    unsigned server = below(SERVERS), how = below(3);
+    trace("s%u %s", server + 1, g.down[server] ? "is down already" : ends[how]);
+    if (g.down[server])
+        return;
+    g.down[server] = true;
+    /* Outside work queues a consumer with one replica confirms an ack before it is durable
+     * (docs/jetstream.md). */
+    if (how != 0 && g.single && !g.work_queue)
+        memset(g.confirmed, 0, sizeof g.confirmed);
+    if (how == 0)
+        rig_stop(&g.rig, server);
+    else if (how == 1)
+        rig_kill(&g.rig, server);
+    else
+        sim_server_end(g.rig.servers[server], SIM_END_POWER);
+}
+
+static void step(void)
+{
+    unsigned what = below(20), server = below(SERVERS);
+    if (what < 7)
+        publish();
+    else if (what < 11)
+        consume();
+    else if (what < 15)
+        change();
+    else if (what < 17)
+        fault();
+    else
+        rig_run(&g.rig, (int64_t)below(3000) * RIG_MS);
+    if (g.down[server] && below(2) == 0)
+        start(server);
+}
+
+/* ---- after the faults ---- */
+
+static bool has_arrived(const char *info, unsigned replicas)
+{
+    return strstr(info, "\"leader\":") != NULL && strstr(info, "\"desired\"") == NULL &&
+           count_of(info, "\"peer\":") + 1 == replicas && strstr(info, "\"current\":false") == NULL;
+}
+
+static bool is_settled(void)
+{
+    const char *info = request(false, STREAM_INFO, "");
+    unsigned replicas = number_after(info, "\"num_replicas\":");
+    return has_arrived(info, replicas) && has_arrived(request(false, CONSUMER_INFO, ""), replicas);
+}
+
+static bool is_consumed(void)
+{
+    for (unsigned i = 0; i < 4; i++)
+        consume();
+    const char *info = request(false, CONSUMER_INFO, "");
+    return strstr(info, "\"num_ack_pending\":0,") != NULL && strstr(info, "\"num_pending\":0,") != NULL;
+}
+
+static bool is_stored(void)
+{
+    char wanted[64];
+    snprintf(wanted, sizeof wanted, "\"state\":{\"messages\":%u,", g.work_queue ? 0 : g.last_acked);
+    return strstr(request(false, STREAM_INFO, ""), wanted) != NULL;
+}
+
+static void await(bool (*holds)(void), const char *what)
+{
+    struct sched *clock = sim_server_sched(g.rig.servers[0]);
+    for (int64_t end = sched_now(clock) + CALM; g.violation[0] == '\0' && !holds();
+         rig_run(&g.rig, 500 * RIG_MS)) {
+        const char *cluster = strstr(g.rig.reply, "\"cluster\":");
+        if (sched_now(clock) > end)
+            violation("timeout without faults: %s; last reply: %.700s", what,
+                      cluster != NULL ? cluster : g.rig.reply);
+    }
+}
+
+static void check(void)
+{
+    for (unsigned i = 0; i < SERVERS; i++) {
+        if (g.down[i])
+            start(i);
+    }
+    await(is_settled, "the stream and its consumer on their targets");
+    await(publish, "a PubAck");
+    await(is_consumed, "all messages consumed");
+    await(is_stored, "the number of messages");
+    for (unsigned seq = 1; seq <= g.last_acked; seq++) {
+        if (!g.delivered[seq])
+            violation("sequence %u of %u was never delivered", seq, g.last_acked);
+    }
+}
+
+static bool is_created(void)
+{
+    return strstr(configure("$JS.API.STREAM.CREATE.S"), "\"created\"") != NULL;
+}
+
+static bool has_consumer(void)
+{
+    return strstr(request(
+                      false, "$JS.API.CONSUMER.CREATE.S.w",
+                      "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\","
+                      "\"ack_wait\":2000000000}}"),
+                  "num_pending") != NULL;
+}
+
+const char *resize_sim(uint64_t seed, FILE *log)
+{
+    g = (struct game){.log = log, .work_queue = seed % 2 == 0, .single = seed % 3 != 0};
+    rig_open(&g.rig, seed, SERVERS, "");
+    sim_server_log(g.rig.servers[0], log);
+    await(is_created, "the stream");
+    await(has_consumer, "the consumer");
+    for (unsigned i = 0; i < STEPS && g.violation[0] == '\0'; i++)
+        step();
+    check();
+    rig_close(&g.rig);
+    return g.violation[0] != '\0' ? g.violation : NULL;
+}

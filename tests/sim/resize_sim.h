@@ -1,0 +1,16 @@
+/* resize_sim.h: a stream and its consumer change their size and their servers while servers crash.
+ *
+ * Five servers run a stream with one to five replicas. Clients scale it, move it and remove its peers, and
+ * publish and consume meanwhile. Any number of servers may stop, be killed or lose power, but no disk is lost
+ * and no server leaves the cluster. So no acknowledged message may be lost, no confirmed ack may be
+ * forgotten, and after the faults the stream and the consumer must reach their targets. Single-threaded; the
+ * seed determines the run. */
+#ifndef SIM_RESIZE_SIM_H
+#define SIM_RESIZE_SIM_H
+
+#include "sim/sim_seeds.h"
+
+/* Plays one seed. Returns the violation, or NULL. */
+sim_run_fn resize_sim;
+
+#endif
