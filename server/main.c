@@ -305,8 +305,6 @@ static int serve(struct program *p, struct options *o)
         .reload = ask_reload,
         .ctx = p,
     };
-    if (config.loops > 1 && processors_usable("") > 1)
-        env_uv_allow_polling(p->env);
     p->server = server_new(&config, err);
     if (p->server == NULL && err[0] != '\0')
         complain(slice_str(err));

@@ -4,7 +4,6 @@
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "net/job_pool.h"
-#include "net/waker.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -13,7 +12,6 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
-#include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,8 +40,6 @@ struct real_env {
     struct env base;
     atomic_int waits, yields;
     struct job_queue compute, disk;
-    bool may_poll;
-    struct waker_group wakers;
 };
 
 struct real_loop {
@@ -56,10 +52,8 @@ struct real_loop {
     /* Wake-ups: an eventfd that is polled. (uv_async_t would do, but its receiver spins while a sender is
      * between its two steps, which on a busy machine costs more than the wake-up itself.) */
     int wake_fd;
-    struct waker waker;
+    atomic_bool wake_pending;
     uv_poll_t wake;
-    uv_idle_t polled_wake; /* active while a wake-up that was found by polling is not handled */
-    bool has_sockets;      /* now or earlier; polling would not see them */
     uv_timer_t timer;
     uv_prepare_t turn_end;
     atomic_bool stopping;
@@ -158,24 +152,8 @@ static void stop_now(struct real_loop *l)
         l->handler.stop(l->ctx);
     uv_poll_stop(&l->wake);
     uv_close((uv_handle_t *)&l->wake, NULL);
-    uv_close((uv_handle_t *)&l->polled_wake, NULL);
     uv_close((uv_handle_t *)&l->timer, NULL);
     uv_close((uv_handle_t *)&l->turn_end, NULL);
-}
-
-static void handle_wake(struct real_loop *l)
-{
-    waker_take(&l->waker, &l->env->wakers);
-    if (l->handler.wake != NULL)
-        l->handler.wake(l->ctx);
-    if (atomic_load(&l->stopping))
-        stop_now(l);
-}
-
-static void on_polled_wake(uv_idle_t *idle)
-{
-    uv_idle_stop(idle);
-    handle_wake(idle->data);
 }
 
 static void on_wake(uv_poll_t *p, int status, int events)
@@ -187,7 +165,11 @@ static void on_wake(uv_poll_t *p, int status, int events)
     /* Cleared before the work is looked at: what is posted from here on writes again. */
     ssize_t n = read(l->wake_fd, &count, sizeof count);
     (void)n; /* EAGAIN: nothing to clear */
-    handle_wake(l);
+    atomic_exchange(&l->wake_pending, false);
+    if (l->handler.wake != NULL)
+        l->handler.wake(l->ctx);
+    if (atomic_load(&l->stopping))
+        stop_now(l);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -199,14 +181,11 @@ static void on_timer(uv_timer_t *t)
     l->in_timer = false;
 }
 
-/* libuv runs prepare handles right before it waits: the end of a turn. While an idle handle is active it does
- * not sleep, but still collects timers and finished jobs. */
+/* libuv runs prepare handles right before it waits: the end of a turn. */
 static void on_turn_end(uv_prepare_t *p)
 {
     struct real_loop *l = p->data;
     l->handler.turn_end(l->ctx);
-    if (l->env->may_poll && !l->has_sockets && waker_poll(&l->waker, &l->env->wakers))
-        uv_idle_start(&l->polled_wake, on_polled_wake);
 }
 
 static void loop_main(void *arg)
@@ -232,7 +211,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
         free(l);
         return rc;
     }
-    l->wake.data = l->polled_wake.data = l->timer.data = l->turn_end.data = l;
+    l->wake.data = l->timer.data = l->turn_end.data = l;
     l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     rc = l->wake_fd < 0 ? -errno : uv_poll_init(&l->uv, &l->wake, l->wake_fd);
     if (rc < 0) {
@@ -243,7 +222,6 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
         return rc;
     }
     uv_poll_start(&l->wake, UV_READABLE, on_wake);
-    uv_idle_init(&l->uv, &l->polled_wake);
     uv_timer_init(&l->uv, &l->timer);
     uv_prepare_init(&l->uv, &l->turn_end);
     uv_prepare_start(&l->turn_end, on_turn_end);
@@ -264,7 +242,7 @@ static void real_loop_wake(struct env_loop *l)
 {
     struct real_loop *r = loop_of(l);
     const uint64_t one = 1;
-    if (!waker_request(&r->waker))
+    if (atomic_exchange(&r->wake_pending, true))
         return;
     ssize_t n = write(r->wake_fd, &one, sizeof one);
     (void)n; /* EAGAIN: the counter is full, so the loop is awake anyway */
@@ -369,7 +347,6 @@ static int real_listen(struct env_loop *l, const struct env_addr *a, int backlog
     s->acceptable = acceptable;
     s->ctx = ctx;
     s->poll.data = s;
-    loop_of(l)->has_sockets = true;
     uv_poll_start(&s->poll, UV_READABLE, on_acceptable);
     *out = &s->base;
     return 0;
@@ -532,7 +509,6 @@ static int real_pipe_attach(struct env_pipe *ep, struct env_loop *l, const struc
     p->handler = *h;
     p->ctx = ctx;
     p->attached = true;
-    loop_of(l)->has_sockets = true;
     return 0;
 }
 
@@ -855,24 +831,6 @@ static const struct env_ops real_ops = {
     .resolve = real_resolve,
     .usage = real_usage,
 };
-
-static int64_t monotonic_now(void)
-{
-    return read_clock(CLOCK_MONOTONIC);
-}
-
-static void yield_processor(void)
-{
-    (void)sched_yield();
-}
-
-void env_uv_allow_polling(struct env *e)
-{
-    struct real_env *r = CONTAINER_OF(e, struct real_env, base);
-    r->may_poll = true;
-    r->wakers.now = monotonic_now;
-    r->wakers.yield = yield_processor;
-}
 
 struct env *env_uv_new(void)
 {

@@ -10,10 +10,6 @@
 struct env *env_uv_new(void);
 void env_uv_free(struct env *e);
 
-/* Lets loops without sockets poll for a wake-up before they sleep (waker.h). That pays only if the process
- * has more than one processor. Call it before the first loop is created. */
-void env_uv_allow_polling(struct env *e);
-
 /* [any] Makes a pipe of a connected stream socket, which it owns from now on, also on failure. Returns 0 or
  * -errno. */
 int env_uv_adopt(int fd, struct env_pipe **out);
