@@ -81,9 +81,11 @@ void consumer_store_raise(struct consumer_store *, uint64_t start);
 /* true when the state was ahead of the stream and had to change. */
 bool consumer_store_reconcile(struct consumer_store *, uint64_t last);
 
-/* Writes and fsyncs the state at once, before a log that also had it is deleted. With `from_now_on`, later
- * writes are fsynced too. After an error the state is written again by a later flush. */
-enum store_rc consumer_store_sync_now(struct consumer_store *, bool from_now_on, int64_t now);
+/* Changes the option `sync`. */
+void consumer_store_set_sync(struct consumer_store *, bool on);
+/* Turns `sync` on, and writes the state at once unless it is durable. After an error a later flush writes it
+ * again. */
+enum store_rc consumer_store_sync_now(struct consumer_store *, int64_t now);
 void consumer_store_set_policy(struct consumer_store *, const struct consumer_policy *);
 enum store_rc consumer_store_write_meta(struct consumer_store *, slice meta);
 

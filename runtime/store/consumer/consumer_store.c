@@ -455,10 +455,16 @@ bool consumer_store_reconcile(struct consumer_store *c, uint64_t last)
     return changed;
 }
 
-enum store_rc consumer_store_sync_now(struct consumer_store *c, bool from_now_on, int64_t now)
+void consumer_store_set_sync(struct consumer_store *c, bool on)
 {
-    c->sync |= from_now_on;
-    return consumer_store_has_state(c) ? write_state_as(c, true, now) : STORE_OK;
+    c->dirty |= on && !c->sync && consumer_store_has_state(c); /* The last write was not fsynced. */
+    c->sync = on;
+}
+
+enum store_rc consumer_store_sync_now(struct consumer_store *c, int64_t now)
+{
+    consumer_store_set_sync(c, true);
+    return consumer_store_is_saved(c) ? STORE_OK : write_state(c, now);
 }
 
 void consumer_store_set_policy(struct consumer_store *c, const struct consumer_policy *p)

@@ -1,8 +1,8 @@
 #include "jetstream/node/hosted/confirm.h"
 
 #include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
 
 #include <stdlib.h>
@@ -10,10 +10,9 @@
 struct confirmation {
     struct confirmation *before, *next;
     struct hosted_stream *stream;
-    bool asked;           /* the stream calls when it is safe */
-    uint64_t term, index; /* of the log entry that it waits for; 0: none */
-    size_t len;
-    uint8_t to[];
+    bool asked; /* the stream calls when it is safe */
+    size_t len, consumer_len;
+    uint8_t to[]; /* followed by the name of the consumer */
 };
 
 static void drop(struct confirmation *c)
@@ -30,14 +29,16 @@ static void answer(struct hosted_stream *h, slice to)
     js_shard_send(h->shard, h->account, &out);
 }
 
-void js_confirm(struct hosted_stream *h, slice to)
+void js_confirm(struct hosted_stream *h, slice consumer, slice to)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct confirmation *c = malloc(sizeof *c + to.len);
+    struct confirmation *c = malloc(sizeof *c + to.len + consumer.len);
     if (c == NULL)
         return; /* the client repeats its ack */
-    *c = (struct confirmation){.next = h->confirmations, .stream = h, .len = to.len};
+    *c = (struct confirmation){
+        .next = h->confirmations, .stream = h, .len = to.len, .consumer_len = consumer.len};
     memcpy(c->to, to.ptr, to.len);
+    memcpy(c->to + to.len, consumer.ptr, consumer.len);
     if (c->next != NULL)
         c->next->before = c;
     h->confirmations = c;
@@ -54,40 +55,27 @@ static void safe(void *ctx, const struct js_failure *failure, uint64_t count)
     drop(c);
 }
 
-/* Only the leader removes messages, and by entries of the log. A confirmation is dropped if this server does
- * not lead until they are applied. */
-static void follow_log(struct hosted_stream *h)
+/* Returns false if the consumer has gone or got a log since the ack, or the write fails. */
+static bool save_consumer(const struct confirmation *c)
 {
-    struct raft_status s = {.leading = false};
-    if (atomic_load(&h->leads))
-        js_group_status(replica_group(h->replica), &s);
-    for (struct confirmation *c = h->confirmations, *next; c != NULL && !c->asked; c = next) {
-        next = c->next;
-        if (c->index == 0) {
-            c->term = s.term;
-            c->index = s.pindex;
-        }
-        bool leads = s.leading && s.term == c->term;
-        if (leads && s.applied >= c->index)
-            answer(h, slice_make(c->to, c->len));
-        if (!leads || s.applied >= c->index)
-            drop(c);
-    }
+    struct hosted_consumer *consumer =
+        hosted_consumer_find(c->stream, slice_make(c->to + c->len, c->consumer_len));
+    return consumer != NULL && consumer->replica == NULL &&
+           consumer_store_sync_now(consumer->instance.state, js_shard_now(c->stream->shard)) == STORE_OK;
 }
 
 void js_confirm_turn(struct hosted_stream *h)
 {
-    if (h->confirmations != NULL && replica_uses_log(h->replica)) {
-        follow_log(h);
-        return;
-    }
     struct confirmation *c = h->confirmations;
     while (c != NULL && !c->asked && c->next != NULL && !c->next->asked)
         c = c->next;
     for (struct confirmation *later; c != NULL && !c->asked; c = later) { /* in their order */
         later = c->before;
         c->asked = true;
-        stream_when_durable(h->engine, safe, c, 0);
+        if (h->replica == NULL || save_consumer(c))
+            stream_when_durable(h->engine, safe, c, 0);
+        else
+            drop(c);
     }
 }
 

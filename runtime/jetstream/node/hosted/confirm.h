@@ -4,8 +4,8 @@
  * cannot return after a crash. If the write fails or memory is short, no reply is sent, and the client
  * repeats the ack.
  *
- * While such a stream is scaled or moved it can have a Raft log. The reply then waits until the removal is
- * committed, and none is sent unless this server leads the stream.
+ * While such a stream is scaled or moved it can have a Raft log, and only its leader removes messages. The
+ * reply then waits for an fsync of the consumer's state instead, which blocks the loop once in a turn.
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_CONFIRM_H
@@ -14,7 +14,7 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
 /* Queues an empty reply to the subject `to`, which it copies, and wakes the stream. */
-void js_confirm(struct hosted_stream *, slice to);
+void js_confirm(struct hosted_stream *, slice consumer, slice to);
 /* Makes the new replies wait for the writes so far. Call it after stream_turn, which removes the messages. */
 void js_confirm_turn(struct hosted_stream *);
 /* Drops the unsent replies. Call it after the stream's engine was freed. */

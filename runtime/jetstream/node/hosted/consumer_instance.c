@@ -157,11 +157,18 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
+void consumer_instance_choose_sync(struct consumer_instance *c, const struct hosted_stream *s)
+{
+    consumer_store_set_sync(c->state, !c->logged && guards_removals(s));
+}
+
 enum store_rc consumer_instance_drop_log(struct consumer_instance *c, const struct hosted_stream *s,
                                          int64_t now)
 {
     c->logged = false;
-    return consumer_store_sync_now(c->state, guards_removals(s), now);
+    enum store_rc rc = consumer_store_sync_now(c->state, now);
+    consumer_instance_choose_sync(c, s);
+    return rc;
 }
 
 void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *s, bool deleted)

@@ -46,6 +46,9 @@ bool consumer_instance_save_config(struct consumer_instance *, slice name, const
 /* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
 bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
                               const struct consumer_config *, struct js_failure *);
+/* Decides again whether writes of the state are fsynced, after the consumer has got a log or its stream has
+ * lost one. */
+void consumer_instance_choose_sync(struct consumer_instance *, const struct hosted_stream *);
 /* Makes the state durable in its own file, before the consumer's Raft log is deleted. */
 enum store_rc consumer_instance_drop_log(struct consumer_instance *, const struct hosted_stream *,
                                          int64_t now);

@@ -87,7 +87,7 @@ static void answer(void *ctx, slice to, slice reply, slice hdr)
     struct hosted_consumer *c = ctx;
     const struct js_outgoing out = {.to = to, .reply = reply, .hdr = hdr};
     if (hdr.len == 0 && c->replica == NULL && stream_config(c->stream->engine)->retention != RETENTION_LIMITS)
-        js_confirm(c->stream, to); /* only acks are answered without a header */
+        js_confirm(c->stream, consumer_name(c->engine), to); /* only acks are answered without a header */
     else
         js_shard_send(c->stream->shard, c->stream->account, &out);
 }

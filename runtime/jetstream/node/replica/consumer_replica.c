@@ -364,8 +364,11 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     memcpy(r->group_name, slice_ptr(c->group), c->group.len);
     memcpy(r->peers, c->peers, c->peer_count * sizeof(raft_id));
     struct hosted_consumer *alone = hosted_consumer_find(h, name);
-    if (alone != NULL)
+    if (alone != NULL) {
         hosted_consumer_detach(alone, &r->instance);
+        r->instance.logged = true;
+        consumer_instance_choose_sync(&r->instance, h);
+    }
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
         !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_now(h->shard), why) ||
         !make_engine(r, why) ||

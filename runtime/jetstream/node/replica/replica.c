@@ -743,17 +743,17 @@ bool replica_release(struct hosted_stream *h)
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
         return false;
     replica_close(h, true);
+    for (size_t i = 0; i < h->consumers.count; i++) {
+        struct hosted_consumer *c = h->consumers.items[i].value;
+        if (c->replica == NULL)
+            consumer_instance_choose_sync(&c->instance, h);
+    }
     atomic_store(&h->leaderless, 0);
     atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, true);
     if (!hosted_stream_subscribe(h))
         log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
     return true;
-}
-
-bool replica_uses_log(const struct replica *r)
-{
-    return r != NULL && r->state != REPLICA_ADOPTED;
 }
 
 bool replica_is_leaving(const struct hosted_stream *h)

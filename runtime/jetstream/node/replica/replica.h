@@ -55,8 +55,6 @@ bool replica_adopt(struct hosted_stream *, const struct replica_config *, struct
 bool replica_release(struct hosted_stream *);
 /* Returns whether replica_release has begun, so that publishes must wait. An R1 stream returns false. */
 bool replica_is_leaving(const struct hosted_stream *);
-/* Returns whether changes of the stream go through its log. The replica may be NULL. */
-bool replica_uses_log(const struct replica *);
 /* Closes and frees the stream's replica, if it has one, before the engine ends. Its waiters get no reply.
  * `destroy` also steps down and deletes the group's files. */
 void replica_close(struct hosted_stream *, bool destroy);
