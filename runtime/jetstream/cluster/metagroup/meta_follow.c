@@ -135,6 +135,8 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
     if (d.peers.count == 0 && a.config.durable_name.len == 0)
         return lead_propose_consumer(w->lead, META_REMOVE_CONSUMER, &a, f);
     regroup_tidy(&d);
+    for (size_t i = 0; i < d.peers.count; i++) /* the targets are the peers if none was left */
+        peer_set_remove(&d.removed, d.peers.ids[i]);
     if (a.config.num_replicas != 0 && a.config.num_replicas != (int64_t)s->replicas) {
         a.config.num_replicas = (int64_t)s->replicas;
         a.consumer = SLICE_EMPTY; /* it is written from the configuration */

@@ -203,10 +203,8 @@ static void look(void *ctx)
         net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
         return;
     }
-    const struct meta_change change = {
-        .effect = META_RUN, .account = account, .stream = w->now, .member = true};
     if (wanted)
-        js_clustered_run(c, &change);
+        js_clustered_run_with_consumers(c, s);
     struct clustered_awaited **at = &c->awaited;
     while (*at != w)
         at = &(*at)->next;

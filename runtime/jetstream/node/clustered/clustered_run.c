@@ -414,6 +414,26 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
     js_converge_on_change(c, m);
 }
 
+static struct meta_change change_for(const struct js_clustered *c, const struct asset_stream *s,
+                                     const struct asset_consumer *consumer)
+{
+    struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};
+    m.consumer = consumer != NULL ? consumer->now : NULL;
+    m.member = asset_group_has(consumer != NULL ? &consumer->now->group : &s->now->group, slice_str(c->self));
+    m.effect = s->stopped != NULL ? META_STOP : m.member ? META_RUN : META_ELSEWHERE;
+    return m;
+}
+
+void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_stream *s)
+{
+    struct meta_change m = change_for(c, s, NULL);
+    js_clustered_run(c, &m);
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        m = change_for(c, s, s->consumers.items[i].value);
+        js_clustered_run(c, &m);
+    }
+}
+
 /* An account that had no JetStream until now. */
 void js_clustered_account(struct js_node *n, struct js_account *a)
 {
@@ -424,19 +444,8 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     struct meta_account *shown = meta_account(n->meta, a->account->name);
     if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
         show_account(shown, js_clustered_table(c));
-    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
-        const struct asset_stream *s = streams->items[i].value;
-        struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};
-        m.member = asset_group_has(&s->now->group, slice_str(c->self));
-        m.effect = s->stopped != NULL ? META_STOP : m.member ? META_RUN : META_ELSEWHERE;
-        js_clustered_run(c, &m);
-        for (size_t j = 0; j < s->consumers.count; j++) {
-            const struct asset_consumer *consumer = s->consumers.items[j].value;
-            struct meta_change one = m;
-            one.consumer = consumer->now;
-            js_clustered_run(c, &one);
-        }
-    }
+    for (size_t i = 0; streams != NULL && i < streams->count; i++)
+        js_clustered_run_with_consumers(c, streams->items[i].value);
 }
 
 void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)

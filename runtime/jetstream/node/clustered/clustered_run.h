@@ -18,6 +18,8 @@ void js_clustered_update_view(void *clustered, const struct meta_change *);
 void js_clustered_rebuild_view(struct js_clustered *, const struct meta_engine *);
 /* Acts on one committed change. If its account is not loaded yet, js_clustered_account does so later. */
 void js_clustered_run(void *clustered, const struct meta_change *);
+/* Acts on the current assignments of a stream and its consumers, as if they were new. */
+void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
 /* Acts on all assignments of an account for which JetStream has just been enabled. */
 void js_clustered_account(struct js_node *, struct js_account *);
 /* Returns whether the change takes an asset from this server, which must keep running it until the new peers
