@@ -137,9 +137,24 @@ static void test_a_failed_write_is_repeated(void)
     sim_server_free(w.server);
 }
 
+static void test_a_failed_write_is_repeated_at_shutdown(void)
+{
+    struct world w;
+    begin(&w);
+    sim_disk_fail(sim_server_disk(w.server),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/ids.db.tmp", .error = -ENOSPC});
+    let_save(&w, 1); /* a duplicate, so that no id is newer than the failed save */
+    CU_ASSERT(size_of(&w, IDS) < 1000);
+    sim_disk_heal(sim_server_disk(w.server));
+    restart(&w, SIM_END_STOP);
+    check_all_known(&w);
+    sim_server_free(w.server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_kill_after_the_save),
     UNIT_TEST(test_a_kill_during_the_save_leaves_the_old_file),
     UNIT_TEST(test_a_failed_write_is_repeated),
+    UNIT_TEST(test_a_failed_write_is_repeated_at_shutdown),
 };
 UNIT_MAIN("JetStream message ids", tests)

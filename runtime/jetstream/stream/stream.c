@@ -395,6 +395,8 @@ enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
 
 static void forget_ids(struct stream *s, int64_t now)
 {
+    if (s->ids.count == 0) /* An undo may have taken the id that the time was set for. */
+        s->forget_at = STORE_TIME_NONE;
     if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > now))
         return;
     msg_ids_expire(&s->ids, now, s->config.duplicate_window, FORGET_STEP, &s->forget_at);

@@ -46,10 +46,11 @@ static bool needs_saving(const struct hosted_stream *h, uint64_t newest)
 static void note_saved(struct hosted_stream *h, enum store_rc rc, uint64_t newest)
 {
     size_t count = stream_ids(h->engine)->count;
-    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+    bool failed = rc != STORE_OK && rc != STORE_NOT_FOUND;
+    if (failed)
         log_wrn(h->shard->node->options.log, "JetStream could not write \"%s/" IDS "\": %s", h->dir,
                 store_rc_text(rc));
-    h->ids_newest = newest;
+    h->ids_newest = failed ? UINT64_MAX : newest; /* then the next save is needed in any case */
     h->ids_losses = stream_losses(h->engine);
     h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * INT64_C(1000000000);
 }

@@ -127,7 +127,7 @@ void hosted_stream_wake(struct hosted_stream *h)
     h->turn_queued = true;
     /* The end of a turn repeats its tasks several times, so long work goes to the end of the inbox instead.
      */
-    if (h->engine != NULL && stream_has_long_work(h->engine))
+    if (h->ids_save != NULL || (h->engine != NULL && stream_has_long_work(h->engine)))
         net_post(h->shard->loop, &h->turn);
     else
         net_soon(h->shard->loop, &h->turn);
