@@ -182,6 +182,32 @@ static void a_single_consumer_leaves_a_removed_peer(void)
     }
 }
 
+/* The account gets JetStream only after the start, as one does that a resolver has to fetch. */
+static void a_late_account_runs_only_its_own_consumers(void)
+{
+    char config[512];
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_FATAL(rig_await(
+        &rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"num_replicas\":1}}", "\"leader\":\"s"));
+    unsigned other = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[11] - '0') % 3, n = other + 1;
+    snprintf(config, sizeof config,
+             "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
+             "accounts { SYS { users: [{user: s, password: s}] }, A { users: [{user: a, password: a}] } }\n"
+             "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+             "cluster { name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: ["
+             "\"nats://10.0.0.1:6222\", \"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\"] }\n",
+             n, n, n);
+    rig_stop(&rig, other);
+    rig.clients[other][0] = rig.clients[other][1] = NULL;
+    sim_server_again(rig.servers[other], config);
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT_FATAL(rig_reload(&rig, other) && rig_await_copy(&rig, other, MESSAGES));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, other, "JSZ"), "\"streams\":1,\"consumers\":0,"));
+    rig_close(&rig);
+}
+
 static void a_server_joins_beside_a_dead_one(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -312,6 +338,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_only_replica_is_not_dropped_while_it_is_down),
     UNIT_TEST(the_removal_of_its_server_ends_that_wait),
     UNIT_TEST(a_single_consumer_leaves_a_removed_peer),
+    UNIT_TEST(a_late_account_runs_only_its_own_consumers),
     UNIT_TEST(a_server_joins_beside_a_dead_one),
     UNIT_TEST(a_stream_that_shrinks_to_one_replica_is_no_ha_asset),
     UNIT_TEST(an_empty_disk_elects_no_replica_that_lags),

@@ -414,23 +414,25 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
     js_converge_on_change(c, m);
 }
 
-static struct meta_change change_for(const struct js_clustered *c, const struct asset_stream *s,
-                                     const struct asset_consumer *consumer)
+static void run_again(struct js_clustered *c, struct meta_change m, const struct asset_group *g)
 {
-    struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};
-    m.consumer = consumer != NULL ? consumer->now : NULL;
-    m.member = asset_group_has(consumer != NULL ? &consumer->now->group : &s->now->group, slice_str(c->self));
-    m.effect = s->stopped != NULL ? META_STOP : m.member ? META_RUN : META_ELSEWHERE;
-    return m;
+    m.member = asset_group_has(g, slice_str(c->self));
+    m.effect = m.stopped != NULL ? META_STOP : m.member ? META_RUN : META_ELSEWHERE;
+    js_clustered_run(c, &m);
 }
 
 void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_stream *s)
 {
-    struct meta_change m = change_for(c, s, NULL);
-    js_clustered_run(c, &m);
+    struct meta_change m = {.account = s->account, .stream = s->now, .stopped = s->stopped};
+    if (s->now == NULL)
+        return; /* a catch-up has removed it, and will report that */
+    run_again(c, m, &s->now->group);
     for (size_t i = 0; i < s->consumers.count; i++) {
-        m = change_for(c, s, s->consumers.items[i].value);
-        js_clustered_run(c, &m);
+        const struct asset_consumer *consumer = s->consumers.items[i].value;
+        m.consumer = consumer->now;
+        m.stopped = s->stopped != NULL ? s->stopped : consumer->stopped;
+        if (consumer->now != NULL)
+            run_again(c, m, &consumer->now->group);
     }
 }
 
