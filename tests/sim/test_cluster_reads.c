@@ -240,11 +240,35 @@ static void a_restarted_server_never_denies_a_stream(void)
     rig_close(&rig);
 }
 
+static const char *publish_expecting(struct sim_client *c, unsigned last)
+{
+    sim_client_send(c, "HPUB s.0 _A.1 44 45\r\nNATS/1.0\r\nNats-Expected-Last-Sequence: %u\r\n\r\nx\r\n",
+                    last);
+    rig_run(&rig, 300 * RIG_MS);
+    return sim_client_sync(c);
+}
+
+/* The old leader cannot know whether the others have stored message 2 by now. */
+static void a_cut_off_leader_refuses_no_correct_publish(void)
+{
+    open_stream("", 1);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    CU_ASSERT_PTR_NOT_NULL(strstr(publish_expecting(c, 2), "wrong last sequence: 1"));
+    rig_isolate(&rig, 0, true);
+    CU_ASSERT_PTR_NULL(strstr(publish_expecting(c, 2), "wrong last sequence"));
+    rig_stop(&rig, 0); /* with the refusal waiting */
+    CU_ASSERT(rig_publish(&rig, 1, 2, 2, 1, 20));
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(publish_expecting(rig_client(&rig, 1, false), 1), "wrong last sequence: 2"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_batch_comes_whole_from_a_quiet_stream),
     UNIT_TEST(a_cut_off_replica_marks_its_replies),
     UNIT_TEST(a_cut_off_replica_can_refuse),
     UNIT_TEST(a_cut_off_leader_gives_no_old_message),
+    UNIT_TEST(a_cut_off_leader_refuses_no_correct_publish),
     UNIT_TEST(a_reload_lets_a_cut_off_replica_answer),
     UNIT_TEST(a_cut_off_leader_marks_its_infos),
     UNIT_TEST(a_cut_off_leader_can_refuse_infos),

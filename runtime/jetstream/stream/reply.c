@@ -77,8 +77,14 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
+    bool conflict =
+        f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE || f->error == JS_ERR_STREAM_WRONG_LAST_MSG_ID;
     write_failure(s->config.name, f, &out);
-    reply_to_publisher(s, reply, codec_out_slice(&out), mark);
+    if (!conflict || !is_replicated(s) || s->options.sink.conflict == NULL)
+        reply_to_publisher(s, reply, codec_out_slice(&out), mark);
+    else if (reply.len > 0 && s->leads && !s->config.no_ack)
+        s->options.sink.conflict(s->options.sink.ctx,
+                                 &(struct stream_message){.subject = reply, .data = codec_out_slice(&out)});
 }
 
 struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FAILURE_MAX])

@@ -65,6 +65,9 @@ struct stream_sink {
     void *ctx;
     /* Sends a reply. The message's `subject` is the reply subject of the publish or request. */
     void (*answer)(void *ctx, const struct stream_message *);
+    /* Sends a replicated stream's refusal that names its last sequence or message id, once this server is
+     * known to lead still. May be NULL; `answer` then sends it at once. */
+    void (*conflict)(void *ctx, const struct stream_message *);
     /* Sends a reply like `answer`, but returns false and sends nothing if the receiver's buffer is nearly
      * full. Batched direct gets use it for backpressure. */
     bool (*offer)(void *ctx, const struct stream_message *);

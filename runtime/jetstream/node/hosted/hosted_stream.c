@@ -19,6 +19,7 @@
 #include "jetstream/node/hosted/traced.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/replica/conflict.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
@@ -467,6 +468,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                .zone_ctx = h->shard,
                                .sink = {.ctx = h,
                                         .answer = send_message,
+                                        .conflict = js_conflict_reply,
                                         .offer = offer_message,
                                         .republish = send_message,
                                         .batch_abandoned = on_batch_abandoned,

@@ -62,6 +62,7 @@ struct hosted_stream {
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
 
     struct replica *replica; /* NULL for an R1 stream */
+    size_t conflict_bytes;   /* of the refusals that wait; conflict.h */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
     bool awaits_removal;                   /* a reset or reopen waits until the old Raft groups have closed */

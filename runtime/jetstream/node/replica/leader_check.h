@@ -1,10 +1,11 @@
-/* leader_check.h: confirms that this server still leads a Raft group, before it replies to an info request.
+/* leader_check.h: confirms that this server still leads a Raft group, before it replies to an info request or
+ * refuses a publish (conflict.h).
  *
  * A leader that is cut off does not know that the others have replaced it. The check asks a quorum for their
  * terms, once for all requests that wait. It gives up after two seconds, and at once when this server does
  * not lead or a quorum is known to be offline, because operators need the info most during an outage.
  *
- * Owner thread: the group's loop. A check is allocated by its first use. The API bounds the number of
+ * Owner thread: the group's loop. A check is allocated by its first use. The callers bound the number of
  * waiters. */
 #ifndef JETSTREAM_NODE_LEADER_CHECK_H
 #define JETSTREAM_NODE_LEADER_CHECK_H
