@@ -293,6 +293,25 @@ static void a_stream_is_created_across_a_restart_beside_a_dead_server(void)
     }
 }
 
+/* The stream's server is dead, so the meta leader replies. At first it cannot commit. */
+static void the_delete_of_an_offline_stream_waits_for_its_commit(void)
+{
+    unsigned order[RIG_SERVERS_MAX], leader;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "did_create"));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    rig_kill(&rig, order[0]);
+    rig_run(&rig, 15 * RIG_SECOND);
+    leader = meta_leader(order[1]);
+    struct sim_client *c = rig_client(&rig, leader, false);
+    rig_isolate(&rig, leader, true);
+    send_request(c, "$JS.API.STREAM.DELETE.S", "");
+    CU_ASSERT_FALSE(arrives(c, "MSG ", RIG_SECOND));
+    rig_isolate(&rig, leader, false);
+    CU_ASSERT(arrives(c, "\"success\":true", RIG_SECOND));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
     UNIT_TEST(a_restored_consumer_stays_deleted),
@@ -300,6 +319,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_late_failure_report_spares_a_later_stream),
     UNIT_TEST(a_stream_is_restored_beside_a_dead_server),
     UNIT_TEST(streams_and_consumers_do_not_wait_longer_than_their_late_members),
+    UNIT_TEST(the_delete_of_an_offline_stream_waits_for_its_commit),
     UNIT_TEST(a_stream_grows_onto_late_members),
     UNIT_TEST(a_stream_whose_meta_leader_dies_gets_a_leader),
     UNIT_TEST(a_stream_is_created_across_a_restart_beside_a_dead_server),

@@ -137,15 +137,16 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         refuse(c, t, JS_ERR_STREAM_OFFLINE);
         return;
     }
-    bool at_once = offline || t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER;
+    bool at_once = t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER;
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         ask_for(t, &client, &ask, &subject);
     bool ok = decide(c, t, &ask, &why);
     free(subject.ptr);
     if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_await_servers(c, t))
         return;
-    if (removes && (why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
-        js_clustered_refuse_delete(c, t, why.error);
+    if (removes &&
+        ((ok && offline) || why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
+        js_clustered_complete_delete(c, t, ok ? JS_OK : why.error);
         return;
     }
     const struct js_task_result said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};

@@ -18,8 +18,8 @@ struct clustered_deferred {
     struct js_clustered *clustered;
     struct js_task *task;
     struct net_timer timer;
-    enum js_error not_found; /* of a delete: its reply after the commit */
-    int64_t deadline;        /* of a delete */
+    enum js_error outcome; /* of a delete: its reply after the commit */
+    int64_t deadline;      /* of a delete */
 };
 
 /* Is there a server that has not yet told what room it has, or that only the configuration names? Whoever was
@@ -83,11 +83,13 @@ static bool has_target(const struct meta_engine *table, const struct js_task *t)
     return s != NULL && (t->kind == JS_STREAM_DELETE || meta_engine_consumer(s, t->consumer) != NULL);
 }
 
-static void fail_task(const struct js_clustered *c, struct js_task *t, enum js_error error)
+static void complete(const struct js_clustered *c, struct js_task *t, enum js_error error)
 {
     struct js_failure why = {0};
-    js_fail(&why, error);
-    js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
+    if (error != JS_OK)
+        js_fail(&why, error);
+    js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL},
+                env_wall_ns(c->node->options.env));
 }
 
 static void poll_commit(void *ctx)
@@ -101,21 +103,21 @@ static void poll_commit(void *ctx)
         return;
     }
     unlist(e);
-    fail_task(c, e->task, committed ? e->not_found : JS_ERR_CLUSTER_NOT_AVAIL);
+    complete(c, e->task, committed ? e->outcome : JS_ERR_CLUSTER_NOT_AVAIL);
     free(e);
 }
 
-void js_clustered_refuse_delete(struct js_clustered *c, struct js_task *t, enum js_error not_found)
+void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct net_loop *l = c->node->api_loop;
     bool committed = !has_target(c->table, t);
     struct clustered_deferred *e = committed ? NULL : hold(c, t);
     if (e == NULL) {
-        fail_task(c, t, committed ? not_found : JS_ERR_CLUSTER_NOT_AVAIL);
+        complete(c, t, committed ? outcome : JS_ERR_CLUSTER_NOT_AVAIL);
         return;
     }
-    e->not_found = not_found;
+    e->outcome = outcome;
     e->deadline = l->now + COMMIT_TIMEOUT;
     net_arm(l, &e->timer, l->now + COMMIT_POLL, poll_commit, e);
 }

@@ -1,4 +1,4 @@
-/* clustered_deferred.h: holds requests that the meta leader cannot refuse yet, for about four seconds at
+/* clustered_deferred.h: holds requests that the meta leader cannot answer yet, for about four seconds at
  * most.
  *
  * A new cluster has a leader as soon as a quorum is there, but can place little until the last server is. And
@@ -14,9 +14,9 @@
 /* Call it when a task has found no suitable peers. Returns true if more servers are expected; the task then
  * goes to js_clustered_task again soon. After false the caller must refuse the task. */
 bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
-/* Completes a delete of something that the leader's table lacks. The reply is `not_found` once the removal is
+/* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */
-void js_clustered_refuse_delete(struct js_clustered *, struct js_task *, enum js_error not_found);
+void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);
 /* Drops the held tasks without completing them, when the API loop stops. */
 void js_clustered_drop_deferred(struct js_clustered *);
 
