@@ -19,9 +19,10 @@ static struct peer_set base_of(const struct asset_group *g)
     return s;
 }
 
-static bool lacks_peers(const struct stream_config *c, struct group_builder *d)
+/* During a scale-down the targets are the servers among which the leader has yet to choose. */
+static bool lacks_peers(const struct stream_config *c, const struct group_builder *d)
 {
-    return group_target(regroup_done(d))->count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
+    return d->desired.count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
 }
 
 /* As many servers as can be had, those that stay in front. */
