@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* How long a group waits after a write error before it opens its files again: doubled with each failure. */
 #define REOPEN_FIRST (500 * RAFT_MS)
@@ -54,6 +55,7 @@ struct raft_group {
     struct parcel *proposals, **proposals_end; /* gathered */
     size_t proposal_count, proposal_bytes;
     struct raft_group *next_proposer; /* on the shard's list of those with proposals */
+    bool sync_removal;                /* see raft_group_sync_removal */
 };
 
 /* One storage loop's work. */
@@ -478,6 +480,16 @@ struct raft_shard *raft_shard_new(const struct raft_shard_config *c)
     return s;
 }
 
+static enum store_rc remove_files(struct raft_group *g)
+{
+    enum store_rc rc = files_remove_tree(g->disk, g->dir);
+    char *slash = strrchr(g->dir, '/');
+    if (rc != STORE_OK || !g->sync_removal || slash == NULL)
+        return rc;
+    *slash = '\0';
+    return files_rc(disk_sync_dir(g->disk, g->dir));
+}
+
 static void free_group(struct raft_group *g)
 {
     struct raft_shard *s = g->shard;
@@ -491,7 +503,7 @@ static void free_group(struct raft_group *g)
         s->groups = g->next;
     if (g->next != NULL)
         g->next->prev = g->prev;
-    enum store_rc rc = g->remove ? files_remove_tree(g->disk, g->dir) : STORE_OK;
+    enum store_rc rc = g->remove ? remove_files(g) : STORE_OK;
     if (g->closed != NULL)
         g->closed(g->closed_ctx, rc);
     free(g->dir);
@@ -598,6 +610,11 @@ static void on_closed(struct net_task *task, struct net_loop *loop)
     g->gone = true;
     if (!g->syncing)
         free_group(g); /* else syncs_done does it */
+}
+
+void raft_group_sync_removal(struct raft_group *g)
+{
+    g->sync_removal = true;
 }
 
 void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ctx, enum store_rc rc),

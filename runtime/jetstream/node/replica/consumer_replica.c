@@ -495,6 +495,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
         complain(r, store_rc_text(rc));
     struct consumer_instance instance = r->instance;
     r->instance = (struct consumer_instance){.state = NULL};
+    raft_group_sync_removal(r->group);
     consumer_replica_close(r, true);
     bool ok = hosted_consumer_attach(h, slice_str(name), &config, created, &instance, why) != NULL;
     consumer_config_free(&config);

@@ -742,6 +742,8 @@ bool replica_release(struct hosted_stream *h)
     r->leaving = true;
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
         return false;
+    if (r->group != NULL)
+        raft_group_sync_removal(r->group);
     replica_close(h, true);
     for (size_t i = 0; i < h->consumers.count; i++) {
         struct hosted_consumer *c = h->consumers.items[i].value;
