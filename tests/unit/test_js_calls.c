@@ -509,6 +509,23 @@ static void test_nonsense(void)
     world_close(&w);
 }
 
+/* The assignment of a Go meta leader names the subject of the move itself. */
+static void test_an_applied_move_replies_with_the_stream_info(void)
+{
+    const struct js_api_request r = {.account = SLICE_LIT("A"),
+                                     .subject = SLICE_LIT("$JS.API.ACCOUNT.STREAM.MOVE.A.S"),
+                                     .reply = SLICE_LIT("inbox")};
+    struct js_world w;
+    world_open(&w);
+    CU_ASSERT(has(ask(&w, "STREAM.CREATE.S", "{\"name\":\"S\"}"), "did_create"));
+    world_forget(&w);
+    js_api_reply_applied(w.api, &r, SLICE_EMPTY, NULL, w.now);
+    CU_ASSERT_FATAL(w.sent_count > 0);
+    CU_ASSERT(
+        has(w.sent[w.sent_count - 1].data, TYPE("stream_update_response") ",\"config\":{\"name\":\"S\""));
+    world_close(&w);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_accounts),
     UNIT_TEST(test_api_levels),
@@ -524,6 +541,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_reset_documents),
     UNIT_TEST(test_snapshot),
     UNIT_TEST(test_restore),
+    UNIT_TEST(test_an_applied_move_replies_with_the_stream_info),
     UNIT_TEST(test_nonsense),
 };
 UNIT_MAIN("jetstream calls", tests)

@@ -25,9 +25,11 @@
     {                                                                                                  \
         pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL \
     }
-/* A stream of some account, by its name. */
+/* A stream of some account, by its name. A Go meta leader leaves the subject of a move in the assignment, and
+ * the stream's leader then replies as to an update. */
 #define MOVES                                                                                  \
-    CLUSTER(SYSTEM, "ACCOUNT.STREAM.MOVE.*.*", "stream_update_response", 7, 0, account_move),  \
+    {"ACCOUNT.STREAM.MOVE.*.*", "stream_update_response", "",  JS_SCOPE_SYSTEM, 7, 0,          \
+     start_account_move,        finish_stream_update,     NULL},                               \
         CLUSTER(SYSTEM, "ACCOUNT.STREAM.CANCEL_MOVE.*.*", "stream_cancel_move_response", 7, 0, \
                 account_cancel_move)
 #define SILENT(pattern)                                          \
