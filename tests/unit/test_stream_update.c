@@ -70,10 +70,12 @@ static void test_new_limit_takes_turns(void)
 }
 
 /* covers: JS-36 */
+/* The Go server forgets the id only when a timer runs, which a busy machine delays. */
 static void test_window(void)
 {
     PLAY(ANY, {"s.a", "Nats-Msg-Id: x\n", "", ACK(1)}, WAIT("300"),
-         UPDATE(ANY ",\"duplicate_window\":200000000"), WAIT("100"), {"s.a", "Nats-Msg-Id: x\n", "", ACK(2)});
+         UPDATE(ANY ",\"duplicate_window\":200000000"), WAIT("1500"),
+         {"s.a", "Nats-Msg-Id: x\n", "", ACK(2)});
 }
 
 /* covers: JS-106 JS-11 */
