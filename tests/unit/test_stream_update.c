@@ -70,12 +70,13 @@ static void test_new_limit_takes_turns(void)
 }
 
 /* covers: JS-36 */
-/* The Go server forgets the id only when a timer runs, which a busy machine delays. */
+/* After one update the Go server sometimes keeps the id, as if its timer had still seen the old window. After
+ * a second one, both windows have passed. */
 static void test_window(void)
 {
     PLAY(ANY, {"s.a", "Nats-Msg-Id: x\n", "", ACK(1)}, WAIT("300"),
-         UPDATE(ANY ",\"duplicate_window\":200000000"), WAIT("1500"),
-         {"s.a", "Nats-Msg-Id: x\n", "", ACK(2)});
+         UPDATE(ANY ",\"duplicate_window\":200000000"), UPDATE(ANY ",\"duplicate_window\":150000000"),
+         WAIT("100"), {"s.a", "Nats-Msg-Id: x\n", "", ACK(2)});
 }
 
 /* covers: JS-106 JS-11 */
