@@ -147,8 +147,8 @@ static bool was_member(const struct raft *r)
     return false;
 }
 
-/* One that is no member has done its duty. When its removal is what it has settled, it is an observer until
- * it is added again; else it only brought its log to the others, and may be added yet. */
+/* A leader that is not a member steps down. If it committed its own removal, it is an observer until it is
+ * added again. Otherwise it only replicated its log to the others, and may still be added. */
 void raft_changes_committed(struct raft *r)
 {
     if (r->role == RAFT_LEADER && r->peer_state_owed && !raft_change_in_progress(r))

@@ -5,7 +5,8 @@
  * repeats the ack.
  *
  * While such a stream is scaled or moved it can have a Raft log, and only its leader removes messages. The
- * reply then waits for an fsync of the consumer's state instead, which blocks the loop once in a turn.
+ * reply then waits for an fsync of the consumer's state instead. That blocks the loop once for each
+ * such consumer in a turn.
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_CONFIRM_H

@@ -383,7 +383,7 @@ static bool awaits_consumers(struct replica *r, int64_t now)
     for (const struct consumer_replica *c = r->stream->consumer_replicas; c != NULL;
          c = consumer_replica_next(c))
         count++;
-    for (size_t i = 0; i < r->stream->consumers.count; i++) /* those that have one replica yet */
+    for (size_t i = 0; i < r->stream->consumers.count; i++) /* those without a Raft group */
         count += ((const struct hosted_consumer *)r->stream->consumers.items[i].value)->replica == NULL;
     if (count >= r->awaited || now >= r->consumers_deadline)
         r->awaited = 0;
