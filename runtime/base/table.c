@@ -112,6 +112,17 @@ static void adjust(struct table *t)
     }
 }
 
+void table_prefetch(const struct table *t, const uint64_t *hashes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) /* no load of a bucket waits for the previous one */
+        prefetch(table_chain(t, hashes[i]));
+    for (size_t i = 0; i < count; i++) {
+        const struct table_link *first = table_chain(t, hashes[i]);
+        if (first != NULL)
+            prefetch(first->next);
+    }
+}
+
 void table_add(struct table *t, struct table_link *link, uint64_t hash)
 {
     link->hash = hash;

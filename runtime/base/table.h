@@ -74,6 +74,10 @@ static inline struct table_link *table_next(const struct table_link *link)
     return table_skip_to(link->next, link->hash);
 }
 
+/* Prefetches the buckets of these hashes and their first two items, so that the cache misses of several
+ * searches overlap. */
+void table_prefetch(const struct table *, const uint64_t *hashes, size_t count);
+
 void table_add(struct table *, struct table_link *, uint64_t hash);
 /* The item must be in the table. */
 void table_remove(struct table *, struct table_link *);

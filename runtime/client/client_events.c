@@ -305,6 +305,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
     if (!client_gate(c, all))
         return 0;
     slice in = all;
+    const uint8_t *prefetched = in.ptr;
     if (!is_leftover(conn, all))
         begin_read(c);
     while (may_go_on(c)) {
@@ -315,10 +316,13 @@ size_t client_bytes(struct net_conn *conn, slice all)
                 on_error(c, &ev, is_leftover(conn, all) ? 0 : conn->spill_len);
             break;
         }
-        if (ev.kind == CODEC_CLIENT_PUB) /* most are */
+        if (ev.kind == CODEC_CLIENT_PUB) { /* most are */
             on_pub(c, &ev, &in);
-        else
+        } else {
+            if ((ev.kind == CODEC_CLIENT_SUB || ev.kind == CODEC_CLIENT_UNSUB) && in.ptr >= prefetched)
+                prefetched = client_prefetch_subs(c, in);
             on_event(c, &ev, &in);
+        }
         if (c->origin.stall > ORIGIN_PACING_NS)
             stall(c);
     }

@@ -145,6 +145,9 @@ static inline void client_settle(struct outbox *o)
 /* client_sub.c */
 void client_sub(struct client *c, const struct codec_client_sub *ev);
 void client_unsub(struct client *c, const struct codec_client_unsub *ev);
+/* Prefetches for the SUB and UNSUB lines at the front of `in`, and returns the end of those that it has read.
+ * Changes neither the parser nor the subscriptions. */
+const uint8_t *client_prefetch_subs(const struct client *c, slice in);
 /* Remove the subscriptions that the present permissions do not allow, and tell the client. */
 void client_check_subs(struct client *c);
 void client_reap_expired(struct client *c);

@@ -179,6 +179,35 @@ void client_unsub(struct client *c, const struct codec_client_unsub *ev)
         client_drop_sub(c, sub);
 }
 
+/* ---- runs of SUB and UNSUB ---- */
+
+const uint8_t *client_prefetch_subs(const struct client *c, slice in)
+{
+    struct codec_client parser = c->parser;
+    struct codec_client_event ev;
+    slice subjects[SUBLIST_PREFETCH_RUN], unsubs[SUBLIST_PREFETCH_RUN];
+    size_t count = 0, unsub_count = 0;
+    for (int i = 0; i < SUBLIST_PREFETCH_RUN && in.len > 0 && (in.ptr[0] == 'S' || in.ptr[0] == 'U'); i++) {
+        if (codec_client_next(&parser, &in, &ev) != CODEC_EVENT)
+            break;
+        if (ev.kind == CODEC_CLIENT_SUB) {
+            sid_map_prefetch(&c->subs, ev.sub.sid);
+            subjects[count++] = ev.sub.subject;
+        } else if (ev.kind == CODEC_CLIENT_UNSUB) {
+            sid_map_prefetch(&c->subs, ev.unsub.sid);
+            unsubs[unsub_count++] = ev.unsub.sid;
+        }
+    }
+    for (size_t i = 0; i < unsub_count; i++) { /* an UNSUB names no subject, so that takes a second step */
+        const struct sub *sub = sid_map_find(&c->subs, unsubs[i]);
+        if (sub != NULL)
+            subjects[count++] = sub_subject(sub);
+    }
+    if (count > 1)
+        sublist_prefetch_local(c->principal.account->sublist, subjects, count);
+    return in.ptr;
+}
+
 /* ---- the ends of many ---- */
 
 /* Take the list of what has expired; *all: it is not complete, look through all subscriptions. */

@@ -1,6 +1,7 @@
 #include "client/sid_map.h"
 
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include <stdlib.h>
 
 #define MIN_SLOTS 8
@@ -28,6 +29,15 @@ struct sub *sid_map_find(const struct sid_map *m, slice sid)
             return m->slots[i];
     }
     return NULL;
+}
+
+void sid_map_prefetch(const struct sid_map *m, slice sid)
+{
+    if (m->slots == NULL)
+        return;
+    size_t i = hash_of(m, sid) & m->mask;
+    prefetch(&m->hashes[i]);
+    prefetch(&m->slots[i]);
 }
 
 static void put(struct sid_map *m, struct sub *sub, uint32_t hash)

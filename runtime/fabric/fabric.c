@@ -244,7 +244,10 @@ bool fabric_register(struct route *r)
     bool slotted = r->pooled && r->account[0] == '\0';
     if (slotted && r->link.dial != NULL)
         r->slot = pool_free_slot(old, r);
-    bool known = (slotted && r->slot >= r->slots) || pool_has(old, r);
+    struct route *same = pool_find(old, r);
+    if (same != NULL)
+        atomic_store(&same->duplicated_at, r->link.conn.loop->now);
+    bool known = (slotted && r->slot >= r->slots) || same != NULL;
     struct route_set *set = known ? NULL : set_with(old, r, NULL);
     if (set != NULL) {
         route_send_deferred_info(r); /* once the others see the route, they write to it */
@@ -302,6 +305,14 @@ static void interest_changed(void *ctx, struct epoch_reader *caller, slice subje
         gateway_interest_changed(link, caller, subject, queue, before, after);
 }
 
+static void prefetch_adverts(void *ctx, const slice *subjects, size_t count)
+{
+    const struct account_link *link = ctx;
+    route_prefetch_adverts(link, subjects, count);
+    if (link->gateways != NULL)
+        gateway_prefetch_adverts(link, subjects, count);
+}
+
 static void remote_changed(void *ctx, struct epoch_reader *caller, const struct sub *sub, bool came,
                            uint64_t local)
 {
@@ -326,6 +337,7 @@ static void watch(struct account_link *link)
     link->leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.params.env);
     link->gateways = f->gateways == NULL ? NULL : gateway_account_new(f->options.params.env);
     sublist_set_edge(sl, interest_changed, link, true); /* a reload may have brought some with the account */
+    sublist_set_prefetch(sl, prefetch_adverts);
     if (link->leafs != NULL)
         sublist_set_remote(sl, remote_changed);
     else if (link->gateways != NULL)
@@ -653,6 +665,7 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
         atomic_store(&link->account->link, NULL);
         sublist_set_edge(link->account->sublist, NULL, NULL, false);
         sublist_set_remote(link->account->sublist, NULL);
+        sublist_set_prefetch(link->account->sublist, NULL);
         leaf_account_free(link->leafs);
         gateway_account_free(link->gateways);
         account_unref(link->account, r);

@@ -128,6 +128,18 @@ static void page_each(const struct dirhash_page *p, void (*fn)(void *, uint64_t)
     }
 }
 
+static void prefetch_entry(void *ctx, uint64_t entry)
+{
+    (void)ctx;
+    prefetch((const void *)(uintptr_t)entry);
+}
+
+/* Call before the entries of a page are moved, because `hash_of` reads what each points to. */
+static void page_prefetch(const struct dirhash_page *p)
+{
+    page_each(p, prefetch_entry, NULL);
+}
+
 /* ---- pages and directory ---- */
 
 /* Lets all directory entries of the page's range point to it. */
@@ -242,6 +254,7 @@ bool dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash)
         bool ok;
         if (p->taken < cap)
             return true;
+        page_prefetch(p);
         if (p->live < cap - cap / 4) /* a quarter of it is removed slots */
             ok = page_rebuild(h, r, p, p->groups);
         else if (may_split(h, p))
@@ -296,6 +309,8 @@ static void page_merge(struct dirhash *h, struct epoch_reader *r, struct dirhash
         if (m == NULL)
             return; /* two pages where one would do are no fault */
         struct deal deal = {.h = h, .to = {m, m}, .bit = 64};
+        page_prefetch(p);
+        page_prefetch(q);
         page_each(p, deal_one, &deal);
         page_each(q, deal_one, &deal);
         if (p->depth == d->depth)

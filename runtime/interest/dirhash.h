@@ -14,6 +14,7 @@
 #define INTEREST_DIRHASH_H
 
 #include "base/epoch.h"
+#include "base/prefetch.h"
 
 enum {
     DIRHASH_GROUP = 7,
@@ -72,6 +73,17 @@ static inline struct dirhash_page *dirhash_page_of(const struct dirhash *h, uint
     struct dirhash_dir *d = atomic_load_explicit(&h->dir, memory_order_acquire);
     size_t i = d->depth == 0 ? 0 : (size_t)(hash >> (64 - d->depth));
     return atomic_load_explicit(&d->page[i], memory_order_acquire);
+}
+
+/* Prefetches the two cache lines that dirhash_seek will read. The page's size is in one of them, so this
+ * assumes the size that pages have once the table has split. */
+static inline void dirhash_prefetch(const struct dirhash *h, uint64_t hash)
+{
+    const struct dirhash_page *p = dirhash_page_of(h, hash);
+    size_t group = (size_t)(hash >> 7) % DIRHASH_PAGE_GROUPS;
+    prefetch(p);
+    /* Integer arithmetic, because the address may lie beyond the page of a small table. */
+    prefetch((const void *)((uintptr_t)p->group + group * sizeof *p->group));
 }
 
 static inline void dirhash_look(struct dirhash_pos *pos)

@@ -255,6 +255,30 @@ void sublist_remove_many(struct sublist *sl, struct epoch_reader *r, struct sub 
     }
 }
 
+/* ---- prefetching ---- */
+
+void sublist_prefetch(const struct sublist *sl, slice subject)
+{
+    dirhash_prefetch(&sl->literals, sublist_hash(sl, subject));
+}
+
+void sublist_prefetch_local(struct sublist *sl, const slice *subjects, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        sublist_prefetch(sl, subjects[i]);
+    latch_take(&sl->lock);
+    if (sl->edge != NULL && sl->prefetch != NULL)
+        sl->prefetch(sl->edge_ctx, subjects, count);
+    latch_release(&sl->lock);
+}
+
+void sublist_set_prefetch(struct sublist *sl, sublist_prefetch_fn fn)
+{
+    latch_take(&sl->lock);
+    sl->prefetch = fn;
+    latch_release(&sl->lock);
+}
+
 /* ---- the edge hook ---- */
 
 struct replay {

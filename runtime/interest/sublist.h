@@ -27,6 +27,7 @@
 enum {
     SUBLIST_SLOTS_MAX = 256,      /* loops and other readers with a scratch */
     SUBLIST_BATCH = 256,          /* removals, or subjects told anew, under one hold of the lock */
+    SUBLIST_PREFETCH_RUN = 16,    /* changes for which a caller prefetches at a time */
     SUBLIST_CACHE_ENTRIES = 1024, /* cached subjects of one scratch, for all accounts together */
     SUBLIST_REMEMBERED_MAX =
         124,               /* bytes of a subject that a result remembers; longer ones are matched anew */
@@ -133,6 +134,10 @@ typedef void (*sublist_edge_fn)(void *ctx, struct epoch_reader *caller, slice su
 typedef void (*sublist_remote_fn)(void *ctx, struct epoch_reader *caller, const struct sub *s, bool came,
                                   uint64_t local);
 
+/* Announces that the edge hook may soon hear of plain interest in these subjects, so that it can prefetch.
+ * Runs under the rules of sublist_edge_fn. */
+typedef void (*sublist_prefetch_fn)(void *ctx, const slice *subjects, size_t count);
+
 struct sublist_options {
     uint64_t id;          /* unique among all sublists that a scratch will ever see, and not 0 */
     uint64_t seed;        /* of the hashes: random, so that nobody can choose colliding subjects */
@@ -154,6 +159,8 @@ void sublist_set_edge(struct sublist *sl, sublist_edge_fn fn, void *ctx, bool re
 /* [any] The hook for what is SUB_REMOTE, with the context of the other one. Before it returns, `fn` is told
  * of all that are there, without a caller and with local = 0: O(all). */
 void sublist_set_remote(struct sublist *sl, sublist_remote_fn fn);
+/* [any] Sets the hook of sublist_prefetch_local, which gets the edge hook's context. NULL removes it. */
+void sublist_set_prefetch(struct sublist *sl, sublist_prefetch_fn fn);
 
 /* [any] One bounded step over the present interest, for a peer that is new: fn as from nothing to the present
  * number (0 where only SUB_REMOTE ones are), once for each subject and queue, under the lock. false when all
@@ -169,6 +176,14 @@ bool sublist_replay_step(struct sublist *sl, struct sublist_scan *scan, struct e
  * a subject that is no valid subscription, -ENOMEM. On success the sublist owns the memory of `s` until
  * sublist_remove. A sub that was removed is never inserted again. O(tokens). */
 int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
+
+/* [online reader] Prefetches the slot that inserting or removing a literal subscription to `subject` will
+ * read. In a large sublist that cache miss costs more than the rest of the change, unless it overlaps with
+ * others: call this for up to SUBLIST_PREFETCH_RUN subjects, and then make their changes. */
+void sublist_prefetch(const struct sublist *sl, slice subject);
+/* [online reader] The same for a run of subscriptions that are not SUB_REMOTE. It also lets the edge hook
+ * prefetch. */
+void sublist_prefetch_local(struct sublist *sl, const slice *subjects, size_t count);
 
 /* [any] Take out and retire: the memory is freed when no reader can see it. `s` must be in. O(tokens). */
 void sublist_remove(struct sublist *sl, struct epoch_reader *r, struct sub *s);

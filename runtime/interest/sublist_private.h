@@ -48,6 +48,7 @@ struct sublist {
     sublist_edge_fn edge;
     void *edge_ctx;
     sublist_remote_fn remote;
+    sublist_prefetch_fn prefetch;
     _Atomic uint64_t count;
     uint64_t inserts;
     uint64_t removes;

@@ -142,6 +142,37 @@ static void test_lost_routes(void)
     close_book(&b, m);
 }
 
+#define POOLED(n, more) \
+    "listen: \"10.0.0." n ":4222\"\ncluster { name: c, listen: \"10.0.0." n ":6222\"" more " }\n"
+
+/* Two servers dial each other at the same time, each keeps another connection, and so both connections close.
+ * The servers do not wait the usual second before they dial again. */
+static void test_crossed_dials(void)
+{
+    unsigned crossed = 0;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct book b;
+        double at[2];
+        struct sim_server *one = sim_server_new(seed, 1, POOLED("1", "")),
+                          *two = sim_server_beside(one, 1, POOLED("2", ""));
+        struct sim_client *from = sim_client_new(one, true), *to = sim_client_new(two, true);
+        sim_client_send(to, "SUB x 1\r\n");
+        sim_delay(sim_server_host(one), sim_server_host(two), SECOND / 500);
+        sim_delay(sim_server_host(two), sim_server_host(one), SECOND / 500);
+        open_book(&b, one);
+        CU_ASSERT_FATAL(sim_server_reload(one, POOLED("1", ", routes: [ \"nats://10.0.0.2:6222\" ]")));
+        CU_ASSERT_FATAL(sim_server_reload(two, POOLED("2", ", routes: [ \"nats://10.0.0.1:6222\" ]")));
+        sim_server_run(one, 9 * SECOND / 10);
+        sim_client_send(from, "PUB x 0\r\n\r\n");
+        sim_server_run(one, SECOND / 20);
+        CU_ASSERT_EQUAL(sim_client_count(to, "MSG x"), 1);
+        fflush(b.file);
+        crossed += times_of(b.text, "Duplicate Route", 0, at, 2) == 2;
+        close_book(&b, one);
+    }
+    CU_ASSERT(crossed >= 10);
+}
+
 /* ---- gateways ---- */
 
 #define CLUSTER(n, name, more)                                                                  \
@@ -243,11 +274,8 @@ static void test_nearest_cluster(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_pings),
-    UNIT_TEST(test_pings_of_a_hub),
-    UNIT_TEST(test_lost_routes),
-    UNIT_TEST(test_configured_gateways),
-    UNIT_TEST(test_gateways_heard_of),
+    UNIT_TEST(test_pings),           UNIT_TEST(test_pings_of_a_hub),      UNIT_TEST(test_lost_routes),
+    UNIT_TEST(test_crossed_dials),   UNIT_TEST(test_configured_gateways), UNIT_TEST(test_gateways_heard_of),
     UNIT_TEST(test_nearest_cluster),
 };
 UNIT_MAIN("when servers speak to each other", tests)

@@ -129,6 +129,19 @@ void gateway_interest_changed(struct account_link *at, struct epoch_reader *call
         tell_all(at, caller, subject, queue, after > 0);
 }
 
+void gateway_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count)
+{
+    const struct gateway_set *set = gateways_now(at->fabric->gateways);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct gateway *g = set->gateways[i];
+        if (gateway_outbound(g))
+            continue;
+        pthread_mutex_lock(&g->lock);
+        adverts_prefetch(&g->adverts, at->account->id, subjects, count);
+        pthread_mutex_unlock(&g->lock);
+    }
+}
+
 void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller, const struct sub *sub,
                             bool came, uint64_t local)
 {

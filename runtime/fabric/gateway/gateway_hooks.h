@@ -27,6 +27,8 @@ void gateway_interest_changed(struct account_link *at, struct epoch_reader *call
                               slice queue, uint64_t before, uint64_t after);
 void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller, const struct sub *sub,
                             bool came, uint64_t local);
+/* Prefetches what gateway_interest_changed will read for plain interest in these subjects. */
+void gateway_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count);
 
 /* [any loop] Returns false unless a message from a route or gateway has a mapped reply as its subject
  * (mapped_reply.h). Otherwise it forwards the message to the named server, publishes it here, or drops it if

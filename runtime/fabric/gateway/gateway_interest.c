@@ -6,12 +6,11 @@
 #include "fabric/gateway/gateway_private.h"
 
 #include "account/loader.h"
+#include "fabric/link/interest_key.h"
 
 #include <midge/subject.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-#define KEY_MAX    512 /* keys up to here need no memory */
 #define MISSES_MAX 100000
 
 /* ---- accounts ---- */
@@ -122,24 +121,12 @@ static void drop(struct gateway *g, struct remote_interest *h, struct sub *sub)
     release(g, h, sub);
 }
 
-/* "account subject queue" */
-static slice key_of(const struct codec_fabric_interest *in, char *room, size_t size, char **longer)
-{
-    size_t need = in->account.len + in->subject.len + in->queue.len + 3;
-    *longer = need > size ? malloc(need) : NULL;
-    char *to = need > size ? *longer : room;
-    if (to == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(to, need, "%.*s %.*s %.*s", LOG_SLICE(in->account), LOG_SLICE(in->subject),
-                     LOG_SLICE(in->queue));
-    return slice_make(to, (size_t)n);
-}
-
 static void store(struct gateway *g, struct remote_interest *h, const struct codec_fabric_interest *in,
                   bool gained)
 {
-    char room[KEY_MAX], *longer;
-    slice key = key_of(in, room, sizeof room, &longer);
+    struct interest_key made;
+    interest_key_make(&made, CODEC_GATEWAY, in);
+    const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&g->subs, key);
     /* Held interest serves the first local login. An account that only other clusters use is not fetched, as
      * its JWT would then spread to every resolver, unless its interest comes near the bounds. */
@@ -150,7 +137,7 @@ static void store(struct gateway *g, struct remote_interest *h, const struct cod
         add(g, h, make_sub(g, in->subject, in->queue, key));
     else if (!gained && known != NULL)
         drop(g, h, known);
-    free(longer);
+    interest_key_free(&made);
 }
 
 /* Plain interest of an account that does not say all: only what it does not want is kept. */
@@ -188,6 +175,14 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
         note_miss(g, h, in->subject, gained);
     if (!plain || h->mode >= INTEREST_TRANSITIONING)
         store(g, h, in, gained);
+}
+
+void gateway_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)
+{
+    const struct gateway *g = gateway_of(l);
+    const struct remote_interest *h = find(g, in->account); /* only this loop changes the table */
+    if (h != NULL && h->account != NULL)
+        interest_prefetch(&g->subs, h->account->sublist, CODEC_GATEWAY, in);
 }
 
 /* ---- whole accounts ---- */

@@ -213,6 +213,8 @@ void gateway_each_advertised(struct gateway *g, slice name,
 
 /* The link_kind callback for RS+ and RS-. It closes an inbound connection that sends them. */
 void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* The link_kind callback for a line that gateway_on_interest will get soon. */
+void gateway_prefetch_interest(struct link *l, const struct codec_fabric_interest *in);
 /* The link_kind callback for A+ and A-. */
 void gateway_on_account(struct link *l, slice account, bool gained);
 /* [the connection's loop] Records that the peer starts, or has `ended`, sending all its interest in an

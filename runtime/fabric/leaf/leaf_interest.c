@@ -10,13 +10,12 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
+#include "fabric/link/interest_key.h"
 
 #include <assert.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define KEY_MAX 512 /* keys up to here need no memory */
 
 /* ---- what other servers want ---- */
 
@@ -643,18 +642,6 @@ void leaf_readvertise(struct leaf *f)
 
 /* ---- the peer's ---- */
 
-/* "subject queue": the subscription's sid. */
-static slice key_of(const struct codec_fabric_interest *in, char *room, size_t size, char **longer)
-{
-    size_t need = in->subject.len + in->queue.len + 2;
-    *longer = need > size ? malloc(need) : NULL;
-    char *to = need > size ? *longer : room;
-    if (to == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(to, need, "%.*s %.*s", LOG_SLICE(in->subject), LOG_SLICE(in->queue));
-    return slice_make(to, (size_t)n);
-}
-
 /* These are about this connection alone. */
 static bool is_own_affair(slice subject)
 {
@@ -723,7 +710,6 @@ static bool is_refused(struct leaf *f, slice subject, slice queue)
 void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained)
 {
     struct leaf *f = leaf_of(l);
-    char room[KEY_MAX], *longer;
     if (f->at == NULL)
         return;
     if (!codec_subject_is_subscription(in->subject)) {
@@ -737,13 +723,22 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
         refuse_loop(f);
         return;
     }
-    slice key = key_of(in, room, sizeof room, &longer);
+    struct interest_key made;
+    interest_key_make(&made, CODEC_LEAF, in);
+    const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&f->subs, key);
     if (known != NULL && !gained)
         remove_interest(f, known);
     else if (key.len > 0 && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
         add_interest(f, in, key, known);
-    free(longer);
+    interest_key_free(&made);
+}
+
+void leaf_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)
+{
+    const struct leaf *f = leaf_of(l);
+    if (f->at != NULL)
+        interest_prefetch(&f->subs, f->principal.account->sublist, CODEC_LEAF, in);
 }
 
 void leaf_drop_interest(struct leaf *f)

@@ -283,6 +283,8 @@ bool leaf_begin_interest(struct leaf *f);
 void leaf_readvertise(struct leaf *f);
 /* The link_kind callback that adds (`gained`) or removes a subscription of the peer. */
 void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* The link_kind callback for a line that leaf_on_interest will get soon. */
+void leaf_prefetch_interest(struct link *l, const struct codec_fabric_interest *in);
 /* Lets the peer's subscriptions receive the streams that the account imports now, and no others. */
 void leaf_follow_streams(struct leaf *f);
 /* Unregisters the connection and removes all of the peer's interest. */

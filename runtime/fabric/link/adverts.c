@@ -1,5 +1,8 @@
 #include "fabric/link/adverts.h"
 
+#include "interest/sublist.h"
+
+#include <assert.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -70,6 +73,15 @@ uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)
 {
     const struct told_entry *e = find(t, hash_of(t, k), k);
     return e == NULL ? 0 : e->number;
+}
+
+void adverts_prefetch(const struct adverts *t, uint64_t account, const slice *subjects, size_t count)
+{
+    uint64_t hashes[SUBLIST_PREFETCH_RUN];
+    assert(count <= SUBLIST_PREFETCH_RUN);
+    for (size_t i = 0; i < count; i++)
+        hashes[i] = hash_of(t, &(struct adverts_key){.account = account, .subject = subjects[i]});
+    table_prefetch(&t->table, hashes, count);
 }
 
 struct walk {

@@ -480,6 +480,26 @@ static void trace(const struct link *l, const uint8_t *line, const struct codec_
              (const char *)line);
 }
 
+static bool is_interest(const struct codec_fabric_event *e)
+{
+    return e->kind == CODEC_FABRIC_SUB || e->kind == CODEC_FABRIC_UNSUB;
+}
+
+/* Reads the next interest lines of `in` with a copy of the parser and prefetches for them, so that their
+ * cache misses overlap. Returns the end of those lines. */
+static __attribute__((noinline)) const uint8_t *read_ahead(struct link *l, slice in)
+{
+    struct codec_fabric parser = l->parser;
+    struct codec_fabric_event e;
+    /* RS+, RS-, LS+ and LS- are the verbs with this second letter. */
+    for (int i = 0; i < SUBLIST_PREFETCH_RUN && in.len > 1 && in.ptr[1] == 'S'; i++) {
+        if (codec_fabric_next(&parser, &in, &e) != CODEC_EVENT || !is_interest(&e))
+            break;
+        l->kind->prefetch_interest(l, &e.interest);
+    }
+    return in.ptr;
+}
+
 static size_t on_bytes(struct net_conn *conn, slice all)
 {
     struct link *l = link_of(conn);
@@ -491,6 +511,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
             return used;
         in = slice_from(in, used);
     }
+    const uint8_t *prefetched = in.ptr;
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
         struct codec_fabric_event e;
         if (codec_fabric_at_verb(&l->parser) && !may_speak(l, in))
@@ -506,6 +527,8 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         }
         if (begins)
             trace(l, line, &e);
+        if (is_interest(&e) && in.ptr >= prefetched)
+            prefetched = read_ahead(l, in);
         on_event(l, &e, &in);
         if (l->input_is_compressed && !conn->closing)
             return give_to_pack(l, in) ? all.len : 0;

@@ -83,6 +83,8 @@ struct link_kind {
     void (*on_connect)(struct link *l, slice json);
     void (*on_info)(struct link *l, slice json);
     void (*on_interest)(struct link *l, const struct codec_fabric_interest *in, bool gained);
+    /* Announces a line that on_interest will get soon, so that the kind can prefetch. Changes no state. */
+    void (*prefetch_interest)(struct link *l, const struct codec_fabric_interest *in);
     void (*on_account)(struct link *l, slice account, bool gained); /* A+ and A-; NULL ignores them */
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);

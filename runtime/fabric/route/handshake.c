@@ -302,6 +302,7 @@ static void meet(struct route *r, const struct codec_info *info)
         return;
     if (!fabric_register(r)) {
         link_log(&r->link, LOG_DBG, "Detected duplicate remote route \"%s\"", r->id);
+        r->duplicate = true;
         if (r->link.dial != NULL)
             give_way(server_of(r->link.dial), info->server_id);
         link_close(&r->link, "Duplicate Route");

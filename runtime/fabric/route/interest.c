@@ -61,6 +61,19 @@ void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subjec
     tell_all(link, caller, &key, after);
 }
 
+void route_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count)
+{
+    const struct route_set *set = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct route *r = set->routes[i];
+        if (!pool_serves(r, at))
+            continue;
+        pthread_mutex_lock(&r->lock);
+        adverts_prefetch(&r->adverts, at->account->id, subjects, count);
+        pthread_mutex_unlock(&r->lock);
+    }
+}
+
 void route_leaf_interest(struct account_link *at, const struct epoch_reader *caller, slice origin,
                          slice subject, slice queue, uint64_t number)
 {

@@ -60,21 +60,21 @@ bool pool_serves(const struct route *r, const struct account_link *link)
     return !link->dedicated && link->slot == r->slot;
 }
 
-bool pool_has(const struct route_set *set, const struct route *r)
+struct route *pool_find(const struct route_set *set, const struct route *r)
 {
     for (size_t i = 0; set != NULL && i < set->count; i++) {
-        const struct route *o = set->routes[i];
+        struct route *o = set->routes[i];
         if (strcmp(o->id, r->id) == 0 && strcmp(o->account, r->account) == 0 && o->slot == r->slot)
-            return true;
+            return o;
     }
-    return false;
+    return NULL;
 }
 
 unsigned pool_free_slot(const struct route_set *set, const struct route *r)
 {
     struct route wanted = {.slot = 0};
     memcpy(wanted.id, r->id, sizeof wanted.id);
-    while (wanted.slot < r->slots && pool_has(set, &wanted))
+    while (wanted.slot < r->slots && pool_find(set, &wanted) != NULL)
         wanted.slot++;
     return wanted.slot;
 }

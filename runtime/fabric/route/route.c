@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#define CROSSING_NS INT64_C(500000000) /* above the round trip between the servers of a cluster */
+
 static void init(struct link *l)
 {
     struct route *r = route_of(l);
@@ -25,12 +27,22 @@ static void begin(struct link *l)
     route_begin_handshake(route_of(l));
 }
 
+/* Two servers that dial each other at the same time may each keep another connection, and so close both.
+ * Returns whether this route may have ended that way: it was refused as a duplicate, or it closed just after
+ * a duplicate of it was refused. */
+static bool may_have_crossed(const struct route *r)
+{
+    int64_t duplicated_at = atomic_load(&r->duplicated_at);
+    return r->duplicate || (duplicated_at != 0 && r->link.conn.loop->now - duplicated_at < CROSSING_NS);
+}
+
 static void end(struct link *l)
 {
     struct route *r = route_of(l);
     net_disarm(l->conn.loop, &r->replay_timer);
-    /* One that was only heard of, and has worked, has nothing else to wait for. */
-    if (l->dial != NULL && r->registered && !route_explicit(r))
+    /* After a crossing, and after the loss of a route learnt by gossip, only the dial's jitter delays the
+     * next attempt. The dial skips that attempt if the duplicate has survived. */
+    if (l->dial != NULL && (may_have_crossed(r) || (r->registered && !route_explicit(r))))
         l->dial->hold = -l->dial->kind->wait;
     if (r->registered)
         fabric_unregister(r);
@@ -89,6 +101,7 @@ static const struct link_kind kind = {.name = "Route",
                                       .on_connect = route_on_connect,
                                       .on_info = route_on_info,
                                       .on_interest = route_on_interest,
+                                      .prefetch_interest = route_prefetch_interest,
                                       .on_message = route_on_message,
                                       .on_pong = pool_on_pong,
                                       .renewed = renewed,

@@ -60,6 +60,9 @@ struct route {
     uint8_t gossip;           /* the GOSSIP_* mode of that INFO, or 0 */
     bool auth_required;       /* the peer requires routes to authenticate */
     bool registered;          /* it is in fabric.routes */
+    bool duplicate;           /* this server has refused it as a duplicate */
+    /* Monotonic ns, or 0: when this server last refused another route as a duplicate of this one. */
+    _Atomic int64_t duplicated_at;
     /* The peer's capabilities, from its INFO. Messages may be sent to it before that arrives. */
     atomic_bool headers, leafs;
     atomic_bool forgets_leafs; /* it can remove leaf interest by origin cluster */
@@ -257,8 +260,8 @@ bool pool_wants(const struct route *r);
 unsigned pool_slot(const struct fabric *f, slice account);
 /* [any] Returns whether this route carries the account's interest. */
 bool pool_serves(const struct route *r, const struct account_link *link);
-/* Returns whether the set has a route with the same server, account and slot. */
-bool pool_has(const struct route_set *set, const struct route *r);
+/* Returns the set's route with the same server, account and slot, or NULL. */
+struct route *pool_find(const struct route_set *set, const struct route *r);
 /* Returns the lowest slot without a route to r's server, or r->slots if there is none. */
 unsigned pool_free_slot(const struct route_set *set, const struct route *r);
 /* [the route's loop] Negotiates pooling from the peer's first INFO. Returns false if it closed the link. */
@@ -329,6 +332,8 @@ void route_follow_accounts(struct route *r);
 void route_drop_unexported(struct route *r);
 /* The link_kind callback that adds (`gained`) or removes a subscription of the peer. */
 void route_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
+/* The link_kind callback for a line that route_on_interest will get soon. */
+void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *in);
 /* [the route's loop] Removes all of the peer's interest. */
 void route_drop_interest(struct route *r);
 /* [the route's loop] Removes the peer's interest in one account, which another route will carry. */
@@ -339,6 +344,8 @@ void route_drop_account(struct route *r, slice account);
 /* The sublists' hook, which advertises a change of interest on the routes. `ctx` is a struct account_link. */
 void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
                             uint64_t before, uint64_t after);
+/* Prefetches what route_interest_changed will read for plain interest in these subjects. */
+void route_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count);
 
 /* Advertises the interest of leaf nodes in cluster `origin` ("_": no cluster). `number` counts queue
  * members, is nonzero for plain interest, and 0 to withdraw. The caller holds the account's sublist lock. */

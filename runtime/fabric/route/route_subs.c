@@ -6,16 +6,14 @@
 #include "fabric/route/route.h"
 
 #include "account/loader.h"
+#include "fabric/link/interest_key.h"
 
 #include <midge/subject.h>
-#include <stdio.h>
 #include <stdlib.h>
-
-#define KEY_MAX 512 /* keys up to here need no memory */
 
 struct route_account {
     struct account *account; /* a reference; NULL: not loaded, and `subs` are held */
-    struct sid_map subs;     /* by key_of */
+    struct sid_map subs;     /* by interest_key */
     struct held_account held;
     slice name; /* in `text` */
     uint8_t text[];
@@ -27,19 +25,6 @@ static struct epoch_reader *reader_of(const struct route *r)
 }
 
 /* ---- subscriptions ---- */
-
-/* "origin account subject queue": what one line is about, and the subscription's sid. */
-static slice key_of(const struct codec_fabric_interest *in, char *room, size_t size, char **longer)
-{
-    size_t need = in->origin.len + in->account.len + in->subject.len + in->queue.len + 4;
-    *longer = need > size ? malloc(need) : NULL;
-    char *to = need > size ? *longer : room;
-    if (to == NULL)
-        return SLICE_EMPTY;
-    int n = snprintf(to, need, "%.*s %.*s %.*s %.*s", LOG_SLICE(in->origin), LOG_SLICE(in->account),
-                     LOG_SLICE(in->subject), LOG_SLICE(in->queue));
-    return slice_make(to, (size_t)n);
-}
 
 static struct sub *make_sub(struct route *r, slice subject, slice queue, slice key, uint32_t weight)
 {
@@ -197,7 +182,6 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
 {
     struct route *r = route_of(l);
     struct codec_fabric_interest in = *said;
-    char room[KEY_MAX], *longer;
     if (r->account[0] != '\0')
         in.account = slice_str(r->account);
     if (!codec_subject_is_subscription(in.subject)) {
@@ -213,15 +197,28 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
         a = add_account(r, in.account);
     if (a == NULL || !follow_account(r, a))
         return;
-    slice key = key_of(&in, room, sizeof room, &longer);
+    struct interest_key made;
+    interest_key_make(&made, CODEC_ROUTE, &in);
+    const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&a->subs, key);
     if (known != NULL && !gained)
         remove_sub(r, a, known);
     else if (key.len > 0 && gained && (known == NULL || in.queue.len > 0))
         add_sub(r, a, make_sub(r, in.subject, in.queue, key, in.weight), known);
-    free(longer);
+    interest_key_free(&made);
     if (a->account == NULL && a->subs.count == 0 && !a->held.incomplete)
         remove_account(r, a);
+}
+
+void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *said)
+{
+    const struct route *r = route_of(l);
+    struct codec_fabric_interest in = *said;
+    if (r->account[0] != '\0')
+        in.account = slice_str(r->account);
+    const struct route_account *a = names_get(&r->accounts, in.account);
+    if (a != NULL && a->account != NULL)
+        interest_prefetch(&a->subs, a->account->sublist, CODEC_ROUTE, &in);
 }
 
 void route_drop_unexported(struct route *r)
