@@ -575,7 +575,7 @@ static void on_work(void *ctx)
 {
     struct sim_done *d = ctx;
     struct sim_loop *l = d->loop, *outer = l->world->running;
-    if (l->env->frozen || l->env->host->jobs_held) {
+    if (l->env->frozen || l->env->host->jobs_held || (l->env->host->yielding_jobs_held && d->job.yields)) {
         sched_after(l->world->sched, MS, on_work, d);
         return;
     }
@@ -593,6 +593,11 @@ static void on_work(void *ctx)
 void sim_hold_jobs(struct sim_host *h, bool on)
 {
     h->jobs_held = on;
+}
+
+void sim_hold_yielding_jobs(struct sim_host *h, bool on)
+{
+    h->yielding_jobs_held = on;
 }
 
 static int op_job(struct env_loop *base, const struct env_job *job)

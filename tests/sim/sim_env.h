@@ -82,6 +82,8 @@ void sim_reset(struct sim_host *a, struct sim_host *b);
 void sim_host_power(struct sim_host *h, bool on);
 /* The jobs of its processes take for ever, until this is taken back. */
 void sim_hold_jobs(struct sim_host *h, bool on);
+/* The same for the jobs of low priority alone (env_job.yields). */
+void sim_hold_yielding_jobs(struct sim_host *h, bool on);
 
 /* ---- processes ---- */
 

@@ -21,7 +21,7 @@ struct sim_host {
     struct sim_world *world;
     unsigned id;
     bool off;
-    bool jobs_held;
+    bool jobs_held, yielding_jobs_held;
     unsigned life;                 /* counts powers-on */
     uint64_t blocked;              /* ids of hosts that nothing reaches from here */
     int64_t detour[SIM_HOSTS_MAX]; /* what the way to each takes longer */

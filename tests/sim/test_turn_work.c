@@ -3,6 +3,7 @@
  * CMakeLists.txt). Steps of long work get a small budget here, so that few messages make many steps. */
 #include "jetstream/node/hosted/throttle.h"
 #include "net/conn.h"
+#include "sim/sim_disk.h"
 #include "sim/sim_server.h"
 #include "sim/sim_world.h"
 #include "store/consumer_store.h"
@@ -20,7 +21,7 @@ enum kind { PURGE_STEPS, COUNT_STEPS, CONSUMER_OPENS, FLUSHES, KINDS };
 static struct {
     unsigned in_turn, most_in_a_turn, total;
 } counts[KINDS];
-static unsigned sealed_by_loops, sealed_by_jobs;
+static unsigned sealed_by_loops, sealed_by_jobs, examined_by_loops, examined_by_jobs;
 static struct sim_server *server;
 static struct sim_client *client;
 
@@ -87,6 +88,21 @@ enum store_rc __wrap_envelope_seal(slice plain, struct byte_buf *out)
 {
     ++*(sim_server_world(server)->running != NULL ? &sealed_by_loops : &sealed_by_jobs);
     return __real_envelope_seal(plain, out);
+}
+
+/* A compaction that the owner does itself starts with this call, and one by a job with the next. */
+__typeof__(block_compact) __real_block_compact, __wrap_block_compact;
+enum store_rc __wrap_block_compact(struct block *b)
+{
+    examined_by_loops++;
+    return __real_block_compact(b);
+}
+
+__typeof__(tombstones_collect) __real_tombstones_collect, __wrap_tombstones_collect;
+bool __wrap_tombstones_collect(slice plain, struct seqset *all)
+{
+    examined_by_jobs += sim_server_world(server)->running == NULL;
+    return __real_tombstones_collect(plain, all);
 }
 
 /* ---- a server and a client ---- */
@@ -224,6 +240,28 @@ static void test_jobs_compress_one_block_after_the_other(void)
     sim_server_free(server);
 }
 
+/* Each block is compacted once, after the purge has passed it, and no compaction waits for the shard's tick.
+ */
+static void test_jobs_compact_one_block_after_the_other(void)
+{
+    enum { SIZE = 50000, FULL_BLOCKS = 4 };
+    start("");
+    for (unsigned i = 0; i < FULL_BLOCKS * STORE_BLOCK_MAX / SIZE + 10; i++) {
+        sim_client_send(client, "PUB s.%s reply %d\r\n%*u\r\n", i % 10 == 0 ? "stays" : "goes", SIZE, SIZE,
+                        i);
+        sim_client_expect(client, "\"seq\":");
+    }
+    send_request("STREAM.PURGE.S", "{\"filter\":\"s.goes\"}");
+    sim_client_expect(client, "\"purged\":");
+    for (int i = 0; i < 200 && examined_by_jobs == 0; i++)
+        sim_server_run(server, SECOND / 100);
+    sim_server_run(server, SECOND / 2);
+    CU_ASSERT_EQUAL(examined_by_jobs, FULL_BLOCKS);
+    CU_ASSERT_EQUAL(examined_by_loops, 0);
+    CU_ASSERT(sim_disk_used(sim_server_disk(server)) < FULL_BLOCKS * STORE_BLOCK_MAX * 3 / 4);
+    sim_server_free(server);
+}
+
 enum { SUBSCRIBERS = 3 * NET_FLUSHES_PER_TURN };
 static struct sim_client *subscribers[SUBSCRIBERS];
 
@@ -286,5 +324,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_requests_that_wait_keep_their_order),
     UNIT_TEST(test_the_server_stops_while_requests_wait),
     UNIT_TEST(test_jobs_compress_one_block_after_the_other),
+    UNIT_TEST(test_jobs_compact_one_block_after_the_other),
 };
 UNIT_MAIN("the work of a turn", tests)

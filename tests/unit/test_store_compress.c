@@ -1,27 +1,10 @@
-/* Large blocks are compressed by jobs, while the store changes, closes, crashes or meets damage.
- *
- * The test is the stores' owner, and jobs run only while it lets the simulated world run. */
-#include "store_fixture.h"
+/* Large blocks are compressed by jobs, while the store changes, closes, crashes or meets damage. */
+#include "store_job_rig.h"
 #include "net/env_uv.h"
-#include "sim/sim_env.h"
 #include "store/files.h"
 #include "store/format/envelope.h"
 
-#define SECOND INT64_C(1000000000)
-
 enum { SIZE = 10000, PER_BLOCK = 80, FULL_BLOCKS = 2, MESSAGES = FULL_BLOCKS * PER_BLOCK + 1 };
-
-struct rig {
-    struct fixture f; /* first: the hooks' ctx */
-    struct sched *sched;
-    struct sim_world *world;
-    struct sim_disk *disk;
-    struct sim_env *env;
-    struct file_store_options o;
-    struct store *s;
-    char dir[128];
-    bool gone[MESSAGES + 1];
-};
 
 static slice body_of(uint64_t seq)
 {
@@ -40,18 +23,6 @@ static void fill(struct store *s)
     CU_ASSERT_EQUAL(store_sync_now(s), STORE_OK);
 }
 
-static void on_turn_end(void *ctx)
-{
-    (void)ctx;
-}
-
-static void open_storage(struct rig *r)
-{
-    const struct storage_options so = {.disk = r->f.disk, .dir = r->f.dir};
-    CU_ASSERT_EQUAL_FATAL(storage_open(&so, &r->f.storage), 0);
-    r->f.host.port = storage_port_new(r->f.storage, NULL, NULL);
-}
-
 static void set_options(struct rig *r)
 {
     r->o = fixture_plain(&r->f, r->dir, sizeof r->dir);
@@ -61,47 +32,11 @@ static void set_options(struct rig *r)
 
 static void start(struct rig *r, uint64_t seed, bool encrypted)
 {
-    static const struct env_loop_handler handler = {.turn_end = on_turn_end};
-    *r = (struct rig){.sched = sched_new(seed)};
-    r->world = sim_world_new(r->sched, NULL);
-    r->disk = sim_disk_new(r->sched);
-    sim_disk_mkdirs(r->disk, "/store");
-    r->f = (struct fixture){.disk = sim_disk_base(r->disk), .dir = "/store"};
-    r->env = sim_env_new(sim_host_new(r->world, "10.0.0.1"), r->f.disk);
-    r->f.host =
-        (struct store_host){.disk = r->f.disk, .cache = store_cache_new(64 << 10), .random = fixture_random};
-    r->f.hooks = (struct store_hooks){.ctx = &r->f, .log = fixture_log, .lost = fixture_lost};
-    open_storage(r);
+    start_world(r, seed);
     set_options(r);
     r->o.keys = encrypted ? fixture_rekeying(0) : (struct store_keys){0};
-    CU_ASSERT_EQUAL_FATAL(env_loop_new(sim_env_base(r->env), &handler, r, &r->o.loop), 0);
-    r->s = fixture_open(&r->o);
+    open_with_loop(r);
     fill(r->s);
-}
-
-static void stop(struct rig *r)
-{
-    fixture_close(r->s);
-    env_loop_stop(r->o.loop);
-    env_loop_join(r->o.loop);
-    env_loop_free(r->o.loop);
-    storage_port_free(r->f.host.port);
-    CU_ASSERT_EQUAL(storage_close(r->f.storage), 0);
-    store_cache_free(r->f.host.cache);
-    sim_env_free(r->env);
-    sim_disk_free(r->disk);
-    sim_world_free(r->world);
-    sched_free(r->sched);
-}
-
-static void run_jobs(struct rig *r)
-{
-    sim_run(r->world, SECOND);
-}
-
-static void maintain(struct store *s)
-{
-    CU_ASSERT_EQUAL(store_maintain(s, FIXTURE_NOW), STORE_OK);
 }
 
 static void finish_maintenance(struct rig *r)
@@ -110,13 +45,6 @@ static void finish_maintenance(struct rig *r)
         maintain(r->s);
         run_jobs(r);
     }
-}
-
-static bool has_backlog(struct store *s)
-{
-    struct store_status status;
-    store_status(s, &status);
-    return status.backlog;
 }
 
 static bool is_compressed(struct rig *r, const char *stream, int block)
@@ -144,12 +72,6 @@ static void check_messages(struct rig *r)
         CU_ASSERT_EQUAL(rc, r->gone[seq] ? STORE_NOT_FOUND : STORE_OK);
         CU_ASSERT(rc != STORE_OK || slice_eq(m.data, body_of(seq)));
     }
-}
-
-static void reopen(struct rig *r)
-{
-    fixture_close(r->s);
-    r->s = fixture_open(&r->o);
 }
 
 static void check_and_stop(struct rig *r)
@@ -228,33 +150,33 @@ static void test_a_compacted_block_is_compressed_by_a_job(void)
     for (uint64_t seq = 2; seq < PER_BLOCK * 5 / 8; seq++)
         remove_message(&r, seq, STORE_REMOVE);
     maintain(r.s);
+    run_jobs(&r); /* the compaction */
+    maintain(r.s);
     CU_ASSERT(!is_compressed(&r, "S", 1));
     finish_maintenance(&r);
     CU_ASSERT(!first_block_holds(&r, 2) && first_block_holds(&r, 1));
     check_and_stop(&r);
 }
 
-static uint64_t file_bytes(struct store *s)
-{
-    uint64_t total, live;
-    store_utilization(s, &total, &live);
-    return total;
-}
-
-/* The job is for the first block, and does not run until the other one, or that one, is compacted. */
+/* The compression of the first block does not run until the other block, or that one, is compacted. */
 static void test_compaction_does_not_wait_for_a_job(void)
 {
     for (uint64_t block = 0; block < FULL_BLOCKS; block++) {
         struct rig r;
         start(&r, 1, false);
+        sim_hold_yielding_jobs(r.host, true);
         maintain(r.s);
         for (uint64_t i = 2; i < PER_BLOCK * 5 / 8; i++)
             remove_message(&r, block * PER_BLOCK + i, STORE_REMOVE);
         uint64_t before = file_bytes(r.s);
         CU_ASSERT_TRUE(has_backlog(r.s));
-        for (int i = 0; i < 4 * FULL_BLOCKS && has_backlog(r.s); i++)
+        for (int i = 0; i < 4 * FULL_BLOCKS && has_backlog(r.s); i++) {
             maintain(r.s);
+            run_jobs(&r);
+        }
         CU_ASSERT(!has_backlog(r.s) && file_bytes(r.s) < before - SIZE * PER_BLOCK / 2);
+        CU_ASSERT_FALSE(is_compressed(&r, "S", 1));
+        sim_hold_yielding_jobs(r.host, false);
         finish_maintenance(&r);
         CU_ASSERT_TRUE(is_compressed(&r, "S", 1));
         check_and_stop(&r);
@@ -348,12 +270,7 @@ static void test_a_power_cut_in_each_call_of_the_replacement(void)
         CU_ASSERT(cut || (call > 5 && is_compressed(&r, "S", 1)));
         if (!cut)
             sim_disk_crash(r.disk);
-        (void)store_close(r.s, FIXTURE_NOW);
-        storage_port_free(r.f.host.port);
-        (void)storage_close(r.f.storage);
-        sim_disk_start(r.disk);
-        open_storage(&r);
-        r.s = fixture_open(&r.o);
+        recover(&r);
         check_messages(&r);
         CU_ASSERT_EQUAL(r.f.lost_calls, 0);
         stop(&r);

@@ -139,7 +139,7 @@ static struct store_status status_of(const struct hosted_stream *h)
     return st;
 }
 
-/* A step compacts one block or starts its compression, whatever the budget. */
+/* A step rewrites one block or starts a job for it, whatever the budget. */
 static enum long_step upkeep_step(struct long_task *task, size_t budget, int64_t now)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, upkeep);
@@ -158,12 +158,22 @@ static void on_round(void *ctx)
         net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
+void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(s);
+    if (s->stopped)
+        return;
+    h->upkeep.step = upkeep_step;
+    long_work_add(&s->upkeep, &h->upkeep);
+    if (s->round.slot == 0)
+        net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
+}
+
 static void queue_backlogs(struct js_shard *s)
 {
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
-        h->upkeep.step = upkeep_step;
         if (status_of(h).backlog)
-            long_work_add(&s->upkeep, &h->upkeep);
+            js_shard_queue_upkeep(s, h);
     }
 }
 
@@ -192,9 +202,7 @@ static void on_tick(void *ctx)
     }
     s->next_maintained = h;
     retry_failed(s, now);
-    net_disarm(s->loop, &s->round);
     queue_backlogs(s);
-    on_round(s);
     store_cache_rest(s->host.cache);
     js_shard_arm(s, &s->tick, now + SECOND, on_tick, s);
 }

@@ -99,6 +99,8 @@ static inline int64_t js_shard_now(const struct js_shard *s)
 /* Arms the timer to call `fn` when js_shard_now reaches `at`. A time in the past fires as soon as possible.
  */
 void js_shard_arm(struct js_shard *, struct net_timer *, int64_t at, void (*fn)(void *ctx), void *ctx);
+/* Maintains the stream's store in the next turns, in rotation with the others, until it has no backlog. */
+void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
 
 /* A message that the server itself publishes. */
 struct js_outgoing {

@@ -452,7 +452,7 @@ void stream_when_ready(struct stream *s, stream_done_fn fn, void *ctx)
 }
 
 /* Those who wait for the store ask again, and perhaps wait again. */
-static void notify_fetched(struct stream *s, int64_t now)
+static void notify_fetched(struct stream *s)
 {
     struct fetcher *list = s->fetchers;
     size_t count = s->fetcher_count;
@@ -461,8 +461,8 @@ static void notify_fetched(struct stream *s, int64_t now)
     s->fetched = false;
     struct store_status status;
     store_status(s->store, &status);
-    if (status.backlog) /* a job may have compressed a block, which maintenance has to write */
-        s->maintain_at = now;
+    if (status.backlog && s->options.sink.upkeep != NULL)
+        s->options.sink.upkeep(s->options.sink.ctx);
     long_work_resume(&s->work);
     s->fetchers = NULL;
     s->fetcher_count = 0;
@@ -479,7 +479,7 @@ void stream_turn(struct stream *s, int64_t now)
     stream_roll_back(s, now);
     if (!s->ready)
         recover_step(s, now);
-    notify_fetched(s, now);
+    notify_fetched(s);
     forget_ids(s, now);
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);

@@ -60,7 +60,8 @@ struct stream_trace_event {
     bool no_interest;
 };
 
-/* The callbacks through which a stream emits its effects. Only `offer` and `trace` may be NULL. */
+/* The callbacks through which a stream emits its effects. Only `conflict`, `offer`, `upkeep` and `trace` may
+ * be NULL. */
 struct stream_sink {
     void *ctx;
     /* Sends a reply. The message's `subject` is the reply subject of the publish or request. */
@@ -80,6 +81,9 @@ struct stream_sink {
      * STREAM_NOW means in this turn, and STORE_TIME_NONE cancels. It may be called from within
      * storage_poll. */
     void (*wake_at)(void *ctx, int64_t at);
+    /* A job of the store has finished and left a backlog: the owner should call store_maintain in its next
+     * turns, until store_status reports none. */
+    void (*upkeep)(void *ctx);
     /* Reports the outcome of a traced message. `trace` is the value of stream_publish.trace. */
     void (*trace)(void *ctx, void *trace, const struct stream_trace_event *);
 };

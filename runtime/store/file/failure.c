@@ -2,7 +2,7 @@
  *
  * A failure stays on record until a write succeeds. A server that reports itself unhealthy may get no more
  * publishes, so maintenance also probes the disk. */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 {
@@ -34,6 +34,8 @@ void fs_status(struct store *s, struct store_status *st)
 {
     const struct file_store *fs = fs_of(s);
     st->failure = fs->failed != STORE_OK ? fs->failed : fs->failure;
-    st->backlog =
-        (compression_is_pending(fs) ? fs->compact_left : fs->maintain_left) > 0 && st->failure == STORE_OK;
+    size_t left = block_job_is_pending(fs, BLOCK_JOB_COMPACT)    ? 0
+                  : block_job_is_pending(fs, BLOCK_JOB_COMPRESS) ? fs->compact_left
+                                                                 : fs->maintain_left;
+    st->backlog = left > 0 && st->failure == STORE_OK;
 }

@@ -4,7 +4,7 @@
  * the owner. When that is of no use (the block was written anew, the store is gone) it is dropped, and who
  * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
  * why. */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 #include "base/env.h"
 
@@ -225,7 +225,7 @@ bool fetch_yield(struct file_store *fs)
 
 void fetch_forget(const struct block *b)
 {
-    compression_forget(b);
+    block_jobs_forget(b);
     for (struct fetch *f = b->fs != NULL ? b->fs->fetches : NULL; f != NULL; f = f->next)
         f->block = f->block == b ? NULL : f->block;
 }

@@ -1,5 +1,5 @@
 /* The file store as a whole: opened, closed, destroyed. */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 #include "store/meta_file.h"
 
@@ -89,7 +89,7 @@ void fs_free(struct file_store *fs)
 {
     work_end_all(&fs->works);
     fetch_forget_all(fs);
-    compression_end(fs);
+    block_jobs_end(fs);
     fs_scrub_forget(fs);
     fs_forget_all(fs); /* also without a block: files may wait to be unlinked */
     free(fs->blocks);

@@ -13,7 +13,7 @@
  *   expire.c    what is too old       match.c    filters over blocks      lost.c        reported and repaired
  *   ttl.c       TTLs, thw.db          query.c    counts, subjects         maintain.c    background work
  *   window.c    parts of blocks       count.c    how many match           purge_some.c  many of them go
- *   destroy.c   all goes for good     compress.c compression by a job
+ *   destroy.c   all goes for good     compress.c compression by a job     compact.c     compaction
  *   places.c    where they begin      fetch.c    read by the pool         part.c        parts of files
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
@@ -44,6 +44,9 @@
 
 struct file_store;
 struct block;
+struct block_job;
+
+enum block_job_kind { BLOCK_JOB_COMPACT, BLOCK_JOB_COMPRESS, BLOCK_JOB_KINDS }; /* block_job.h */
 
 /* A floor is a tombstone that also removes every earlier sequence (tombstones.c). Its timestamp is FLOOR_TIME
  * plus its offset in the block, a time in the year 1754. The offset makes two floors differ: index.db knows
@@ -106,7 +109,7 @@ struct store_cache {
     unsigned spared;               /* ... when `spare` came */
     struct store_ring rings[2];    /* by `lasting`; the first gets a quarter of the budget at most */
     struct image_buf *spare;
-    struct compression *compressions; /* of its stores, in order; only the first may be running */
+    struct block_job *jobs[BLOCK_JOB_KINDS]; /* queues of its stores' jobs; only the first may be running */
 };
 
 struct image *image_new(struct store_cache *, struct block *, uint64_t base, size_t cap);
@@ -313,8 +316,8 @@ struct file_store {
     struct env_loop *loop;   /* whose pool reads; NULL: nobody does it for us */
     struct fetch *fetches;   /* under way */
     bool may_ask;
-    struct compression *compression; /* of one block (compress.c); or NULL */
-    struct seqmap handed_up;         /* expired messages that the owner was told of -> b: when */
+    struct block_job *jobs[BLOCK_JOB_KINDS]; /* each for one block, or NULL */
+    struct seqmap handed_up;                 /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
     struct limit_work limit_work;
     uint64_t floor_due;       /* the last message removed from the front, if no floor records that yet */
@@ -528,12 +531,19 @@ struct needed_tombstones {
     struct seqset seqs;
     uint64_t oldest; /* fs_oldest_record */
 };
-/* Finds them in the block's whole image. The caller frees out->seqs in any case. */
-enum store_rc fs_find_needed(const struct block *, const struct image *, struct needed_tombstones *out);
+/* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. Returns
+ * false when out of memory. */
+bool tombstones_collect(slice plain, struct seqset *all);
+/* Finds the needed ones among those, or in the block's whole content. The caller frees out->seqs in any case.
+ */
+enum store_rc fs_find_needed(const struct block *, const struct seqset *all, struct needed_tombstones *out);
+enum store_rc fs_find_needed_in(const struct block *, slice plain, struct needed_tombstones *out);
 bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
 /* Copies the block's needed tombstones to the end of the stream, so that its file can be deleted. If they
  * take more than `most` bytes, only sets the block's tomb_bytes. */
 enum store_rc fs_carry_tombstones(struct block *, uint64_t most);
+/* The same for the tombstones among `records`, which must include all needed ones. */
+enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
 
 /* erase.c */
 /* Overwrites the record of a message whose removal is recorded. */
@@ -708,7 +718,10 @@ enum store_rc block_rewrite(struct block *, slice plain, bool compress);
 /* The same for content that should end up compressed. If that needs a job, this writes the content plain and
  * leaves the rest to maintenance, unless the disk is too full for that. `plain` is not the block's image. */
 enum store_rc block_rewrite_compressible(struct block *, slice plain);
-enum store_rc block_compact(struct block *);
+/* Records the removals that are due and settles the store, so that its blocks may be rewritten. */
+enum store_rc fs_prepare_rewrite(struct file_store *);
+/* Returns true if every change of the store is durable, and the block's bytes are in its file alone. */
+bool block_is_settled(const struct block *);
 enum store_rc block_compress(struct block *);
 /* Replaces the file by `sealed`, the compressed form of its content, which this encrypts in place. Takes over
  * the places on success. Does nothing if block_compress would do nothing. */
@@ -721,17 +734,20 @@ enum store_rc block_convert(struct block *); /* to the cipher and key that are c
 /* compress.c */
 /* Returns true if the store compresses, and a job has to do it for so many bytes. */
 bool compression_needs_job(const struct file_store *, uint64_t size);
-/* Queues the compression of a block whose bytes are all in its file. The store must have no other one. When
- * the job has finished, the store reports a backlog and calls hooks.ready. */
+/* Queues the compression of a block, as block_job_start does. */
 enum store_rc compression_start(struct block *);
-/* Returns true if the store's compression is queued or running. */
-bool compression_is_pending(const struct file_store *);
-/* Applies and frees the store's compression if it has finished. */
-enum store_rc compression_continue(struct file_store *);
-/* The block's file changes or goes, so a result for it is discarded. */
-void compression_forget(const struct block *);
-/* Abandons the store's compression. A job that still runs frees it later. */
-void compression_end(struct file_store *);
+
+/* compact.c */
+/* Rewrites a block with messages if less than half of it is needed. Does nothing unless the block is settled.
+ */
+enum store_rc block_compact(struct block *);
+/* Deletes a block without messages, after copying its needed tombstones if they are the smaller part of it.
+ */
+enum store_rc block_compact_empty(struct block *);
+/* Returns true if the block is too large for the owner to do either of them in one step. */
+bool compaction_needs_job(const struct block *);
+/* Queues a job that leads to one of them. The store must have no other compaction job. */
+enum store_rc compaction_start(struct block *);
 
 /* recover.c, rebuild.c, index_file.c, file_store.c, maintain.c, lost.c, expire.c */
 /* How much of the block's file of that size counts. */

@@ -1,5 +1,5 @@
 /* Background work, a bounded piece a call. */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */
@@ -40,10 +40,19 @@ void fs_may_need_care(struct block *b)
         b->fs->maintain_left = b->fs->block_count;
 }
 
+/* A block that a running purge has not passed yet would have to be compacted twice. */
+static bool awaits_purge(const struct block *b)
+{
+    const struct store_work *w = b->fs->works;
+    while (w != NULL && (w->left == 0 || w->at > b->last || w->last < b->first))
+        w = w->next;
+    return w != NULL;
+}
+
 /* Returns true if the block is to be compacted now. Minor compactions are done once a second. */
 static bool compaction_is_due(struct file_store *fs, const struct block *b, int64_t now)
 {
-    if (!worth_compacting(b))
+    if (!worth_compacting(b) || awaits_purge(b))
         return false;
     if (b->msgs == 0 || !is_minor(b))
         return true;
@@ -57,8 +66,11 @@ static bool compaction_is_due(struct file_store *fs, const struct block *b, int6
 static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool *worked)
 {
     size_t blocks = fs->block_count;
+    bool must_read = !b->tombs_known;
+    enum store_rc rc = must_read ? STORE_OK : fs_tombstones_needed(b, &must_read);
     *worked = worth_compacting(b);
-    enum store_rc rc = *worked ? fs_carry_tombstones(b, (b->raw - 1) / 2) : STORE_OK;
+    if (rc == STORE_OK && *worked)
+        return must_read && compaction_needs_job(b) ? compaction_start(b) : block_compact_empty(b);
     if (rc == STORE_OK)
         rc = fs_drop_if_useless(fs, b);
     *worked |= fs->block_count < blocks;
@@ -76,18 +88,17 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
     *worked = foreign || compact || worth_compressing(b);
     if (!*worked)
         return STORE_OK;
-    if (foreign || compact || b->durable < b->raw || !compression_needs_job(fs, b->raw)) {
-        rc = fs_record_removals(fs);
-        if (rc == STORE_OK)
-            rc = fs_settle(fs);
-    }
+    if (compact && compaction_needs_job(b))
+        return compaction_start(b);
+    if (foreign || compact || b->durable < b->raw || !compression_needs_job(fs, b->raw))
+        rc = fs_prepare_rewrite(fs);
     if (rc == STORE_OK && (foreign || compact))
         rc = foreign ? block_convert(b) : block_compact(b);
     if (rc != STORE_OK || !worth_compressing(b))
         return rc;
     if (!compression_needs_job(fs, b->raw))
         return foreign || compact ? STORE_OK : block_compress(b);
-    if (fs->compression == NULL)
+    if (fs->jobs[BLOCK_JOB_COMPRESS] == NULL)
         return compression_start(b);
     fs->maintain_left = fs->block_count; /* The round comes back to the block after the present job. */
     return STORE_OK;
@@ -116,9 +127,14 @@ static enum store_rc compact_meanwhile(struct file_store *fs, int64_t now)
 static enum store_rc care_for_some(struct file_store *fs, int64_t now)
 {
     bool worked = false;
-    enum store_rc rc = compression_continue(fs);
-    if (fs->compression != NULL) /* the round continues after the job */
-        return rc == STORE_OK ? compact_meanwhile(fs, now) : rc;
+    enum store_rc rc = block_job_continue(fs, BLOCK_JOB_COMPRESS);
+    bool compacting = fs->jobs[BLOCK_JOB_COMPACT] != NULL;
+    if (rc == STORE_OK)
+        rc = block_job_continue(fs, BLOCK_JOB_COMPACT);
+    if (rc != STORE_OK || compacting) /* the job is pending, or applying it has filled this step */
+        return rc;
+    if (fs->jobs[BLOCK_JOB_COMPRESS] != NULL) /* the round continues after the job */
+        return compact_meanwhile(fs, now);
     for (size_t n = 0; rc == STORE_OK && !worked && n < BLOCKS_A_CALL && n < fs->block_count; n++) {
         size_t blocks = fs->block_count, left = fs->maintain_left;
         if (fs->maintain_at >= blocks)

@@ -128,40 +128,7 @@ enum store_rc block_rewrite_compressible(struct block *b, slice plain)
     return block_rewrite(b, plain, true);
 }
 
-/* What is left of a block when only the records worth keeping are. */
-struct kept {
-    struct byte_buf bytes; /* of the records, as they are */
-    struct seqset seqs;    /* of the messages */
-    uint64_t last;         /* message */
-    int64_t last_ts;
-    uint64_t tomb_max;
-    uint64_t top;
-};
-
-static enum store_rc keep_records(const struct block *b, const struct image *m, struct kept *k)
-{
-    struct record r;
-    struct needed_tombstones needed;
-    enum store_rc rc = fs_find_needed(b, m, &needed);
-    for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
-         at += r.size) {
-        if (r.kind == RECORD_MESSAGE && block_is_live(b, r.seq) && r.seq > k->last) {
-            k->last = r.seq;
-            k->last_ts = r.ts;
-            rc = seqset_insert(&k->seqs, r.seq) ? STORE_OK : STORE_NO_MEMORY;
-        } else if (tombstone_is_needed(&needed, &r)) {
-            k->tomb_max = r.seq > k->tomb_max ? r.seq : k->tomb_max;
-        } else {
-            continue;
-        }
-        k->top = r.seq > k->top ? r.seq : k->top;
-        buf_bytes(&k->bytes, m->buf->bytes + at, r.size);
-    }
-    seqset_free(&needed.seqs);
-    return k->bytes.failed ? STORE_NO_MEMORY : rc;
-}
-
-static bool is_settled(const struct block *b)
+bool block_is_settled(const struct block *b)
 {
     /* Nothing of the store waits: what this block no longer remembers must have happened for good. */
     const struct file_store *fs = b->fs;
@@ -169,47 +136,16 @@ static bool is_settled(const struct block *b)
            !fs->journaled && !fs_has_unrecorded(fs);
 }
 
-enum store_rc block_compact(struct block *b)
+enum store_rc fs_prepare_rewrite(struct file_store *fs)
 {
-    struct file_store *fs = b->fs;
-    if (is_last(b) || b->msgs == 0 || b->damaged || b->last == fs->last || !is_settled(b))
-        return STORE_OK;
-    struct image *m;
-    struct kept kept = {0};
-    uint64_t before = b->raw;
-    enum store_rc rc = block_load(b, &m);
-    if (rc != STORE_OK || b->damaged) /* found just now: it is left as it is, for repair */
-        return rc;
-    rc = keep_records(b, m, &kept);
-    bool smaller = rc == STORE_OK && kept.bytes.len * 2 < before;
-    if (rc == STORE_OK)
-        b->tomb_bytes = kept.bytes.len - b->bytes;
-    if (smaller && fs->index_on_disk) /* one that fits may count what limits have removed since */
-        rc = fs_drop_index_now(fs);
-    if (rc == STORE_OK && smaller) {
-        rc = fs->compress ? block_rewrite_compressible(b, buf_view(&kept.bytes))
-                          : block_rewrite(b, buf_view(&kept.bytes), false);
-        if (rc == STORE_OK) {
-            b->base = b->first;
-            b->last = kept.last;
-            b->last_ts = kept.last_ts;
-            b->tomb_max = kept.tomb_max;
-            b->top = kept.top;
-            b->tombs_known = true;
-            seqset_remove_above(&b->deleted, kept.last);
-            b->kept = kept.seqs;
-            kept.seqs = (struct seqset){0};
-            fs->index_stale = fs->reclaimed = true;
-        }
-    }
-    seqset_free(&kept.seqs);
-    buf_free(&kept.bytes);
-    return rc;
+    enum store_rc rc = fs_record_removals(fs);
+    return rc == STORE_OK ? fs_settle(fs) : rc;
 }
 
 static bool may_compress(const struct block *b)
 {
-    return b->fs->compress && !is_last(b) && !b->compressed && !b->damaged && b->raw >= 8 && is_settled(b);
+    return b->fs->compress && !is_last(b) && !b->compressed && !b->damaged && b->raw >= 8 &&
+           block_is_settled(b);
 }
 
 void block_found_compressed(struct block *b, uint64_t plain_size, uint64_t file_size)
@@ -251,7 +187,7 @@ enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, st
 enum store_rc block_convert(struct block *b)
 {
     struct image *m;
-    if (!is_settled(b))
+    if (!block_is_settled(b))
         return STORE_OK;
     enum store_rc rc = block_load(b, &m);
     if (rc != STORE_OK || b->damaged) /* what cannot be read is left as it is, for repair */

@@ -44,34 +44,44 @@ enum store_rc fs_tombstone(struct file_store *fs, uint64_t seq, int64_t ts)
 
 /* ---- which are needed ---- */
 
-/* Adds those of `all` for which the block's file may hold a message record. */
-static bool add_held(const struct block *b, const struct seqset *all, struct seqset *needed)
+bool tombstones_collect(slice plain, struct seqset *all)
 {
-    uint64_t first, last;
-    uint64_t highest = b->msgs > 0 ? b->last : b->tombs_known ? b->top : UINT64_MAX;
-    for (uint64_t from = b->base; from <= highest && seqset_next_run(all, from, &first, &last);
-         from = last + 1) {
-        for (uint64_t seq = first; seq <= last && seq <= highest; seq++) {
-            if ((b->kept.count == 0 || seqset_has(&b->kept, seq)) && !seqset_insert(needed, seq))
-                return false;
-        }
+    struct record r;
+    uint64_t own = UINT64_MAX;
+    for (size_t at = 0; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
+        if (r.kind == RECORD_MESSAGE && r.seq > 0 && own == UINT64_MAX)
+            own = r.seq;
+        if (r.kind == RECORD_TOMBSTONE && r.seq < own && !seqset_insert(all, r.seq))
+            return false;
     }
+    if (own != UINT64_MAX)
+        seqset_remove_above(all, own - 1);
     return true;
 }
 
-enum store_rc fs_find_needed(const struct block *b, const struct image *m, struct needed_tombstones *out)
+/* Adds those of `all` for which the block's file may hold a message record. */
+static bool add_held(const struct block *b, const struct seqset *all, struct seqset *needed)
+{
+    uint64_t highest = b->msgs > 0 ? b->last : b->tombs_known ? b->top : UINT64_MAX;
+    return seqset_union_part(needed, all, b->base, highest, b->kept.count > 0 ? &b->kept : NULL);
+}
+
+enum store_rc fs_find_needed(const struct block *b, const struct seqset *all, struct needed_tombstones *out)
+{
+    bool ok = true;
+    *out = (struct needed_tombstones){.oldest = fs_oldest_record(b)};
+    for (size_t i = 0; ok && all->count > 0 && b->fs->blocks[i] != b; i++)
+        ok = add_held(b->fs->blocks[i], all, &out->seqs);
+    return ok ? STORE_OK : STORE_NO_MEMORY;
+}
+
+enum store_rc fs_find_needed_in(const struct block *b, slice plain, struct needed_tombstones *out)
 {
     struct seqset all = {0};
-    struct record r;
-    bool ok = true;
-    uint64_t own = m->count > 0 ? image_seq(m, 0) : UINT64_MAX;
-    *out = (struct needed_tombstones){.oldest = fs_oldest_record(b)};
-    for (size_t at = 0; ok && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD; at += r.size)
-        ok = r.kind != RECORD_TOMBSTONE || r.seq >= own || seqset_insert(&all, r.seq);
-    for (size_t i = 0; ok && all.count > 0 && b->fs->blocks[i] != b; i++)
-        ok = add_held(b->fs->blocks[i], &all, &out->seqs);
+    *out = (struct needed_tombstones){0};
+    enum store_rc rc = tombstones_collect(plain, &all) ? fs_find_needed(b, &all, out) : STORE_NO_MEMORY;
     seqset_free(&all);
-    return ok ? STORE_OK : STORE_NO_MEMORY;
+    return rc;
 }
 
 bool tombstone_is_needed(const struct needed_tombstones *n, const struct record *r)
@@ -81,7 +91,7 @@ bool tombstone_is_needed(const struct needed_tombstones *n, const struct record 
     return r->kind == RECORD_TOMBSTONE && seqset_has(&n->seqs, r->seq);
 }
 
-/* Lists the block's needed tombstones as pairs of u64 sequence and u64 timestamp. */
+/* Copies the records of the block's needed tombstones. */
 static enum store_rc list_needed(struct block *b, struct byte_buf *list)
 {
     struct needed_tombstones needed = {0};
@@ -89,21 +99,42 @@ static enum store_rc list_needed(struct block *b, struct byte_buf *list)
     struct record r;
     enum store_rc rc = block_load(b, &m);
     if (rc == STORE_OK)
-        rc = fs_find_needed(b, m, &needed);
+        rc = fs_find_needed_in(b, slice_make(m->buf->bytes, m->len), &needed);
     for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
          at += r.size) {
-        if (tombstone_is_needed(&needed, &r)) {
-            buf_u64(list, r.seq);
-            buf_u64(list, (uint64_t)r.ts);
-        }
+        if (tombstone_is_needed(&needed, &r))
+            buf_bytes(list, m->buf->bytes + at, r.size);
     }
     seqset_free(&needed.seqs);
     return list->failed ? STORE_NO_MEMORY : rc;
 }
 
-enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
+enum store_rc fs_carry_records(struct block *b, slice records, uint64_t most)
 {
     struct file_store *fs = b->fs;
+    struct record r;
+    enum store_rc rc = STORE_OK;
+    b->tomb_bytes = 0;
+    for (size_t at = 0;
+         at < records.len && record_peek(records.ptr + at, records.len - at, &r) == RECORD_GOOD; at += r.size)
+        b->tomb_bytes += r.kind == RECORD_TOMBSTONE ? RECORD_MIN : 0;
+    if (b->tomb_bytes > most)
+        return STORE_OK;
+    fs_drop_index(fs); /* a copy of the record that it names as the last would make it look current */
+    for (size_t at = 0; rc == STORE_OK && at < records.len &&
+                        record_peek(records.ptr + at, records.len - at, &r) == RECORD_GOOD;
+         at += r.size)
+        rc = r.kind == RECORD_TOMBSTONE ? fs_put_tombstone(fs, r.seq, r.ts) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    if (fs->unlink_count > 0) /* those left behind may be for these files */
+        fs_unlink_path_later(fs, NULL);
+    b->tomb_max = b->tomb_bytes = 0;
+    return STORE_OK;
+}
+
+enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
+{
     struct byte_buf list = {0};
     bool any;
     enum store_rc rc = fs_tombstones_needed(b, &any);
@@ -111,18 +142,7 @@ enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
         return rc;
     rc = list_needed(b, &list);
     if (rc == STORE_OK)
-        b->tomb_bytes = list.len / (2 * sizeof(uint64_t)) * RECORD_MIN;
-    if (rc == STORE_OK && b->tomb_bytes <= most) {
-        fs_drop_index(fs); /* a copy of the record that it names as the last would make it look current */
-        for (struct byte_reader r = byte_reader_of(buf_view(&list)); rc == STORE_OK && reader_left(&r) > 0;) {
-            uint64_t seq = take_u64(&r);
-            rc = fs_put_tombstone(fs, seq, (int64_t)take_u64(&r));
-        }
-        if (rc == STORE_OK && fs->unlink_count > 0) /* those left behind may be for these files */
-            fs_unlink_path_later(fs, NULL);
-        if (rc == STORE_OK)
-            b->tomb_max = b->tomb_bytes = 0;
-    }
+        rc = fs_carry_records(b, buf_view(&list), most);
     buf_free(&list);
     return rc;
 }

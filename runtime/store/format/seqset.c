@@ -23,8 +23,8 @@ static size_t lower_bound(const struct seqset *s, uint64_t base)
 {
     size_t lo = 0, hi = s->node_count;
     /* Members mostly come in rising order: look at the end first. */
-    if (hi > 0 && s->nodes[hi - 1]->base < base)
-        return hi;
+    if (hi > 0 && s->nodes[hi - 1]->base <= base)
+        return s->nodes[hi - 1]->base < base ? hi : hi - 1;
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;
         if (s->nodes[mid]->base < base)
@@ -289,19 +289,31 @@ bool seqset_next_run(const struct seqset *s, uint64_t from, uint64_t *first, uin
     return false;
 }
 
-bool seqset_union(struct seqset *s, const struct seqset *from)
+bool seqset_union_part(struct seqset *s, const struct seqset *from, uint64_t first, uint64_t last,
+                       const struct seqset *mask)
 {
-    for (size_t i = 0; i < from->node_count; i++) {
-        const struct seqset_node *b = from->nodes[i];
-        struct seqset_node *a = find_or_make(s, b->base);
-        if (a == NULL)
-            return false;
-        for (size_t w = 0; w < NODE_WORDS; w++) {
-            s->count += (uint64_t)__builtin_popcountll(b->words[w] & ~a->words[w]);
-            a->words[w] |= b->words[w];
+    for (size_t i = lower_bound(from, base_of(first)); i < from->node_count && from->nodes[i]->base <= last;
+         i++) {
+        const struct seqset_node *source = from->nodes[i],
+                                 *allowed = mask == NULL ? source : find(mask, source->base);
+        uint64_t lo = first > source->base ? first - source->base : 0, hi = last - source->base;
+        struct seqset_node *n = NULL;
+        for (size_t w = 0; allowed != NULL && lo <= hi && w < NODE_WORDS; w++) {
+            uint64_t bits = source->words[w] & allowed->words[w] & word_mask(w, lo, hi);
+            if (bits == 0)
+                continue;
+            if (n == NULL && (n = find_or_make(s, source->base)) == NULL)
+                return false;
+            s->count += (uint64_t)__builtin_popcountll(bits & ~n->words[w]);
+            n->words[w] |= bits;
         }
     }
     return true;
+}
+
+bool seqset_union(struct seqset *s, const struct seqset *from)
+{
+    return seqset_union_part(s, from, 0, UINT64_MAX, NULL);
 }
 
 static unsigned tree_height(size_t nodes)

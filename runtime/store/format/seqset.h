@@ -38,6 +38,9 @@ bool seqset_next_run(const struct seqset *, uint64_t from, uint64_t *first, uint
 uint64_t seqset_next_gap(const struct seqset *, uint64_t from);
 /* Add all members of `from`: false when out of memory (a part may have been added). */
 bool seqset_union(struct seqset *, const struct seqset *from);
+/* The same for its members in first..last that are also in `mask`, if that is not NULL. */
+bool seqset_union_part(struct seqset *, const struct seqset *from, uint64_t first, uint64_t last,
+                       const struct seqset *mask);
 
 /* Appends the encoded form to the buffer. */
 void seqset_encode(const struct seqset *, struct byte_buf *);

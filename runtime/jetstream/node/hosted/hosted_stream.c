@@ -88,6 +88,12 @@ static void on_batch_abandoned(void *ctx, slice batch, const char *reason)
     js_event_batch_abandoned(h, batch, reason);
 }
 
+static void on_upkeep(void *ctx)
+{
+    struct hosted_stream *h = ctx;
+    js_shard_queue_upkeep(h->shard, h);
+}
+
 static void log_line(void *ctx, int level, const char *line)
 {
     js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
@@ -474,6 +480,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .batch_abandoned = on_batch_abandoned,
                                         .log = log_line,
                                         .wake_at = wake_at,
+                                        .upkeep = on_upkeep,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .batches = batch_limits(node),
