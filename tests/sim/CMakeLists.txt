@@ -76,7 +76,7 @@ midge_test(test_consumer_power_cut test_consumer_power_cut.c)
 midge_warnings_for(test_turn_work.c)
 midge_test(test_turn_work test_turn_work.c)
 foreach(function epoch_collect fs_purge fs_pending consumer_store_open net_conn_flush envelope_seal
-                 block_compact tombstones_collect)
+                 block_compact tombstones_collect consumer_run)
     target_link_options(test_turn_work PRIVATE -Wl,--wrap=${function})
 endforeach()
 

@@ -1,6 +1,7 @@
 /* One turn of a loop does a bounded amount of work, so that other streams and clients do not wait. Each case
  * runs a simulated server and counts calls in each turn, which the linker routes through this file (--wrap in
  * CMakeLists.txt). Steps of long work get a small budget here, so that few messages make many steps. */
+#include "jetstream/consumer/consumer.h"
 #include "jetstream/node/hosted/throttle.h"
 #include "net/conn.h"
 #include "sim/sim_disk.h"
@@ -16,7 +17,7 @@
 #define CONFIG "host: \"10.0.0.1\"\njetstream { store_dir: \"/js\", max_mem: 64M, max_file: 1G }\n"
 
 enum { SMALL_BUDGET = 10, MESSAGES = 1000, CONSUMERS = 200 };
-enum kind { PURGE_STEPS, COUNT_STEPS, CONSUMER_OPENS, FLUSHES, KINDS };
+enum kind { PURGE_STEPS, COUNT_STEPS, CONSUMER_OPENS, CONSUMER_RUNS, FLUSHES, KINDS };
 
 static struct {
     unsigned in_turn, most_in_a_turn, total;
@@ -74,6 +75,13 @@ enum store_rc __wrap_consumer_store_open(const struct consumer_store_options *o,
 {
     count(CONSUMER_OPENS);
     return __real_consumer_store_open(o, out, why);
+}
+
+__typeof__(consumer_run) __real_consumer_run, __wrap_consumer_run;
+void __wrap_consumer_run(struct consumer *c, int64_t now, unsigned budget)
+{
+    count(CONSUMER_RUNS);
+    __real_consumer_run(c, now, budget);
 }
 
 __typeof__(net_conn_flush) __real_net_conn_flush, __wrap_net_conn_flush;
@@ -240,6 +248,19 @@ static void test_jobs_compress_one_block_after_the_other(void)
     sim_server_free(server);
 }
 
+/* A run delivers 256 messages, each of which may need a search. */
+static void test_a_long_delivery_takes_one_run_in_a_turn(void)
+{
+    start("");
+    publish(10 * MESSAGES, 4);
+    sim_client_send(client, "SUB push 2\r\n");
+    send_request("CONSUMER.CREATE.S.C", "{\"stream_name\":\"S\",\"config\":{\"name\":\"C\",\"deliver_"
+                                        "subject\":\"push\",\"ack_policy\":\"none\"}}");
+    sim_client_expect(client, "\r\n9999\r\n");
+    check_counts(CONSUMER_RUNS, 10 * MESSAGES / 256, 2);
+    sim_server_free(server);
+}
+
 /* Each block is compacted once, after the purge has passed it, and no compaction waits for the shard's tick.
  */
 static void test_jobs_compact_one_block_after_the_other(void)
@@ -321,6 +342,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_purge_takes_one_step_in_a_turn),
     UNIT_TEST(test_a_first_count_takes_one_step_in_a_turn),
     UNIT_TEST(test_the_consumers_of_many_sources_take_many_turns),
+    UNIT_TEST(test_a_long_delivery_takes_one_run_in_a_turn),
     UNIT_TEST(test_requests_that_wait_keep_their_order),
     UNIT_TEST(test_the_server_stops_while_requests_wait),
     UNIT_TEST(test_jobs_compress_one_block_after_the_other),

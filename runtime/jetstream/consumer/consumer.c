@@ -200,13 +200,13 @@ static void check_inactive(struct consumer *c, int64_t now)
 
 /* ---- turns ---- */
 
-/* *more: the budget is used up. */
 static enum sent deliver(struct consumer *c, int64_t now, unsigned budget)
 {
     enum sent sent = SENT_ELSE;
     for (; budget > 0 && sent <= SENT_ELSE; budget--)
         sent = send_next(c, now);
-    if (sent <= SENT_ELSE)
+    c->budget_spent = sent <= SENT_ELSE;
+    if (c->budget_spent)
         make_ready(c);
     else if (is_ordered(c))
         order_look_ahead(c, now, budget + 1);
@@ -233,6 +233,7 @@ static void run_timers(struct consumer *c, int64_t now)
 void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 {
     c->wake_requested = RUNNING;
+    c->budget_spent = false;
     catch_up(c, now);
     run_timers(c, now);
     if (is_due(c, TIMER_DEAD_LETTERS, now))
@@ -255,6 +256,11 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
     }
     check_inactive(c, now);
     request_wake(c);
+}
+
+bool consumer_has_long_work(const struct consumer *c)
+{
+    return c->budget_spent || consumer_counting(c);
 }
 
 /* ---- life ---- */

@@ -151,6 +151,9 @@ struct consumer_store *consumer_state_store(const struct consumer *);
 /* Handles the timers that are due and delivers at most `budget` messages. It then requests the next call
  * through sink->wake. */
 void consumer_run(struct consumer *, int64_t now, unsigned budget);
+/* Returns true if the next run continues a count or a long series of deliveries. The owner should serve its
+ * other work first. */
+bool consumer_has_long_work(const struct consumer *);
 
 /* ---- inputs from the stream ---- */
 

@@ -104,6 +104,7 @@ struct consumer {
 
     int64_t timers[TIMERS];
     int64_t wake_requested; /* the time last given to sink.wake */
+    bool budget_spent;      /* the last run delivered as many messages as it was allowed to */
 
     struct filter_index *filters; /* NULL: there are few filters, which are tried one by one */
     struct store_filter_index filters_for_store;

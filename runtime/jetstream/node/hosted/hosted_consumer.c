@@ -212,7 +212,7 @@ static void queue_run(void *ctx)
     if (c->run_queued)
         return;
     c->run_queued = true;
-    if (c->engine != NULL && consumer_counting(c->engine)) /* long work: see hosted_stream_wake */
+    if (c->engine != NULL && consumer_has_long_work(c->engine)) /* see hosted_stream_wake */
         net_post(c->stream->shard->loop, &c->run);
     else
         net_soon(c->stream->shard->loop, &c->run);
