@@ -14,7 +14,8 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
-/* Queues an empty reply to the subject `to`, which it copies, and wakes the stream. */
+/* Queues an empty reply to the subject `to`, which it copies, and wakes the stream. `consumer` names the
+ * consumer whose ack it confirms. */
 void js_confirm(struct hosted_stream *, slice consumer, slice to);
 /* Makes the new replies wait for the writes so far. Call it after stream_turn, which removes the messages. */
 void js_confirm_turn(struct hosted_stream *);
