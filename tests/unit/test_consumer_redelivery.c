@@ -138,7 +138,26 @@ static void an_ack_restarts_the_inactivity_timeout(void)
     rig_stop(r);
 }
 
+/* While a stream is scaled, a consumer with one replica may run beside a replica of the stream that lacks
+ * messages which are pending already. The truncation stands in for that replica. */
+static void a_pending_message_waits_for_the_replica_to_catch_up(void)
+{
+    struct rig *r = start(STREAM, EXPLICIT ONE_SECOND "}", 1);
+    fetch(r, "in", "1");
+    CU_ASSERT_EQUAL(store_truncate(r->view.store, 0, r->now), STORE_OK);
+    r->view.visible = 0;
+    r->said[0] = 0;
+    fetch(r, "in", "1");
+    pass_time(r, 2 * SECOND);
+    says(r, "");
+    CU_ASSERT_TRUE(consumer_needs(r->c, 1));
+    CU_ASSERT_EQUAL(put(r, "a.x", "m"), 1);
+    says(r, "in a.x 2.1.2.0 m\n");
+    rig_stop(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_pending_message_waits_for_the_replica_to_catch_up),
     UNIT_TEST(an_ack_restarts_the_inactivity_timeout),
     UNIT_TEST(the_advisory_needs_no_further_pull),
     UNIT_TEST(a_raised_max_deliver_revives_within_max_ack_pending),

@@ -52,7 +52,8 @@ static enum found find_again(struct consumer *c, uint64_t seq, struct candidate 
         return FOUND;
     if (rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return not_read(c, rc, now);
-    if (rc == STORE_EOF && c->sink->decided != NULL) /* other replicas have it, and here it is on its way */
+    /* This replica of the stream is catching up. That also happens to a consumer with one replica. */
+    if (rc == STORE_EOF)
         return FOUND_NONE;
     consumer_removed(c, seq, now);
     return FOUND_GONE;
