@@ -186,9 +186,9 @@ static enum store_rc apply_to_empty(struct compaction *c, struct block *b)
 /* If the job has failed, the owner reads the block again, and repairs or reports the damage. */
 static enum store_rc apply(struct block_job *j)
 {
-    enum store_rc rc = j->block->msgs > 0 ? fs_prepare_rewrite(j->fs) : STORE_OK;
-    struct block *b = j->block; /* a reload after a failure has freed it */
-    if (rc != STORE_OK || b == NULL)
+    struct block *b = j->block;
+    enum store_rc rc = b->msgs > 0 ? fs_prepare_rewrite(j->fs) : STORE_OK;
+    if (rc != STORE_OK || j->block != b) /* a reload after a failure has freed the block */
         return rc;
     j->block = NULL; /* this change is no reason for another round */
     if (b->msgs == 0)
