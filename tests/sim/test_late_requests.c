@@ -89,9 +89,15 @@ static void a_refused_delete_spares_a_later_stream(void)
     rig_close(&rig);
 }
 
+/* The delayed request repeats the creation. OLD leads the consumer, because a reply of NEW would not reach
+ * the origin. */
 static void a_deleted_consumer_does_not_return(void)
 {
     open_cluster(true);
+    request(OLD, CREATE_C, CONSUMER, "\"created\"");
+    rig_request(&rig, OLD, false, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.c",
+                "{\"placement\":{\"preferred\":\"s2\"}}", RIG_SECOND);
+    CU_ASSERT_FATAL(rig_await(&rig, OLD, "$JS.API.CONSUMER.INFO.S.c", "", "\"leader\":\"s2\""));
     stall(ORIGIN, NEW, true);
     request(ORIGIN, CREATE_C, CONSUMER, "\"created\"");
     request(OLD, "$JS.API.CONSUMER.DELETE.S.c", "", "\"success\":true");
