@@ -131,8 +131,7 @@ static void consume(void)
     snprintf(subject, sizeof subject, "%.*s", (int)strcspn(ack, " "), ack);
     g.confirmed[seq] = strncmp(request(false, subject, "+ACK"), "MSG ", 4) == 0;
     /* Outside work queues, a consumer with one replica confirms an ack before it writes its state, and
-     * it does not fsync that
-     * (docs/jetstream.md). */
+     * it does not fsync the state (docs/jetstream.md). */
     g.written_at[seq] = g.was_single && !g.work_queue ? now() + STATE_WRITE_MAX : 0;
 }
 

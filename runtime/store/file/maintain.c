@@ -66,7 +66,7 @@ static bool compaction_is_due(struct file_store *fs, const struct block *b, int6
 static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool *worked)
 {
     size_t blocks = fs->block_count;
-    bool must_read = !b->tombs_known;
+    bool must_read = !b->tombs_known; /* to learn its tombstones, or to copy the needed ones */
     enum store_rc rc = must_read ? STORE_OK : fs_tombstones_needed(b, &must_read);
     *worked = worth_compacting(b);
     if (rc == STORE_OK && *worked)
