@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # parity.sh [FILTER]: runs all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
 # tests, and rewrites docs/evidence.md and differences.md. Nothing is run twice.
-# parity.sh differences: runs nothing, and rewrites only differences.md from docs/differences/.
+# parity.sh differences: runs nothing, and rewrites only the links from differences.md to docs/differences/.
 #
 # With a FILTER (as for scenario --only) it runs only those scenarios and changes no document.
 # Environment: NATS_SERVER (build/peer/nats-server), MIDGE (build/release/midge), TYPE (release).
@@ -19,18 +19,17 @@ die() {
     exit 1
 }
 
-# Keeps the opening of differences.md, which is edited in place, and replaces what follows its marker.
+# Keeps the opening of differences.md, which is edited in place, and replaces what follows its marker with
+# a link to each page of docs/differences/.
 write_differences() {
     local marker='^<!-- Generated from ' file text
     grep -q "$marker" differences.md || die "differences.md has lost its marker"
     text=$(
         set -e
         sed "/$marker/q" differences.md
+        echo
         for file in docs/differences/*.md; do
-            echo
-            # Headings move down, and relative links now start at the top of the tree.
-            sed -E 's/^#{2,3} /#### /; s/^# (.*): deliberate differences$/# \1/; s/^# /### /
-                    s#\]\(([a-z.][^):]*)\)#](docs/differences/\1)#g; s#docs/differences/\.\./#docs/#g' "$file"
+            printf -- '- [%s](%s)\n' "$(sed -nE '1{s/^# //; s/: deliberate differences$//; p}' "$file")" "$file"
         done
     )
     printf '%s\n' "$text" >differences.md
