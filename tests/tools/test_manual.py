@@ -2,7 +2,9 @@
 """test_manual.py BUILD: checks the manual against the tree and against the server in BUILD.
 
 - Every link, and every path of the repository in backquotes, leads somewhere.
-- The architecture page names every directory of runtime/ and server/.
+- Source files that the internals name by a partial path exist, and lie where the heading of their table says.
+- The architecture page names every directory of runtime/ and server/, the headers in MAPS every file of their
+  directory, and differences.md every page of docs/differences/.
 - Every `conf` block passes `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 - The `sh` blocks of README.md and docs/getting-started.md run, in order, and print the `text` blocks that follow them.
@@ -22,6 +24,8 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
 MODULES = ROOT / "build/npm/node_modules"
 TOP = ("cmake", "docs", "examples", "fuzz", "grammar", "runtime", "server", "tests", "tools")
+MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h")
+SOURCE = re.compile(r"`(\w[\w/]*\.[ch])`")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
 counts = {"passed": 0, "failed": 0, "skipped": 0}
 
@@ -166,12 +170,43 @@ def check_tree() -> None:
         check(f"`{name}/`" in page, f"docs/internals/architecture.md does not say what belongs in {name}/")
 
 
+def check_source_names() -> None:
+    """A table with a column such as "file in `node/`" names files relative to the one directory that ends so."""
+    sources = [path for top in TOP for path in (ROOT / top).rglob("*.[ch]")]
+    directories = {parent for path in sources for parent in path.parents if ROOT / "runtime" in parent.parents}
+    for page in sorted(ROOT.glob("docs/internals/*.md")):
+        name, text = page.relative_to(ROOT), page.read_text()
+        for file in sorted(set(SOURCE.findall(text))):
+            found = path_exists(file) or any(str(path).endswith(f"/{file}") for path in sources)
+            check(found, f"{name}: file {file}")
+        for base, rows in re.findall(r"^\|.*\b[Ff]iles? in `([\w/]+?)/?` \|\n((?:\|.*\n)+)", text, re.M):
+            bases = [path for path in directories if str(path).endswith(f"/{base}")]
+            for file in SOURCE.findall(rows):
+                found = any((directory / file).exists() for directory in (*bases, ROOT))
+                check(found, f"{name}: {file} is not in {base}/")
+
+
+def check_maps() -> None:
+    for header in MAPS:
+        comment = (ROOT / header).read_text().partition("*/")[0]
+        named = set(re.findall(r"(?<=  )\w+\.c\b", comment))
+        present = {path.name for path in (ROOT / header).parent.glob("*.c")}
+        check(present <= named, f"{header}: the map lacks {sorted(present - named)}")
+        check(named <= present, f"{header}: the map names {sorted(named - present)}, which do not exist")
+    index = (ROOT / "differences.md").read_text()
+    for page in sorted(ROOT.glob("docs/differences/*.md")):
+        check(f"]({page.relative_to(ROOT)})" in index,
+              f"differences.md lacks {page.name}: run ./build.sh parity differences")
+
+
 def main() -> int:
     for page in pages():
         check_references(page)
     check_comments()
     check_chart()
     check_tree()
+    check_source_names()
+    check_maps()
     with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
         check_configurations(Path(work))
         if (MODULES / "@nats-io/kv").is_dir():

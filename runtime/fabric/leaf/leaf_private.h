@@ -1,19 +1,22 @@
 /* leaf_private.h: one connection to a leaf node, or to this server's hub. leaf_nodes.h defines the terms.
  * Functions that take a connection run on its loop unless marked otherwise. Private to this directory.
  *
- *     leaf_nodes.c      the listener
- *     leaf_remotes.c    which hubs are dialled
- *     leaf.c            the lifecycle of a connection
- *     leaf_transport.c  HTTP proxy tunnels and the WebSocket upgrade
- *     leaf_handshake.c  INFO and CONNECT
- *     leaf_auth.c       authentication
- *     leaf_principal.c  its expiry and limits, and what changes of the accounts mean for it
- *     leaf_key.c        the credentials of a remote
- *     leaf_urls.c       URL discovery
- *     leaf_interest.c   interest in both directions
- *     leaf_forward.c    messages
- *     leaf_alias.c      the hub's account name in Nats-Request-Info
- *     leaf_view.c       monitoring and system events */
+ *     leaf_nodes.c        the listener
+ *     leaf_remotes.c      which hubs are dialled
+ *     leaf.c              the lifecycle of a connection
+ *     leaf_transport.c    HTTP proxy tunnels and the WebSocket upgrade
+ *     leaf_handshake.c    INFO and CONNECT
+ *     leaf_auth.c         authentication
+ *     leaf_principal.c    its expiry and limits, and what changes of the accounts mean for it
+ *     leaf_key.c          the credentials of a remote
+ *     leaf_urls.c         URL discovery
+ *     leaf_interest.c     interest in both directions
+ *     leaf_forward.c      messages
+ *     leaf_alias.c        the hub's account name in Nats-Request-Info
+ *     leaf_rules.c        decides which messages and interest may cross
+ *     leaf_permissions.c  applies permissions to a connection
+ *     leaf_migration.c    gives up leadership while the hub is unreachable
+ *     leaf_view.c         monitoring and system events */
 #ifndef FABRIC_LEAF_PRIVATE_H
 #define FABRIC_LEAF_PRIVATE_H
 

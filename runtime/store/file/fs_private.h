@@ -16,6 +16,13 @@
  *   destroy.c   all goes for good     compress.c compression by a job     compact.c     compaction
  *   places.c    where they begin      fetch.c    read by the pool         part.c        parts of files
  *
+ *   search.c         the next match of a filter       tombstones.c  how removals are recorded
+ *   signature.c      Bloom filters of subjects        erase.c       overwrites a removed record
+ *   gaps.c           ranges without a match           block_job.c   jobs on a whole large block
+ *   repair.c         what a replica lacks             failure.c     whether the store can write
+ *   repair_insert.c  stores a peer's messages         doubt.c       markers of failed fsyncs
+ *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
+ *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
  * block's bytes are only submitted in or after the job that completes its predecessor. (3) A removal is a
