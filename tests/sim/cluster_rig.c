@@ -17,9 +17,12 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
                       "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
                       "accounts { SYS { users: [{user: s, password: s}] },"
                       " A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
-                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n"
-                      "cluster { name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: [",
-                      n, n, r->jetstream, n);
+                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n",
+                      n, n, r->jetstream);
+    if (r->routes == 1)
+        return text;
+    at += snprintf(text + at, CONFIG_MAX - (size_t)at,
+                   "cluster { name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: [", n);
     for (unsigned i = 1; i <= r->routes; i++)
         at += snprintf(text + at, CONFIG_MAX - (size_t)at, "\"nats://10.0.0.%u:6222\"\n", i);
     snprintf(text + at, CONFIG_MAX - (size_t)at, "] }\n");
@@ -36,6 +39,9 @@ void rig_grow(struct cluster_rig *r)
 void rig_open(struct cluster_rig *r, uint64_t seed, unsigned count, const char *jetstream)
 {
     char text[CONFIG_MAX];
+    const char *offset = getenv("RIG_SEED");
+    if (offset != NULL)
+        seed += strtoull(offset, NULL, 10);
     *r = (struct cluster_rig){.count = 1, .routes = count, .jetstream = jetstream};
     r->servers[0] = sim_server_with_disk(seed, 1, config_of(r, 0, text));
     if (getenv("LOG") != NULL)
@@ -87,13 +93,18 @@ bool rig_reload(struct cluster_rig *r, unsigned server)
     return sim_server_reload(r->servers[server], config_of(r, server, text));
 }
 
+void rig_stall(struct cluster_rig *r, unsigned from, unsigned to, bool on)
+{
+    sim_cut(sim_server_host(r->servers[from]), sim_server_host(r->servers[to]), on);
+}
+
 void rig_isolate(struct cluster_rig *r, unsigned server, bool cut)
 {
     for (unsigned i = 0; i < r->count; i++) {
         if (i == server)
             continue;
-        sim_cut(sim_server_host(r->servers[i]), sim_server_host(r->servers[server]), cut);
-        sim_cut(sim_server_host(r->servers[server]), sim_server_host(r->servers[i]), cut);
+        rig_stall(r, i, server, cut);
+        rig_stall(r, server, i, cut);
     }
 }
 
@@ -129,6 +140,15 @@ const char *rig_request(struct cluster_rig *r, unsigned server, bool system, con
     text = sim_client_sync(c);
     snprintf(r->reply, sizeof r->reply, "%s", strstr(text, "MSG ") != NULL ? text : "");
     return r->reply;
+}
+
+bool rig_expect(struct cluster_rig *r, unsigned server, const char *subject, const char *body,
+                const char *wanted)
+{
+    if (strstr(rig_request(r, server, false, subject, body, 5 * RIG_SECOND), wanted) != NULL)
+        return true;
+    printf("s%u did not reply to %s with %s; reply: %s\n", server + 1, subject, wanted, r->reply);
+    return false;
 }
 
 static bool await(struct cluster_rig *r, unsigned server, bool system, const char *subject, const char *body,
@@ -188,6 +208,20 @@ bool rig_await_copy(struct cluster_rig *r, unsigned server, uint64_t messages)
            rig_await_monitor(r, server, "HEALTHZ", "\"status\":\"ok\"");
 }
 
+bool rig_lead_meta(struct cluster_rig *r, unsigned server)
+{
+    char body[64], wanted[64];
+    snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"s%u\"}}", server + 1);
+    snprintf(wanted, sizeof wanted, "\"meta_cluster\":{\"name\":\"c\",\"leader\":\"s%u\"", server + 1);
+    for (int i = 0; i < 20; i++) {
+        if (strstr(rig_monitor(r, server, "JSZ"), wanted) != NULL)
+            return true;
+        rig_request(r, server, true, "$JS.API.META.LEADER.STEPDOWN", body, RIG_SECOND);
+        rig_run(r, RIG_SECOND);
+    }
+    return false;
+}
+
 /* ---- the stream ---- */
 
 bool rig_create(struct cluster_rig *r, unsigned server, const char *config)
@@ -220,18 +254,31 @@ bool rig_publish(struct cluster_rig *r, unsigned server, uint64_t first, uint64_
     return true;
 }
 
-bool rig_lead(struct cluster_rig *r, unsigned server)
+static bool lead(struct cluster_rig *r, unsigned server, const char *info, const char *step_down)
 {
     char body[64], wanted[32];
     snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"s%u\"}}", server + 1);
     snprintf(wanted, sizeof wanted, "\"leader\":\"s%u\"", server + 1);
-    for (int i = 0; i < 20 && rig_await(r, server, INFO, "", "\"leader\":"); i++) {
+    for (int i = 0; i < 20 && rig_await(r, server, info, "", "\"leader\":"); i++) {
         if (strstr(r->reply, wanted) != NULL)
             return true;
-        rig_request(r, server, false, "$JS.API.STREAM.LEADER.STEPDOWN.S", body, RIG_SECOND);
+        rig_request(r, server, false, step_down, body, RIG_SECOND);
         rig_run(r, RIG_SECOND);
     }
     return false;
+}
+
+bool rig_lead(struct cluster_rig *r, unsigned server)
+{
+    return lead(r, server, INFO, "$JS.API.STREAM.LEADER.STEPDOWN.S");
+}
+
+bool rig_lead_consumer(struct cluster_rig *r, unsigned server, const char *consumer)
+{
+    char info[128], step_down[128];
+    snprintf(info, sizeof info, "$JS.API.CONSUMER.INFO.S.%s", consumer);
+    snprintf(step_down, sizeof step_down, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.%s", consumer);
+    return lead(r, server, info, step_down);
 }
 
 unsigned rig_replicas(struct cluster_rig *r, unsigned server, unsigned order[RIG_SERVERS_MAX])

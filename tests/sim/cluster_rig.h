@@ -24,8 +24,9 @@ struct cluster_rig {
     char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
 };
 
-/* Starts `count` servers and waits until all are members. With LOG in the environment their logs are printed.
- */
+/* Starts `count` servers and waits until all are members. A single server runs without a cluster.
+ * With LOG in the environment the logs are printed. RIG_SEED=N adds N to the seed, to show that a scripted
+ * test does not depend on it. */
 void rig_open(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream);
 /* Frees the servers and their clients. */
 void rig_close(struct cluster_rig *);
@@ -43,12 +44,19 @@ void rig_start(struct cluster_rig *, unsigned server);
 bool rig_reload(struct cluster_rig *, unsigned server);
 /* Cuts or restores the links between a server and all others. */
 void rig_isolate(struct cluster_rig *, unsigned server, bool cut);
+/* Holds back what one server sends to another, or lets it pass again. */
+void rig_stall(struct cluster_rig *, unsigned from, unsigned to, bool on);
+/* Makes the server the meta leader. */
+bool rig_lead_meta(struct cluster_rig *, unsigned server);
 
 /* Returns a new client of account A, or of the system account, that has subscribed to _A.*. */
 struct sim_client *rig_client(struct cluster_rig *, unsigned server, bool system);
 /* Sends one request and returns its reply; "" if none comes within `timeout`. */
 const char *rig_request(struct cluster_rig *, unsigned server, bool system, const char *subject,
                         const char *body, int64_t timeout);
+/* Sends one request as account A. Returns true if a reply with `wanted` comes within five seconds. */
+bool rig_expect(struct cluster_rig *, unsigned server, const char *subject, const char *body,
+                const char *wanted);
 /* Repeats a request until its reply contains `wanted`. */
 bool rig_await(struct cluster_rig *, unsigned server, const char *subject, const char *body,
                const char *wanted);
@@ -69,6 +77,8 @@ bool rig_publish(struct cluster_rig *, unsigned server, uint64_t first, uint64_t
                  size_t size);
 /* Makes the server the leader of S. */
 bool rig_lead(struct cluster_rig *, unsigned server);
+/* Makes the server the leader of a replicated consumer of S. */
+bool rig_lead_consumer(struct cluster_rig *, unsigned server, const char *consumer);
 /* Fills `order` with the leader of S, then its other replicas, then the other servers. Returns the number of
  * replicas. */
 unsigned rig_replicas(struct cluster_rig *, unsigned server, unsigned order[RIG_SERVERS_MAX]);

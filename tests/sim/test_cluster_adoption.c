@@ -6,6 +6,7 @@
 #include "unit.h"
 
 #define DIR      "/data/jetstream"
+#define META_LOG DIR "/SYS/_js_/_meta_/msgs"
 #define NAMES    "$JS.API.STREAM.NAMES"
 #define CONSUMER "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"%s\"}}"
 #define ALONE                                                                                           \
@@ -108,6 +109,30 @@ static void an_empty_server_brings_back_nothing(void)
     }
 }
 
+/* The removal of the meta log stands in for a power cut that takes its last entries. Only the consumer's
+ * directory then tells of the consumer. */
+static void a_server_that_lost_its_disk_brings_back_nothing(void)
+{
+    struct disk_stat st;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, FIRST));
+    create_stream(FIRST, "S", "s.>", 3);
+    rig_stop(&rig, LATE);
+    CU_ASSERT_EQUAL_FATAL(files_remove_tree(late_disk(), DIR), STORE_OK);
+    rig_start(&rig, LATE);
+    CU_ASSERT_FATAL(rig_await_copy(&rig, LATE, 0));
+    create_consumer(FIRST, "c");
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT_EQUAL_FATAL(disk_stat(late_disk(), RIG_STREAM_DIR "/obs/c/meta.sum", &st), 0);
+    rig_kill(&rig, LATE);
+    CU_ASSERT_EQUAL_FATAL(disk_stat(late_disk(), META_LOG, &st), 0);
+    CU_ASSERT_EQUAL_FATAL(files_remove_tree(late_disk(), META_LOG), STORE_OK);
+    delete_asset("$JS.API.CONSUMER.DELETE.S.c");
+    return_after_snapshots();
+    demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":0");
+    rig_close(&rig);
+}
+
 /* T is never adopted, because the cluster has a stream with its subject. */
 static void an_unfinished_adoption_brings_back_nothing(void)
 {
@@ -163,6 +188,7 @@ static void the_empty_file_of_an_earlier_release_lists_everything(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(an_empty_server_brings_back_nothing),
+    UNIT_TEST(a_server_that_lost_its_disk_brings_back_nothing),
     UNIT_TEST(an_unfinished_adoption_brings_back_nothing),
     UNIT_TEST(an_adoption_survives_power_cuts),
     UNIT_TEST(the_empty_file_of_an_earlier_release_lists_everything),

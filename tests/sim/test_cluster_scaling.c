@@ -1,0 +1,306 @@
+/* Faults at chosen steps of scaling a stream S and its consumer C. Each test stops the change at its step by
+ * stalling a route or failing a disk, so none depends on the seed. All times are virtual. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "store/files.h"
+#include "unit.h"
+
+#include <errno.h>
+
+#define STREAM_INFO   "$JS.API.STREAM.INFO.S"
+#define STREAM_UPDATE "$JS.API.STREAM.UPDATE.S"
+#define EVACUATE      "$JS.API.STREAM.PEER.EVACUATE.S"
+#define CONSUMER_INFO "$JS.API.CONSUMER.INFO.S.C"
+#define CONSUMER_PUT  "$JS.API.CONSUMER.CREATE.S.C"
+#define NEXT          "$JS.API.CONSUMER.MSG.NEXT.S.C"
+#define RAFT_DIR      "/data/jetstream/SYS/_js_"
+
+#define STREAM(retention, replicas) \
+    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"" retention "\",\"num_replicas\":" #replicas "}"
+/* With 0 replicas the consumer has as many as its stream. */
+#define CONSUMER(replicas)                                                                   \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"," \
+    "\"ack_wait\":2000000000,\"num_replicas\":" #replicas "}}"
+
+enum { MESSAGES = 5 };
+
+static struct cluster_rig rig;
+static unsigned order[RIG_SERVERS_MAX]; /* the stream's leader, its other replicas, the other servers */
+
+/* ---- steps ---- */
+
+static void expect(unsigned server, const char *subject, const char *body, const char *wanted)
+{
+    CU_ASSERT_FATAL(rig_expect(&rig, server, subject, body, wanted));
+}
+
+/* Sends a change whose reply may be held back or lost. */
+static void send_change(unsigned server, const char *subject, const char *body)
+{
+    rig_request(&rig, server, false, subject, body, 20 * RIG_MS);
+}
+
+static const char *peer(unsigned server)
+{
+    static char body[32];
+    snprintf(body, sizeof body, "{\"peer\":\"s%u\"}", server + 1);
+    return body;
+}
+
+/* Creates S with its messages and C, both with three replicas. order[0] leads them and the meta group. */
+static void open_cluster(unsigned servers, const char *stream)
+{
+    rig_open(&rig, 1, servers, "");
+    expect(0, "$JS.API.STREAM.CREATE.S", stream, "\"did_create\":true");
+    expect(0, CONSUMER_PUT, CONSUMER(0), "\"num_pending\"");
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[0]) && rig_lead_consumer(&rig, order[0], "C"));
+    rig_run(&rig, RIG_SECOND);
+}
+
+/* Pulls the message `wanted`, and returns the subject for its ack, which is valid until the next call. */
+static const char *pull(unsigned server, const char *wanted)
+{
+    static char subject[128];
+    expect(server, NEXT, "1", wanted);
+    const char *ack = strstr(rig.reply, "$JS.ACK.");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(ack);
+    snprintf(subject, sizeof subject, "%.*s", (int)strcspn(ack, " "), ack);
+    return subject;
+}
+
+static void consume(unsigned server, const char *wanted)
+{
+    expect(server, pull(server, wanted), "+ACK", "MSG ");
+}
+
+static unsigned count_of(const char *text, const char *part)
+{
+    unsigned count = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        count++;
+    return count;
+}
+
+/* Waits until the info names a leader and so many current replicas, and no change is under way. */
+static bool await_replicas(unsigned server, const char *info, unsigned replicas)
+{
+    for (int i = 0; i < 120; i++, rig_run(&rig, 500 * RIG_MS)) {
+        const char *reply = rig_request(&rig, server, false, info, "", RIG_SECOND);
+        if (strstr(reply, "\"leader\":") != NULL && strstr(reply, "\"desired\"") == NULL &&
+            count_of(reply, "\"peer\":") == replicas - 1 && strstr(reply, "\"current\":false") == NULL)
+            return true;
+    }
+    printf("%s never showed %u replicas; last reply: %s\n", info, replicas, rig.reply);
+    return false;
+}
+
+/* Returns whether the server has a Raft log of the stream (kind 'S') or of the consumer ('C'). */
+static bool has_log(unsigned server, char kind)
+{
+    struct files_list list = {0};
+    bool found = false;
+    CU_ASSERT_EQUAL_FATAL(
+        files_list_dir(sim_disk_base(sim_server_disk(rig.servers[server])), RAFT_DIR, &list), STORE_OK);
+    for (size_t i = 0; i < list.count; i++)
+        found |= list.names[i][0] == kind;
+    files_free_list(&list);
+    return found;
+}
+
+/* Returns within a millisecond after the server has deleted that log. */
+static void run_until_log_is_deleted(unsigned server, char kind)
+{
+    CU_ASSERT_FATAL(has_log(server, kind));
+    for (int i = 0; i < 20000 && has_log(server, kind); i++)
+        rig_run(&rig, RIG_MS);
+    CU_ASSERT_FALSE_FATAL(has_log(server, kind));
+}
+
+/* ---- membership ---- */
+
+/* The stream's leader cannot tell the meta leader which servers it keeps, so all three are still assigned. */
+static void an_evacuation_during_a_scale_down_needs_a_replacement(void)
+{
+    open_cluster(3, STREAM("limits", 3));
+    const unsigned leader = order[0], meta = order[1], stopped = order[2];
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, meta));
+    rig_stop(&rig, stopped);
+    rig_stall(&rig, leader, meta, true);
+    send_change(meta, STREAM_UPDATE, STREAM("limits", 2));
+    expect(meta, EVACUATE, peer(stopped), "\"success\":true");
+    expect(meta, EVACUATE, peer(leader), "peer remap failed");
+    rig_stall(&rig, leader, meta, false);
+    rig_start(&rig, stopped);
+    CU_ASSERT(await_replicas(meta, STREAM_INFO, 2));
+    CU_ASSERT(await_replicas(meta, CONSUMER_INFO, 2));
+    rig_close(&rig);
+}
+
+/* Only `removed` gets the entry that removes it from the consumer's group. That makes it the only server that
+ * can win the next election, so it commits its own removal. The scale-down is taken back meanwhile. */
+static void a_leader_that_removed_itself_can_lead_again(void)
+{
+    open_cluster(4, STREAM("limits", 3));
+    const unsigned leader = order[0], kept = order[1], removed = order[2], meta = order[3];
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, meta));
+    rig_stall(&rig, removed, leader, true); /* the leader drops the replica that lags */
+    consume(leader, "message-1-");
+    rig_run(&rig, 300 * RIG_MS);
+    rig_stall(&rig, leader, kept, true);
+    send_change(meta, CONSUMER_PUT, CONSUMER(2));
+    rig_run(&rig, RIG_SECOND);
+    rig_stall(&rig, removed, leader, false);
+    send_change(meta, CONSUMER_PUT, CONSUMER(3));
+    rig_run(&rig, 30 * RIG_SECOND);
+    rig_stall(&rig, leader, kept, false);
+    CU_ASSERT(await_replicas(meta, CONSUMER_INFO, 3));
+    CU_ASSERT_FATAL(rig_lead_consumer(&rig, removed, "C"));
+    consume(meta, "message-2-");
+    rig_close(&rig);
+}
+
+/* The consumer's leader cannot reach the meta leader, so its group keeps `former` as a member while the
+ * stream moves away from it. Then that leader stops, and `former` becomes its replacement. */
+static void a_consumer_evicts_a_former_member_that_is_a_target_again(void)
+{
+    open_cluster(4, STREAM("limits", 3));
+    const unsigned meta = order[0], leader = order[1], former = order[2];
+    consume(meta, "message-1-");
+    CU_ASSERT_FATAL(rig_lead_consumer(&rig, leader, "C"));
+    rig_stall(&rig, leader, meta, true);
+    expect(meta, EVACUATE, peer(former), "\"success\":true");
+    expect(meta, "$JS.API.CONSUMER.PEER.REMOVE.S.C", peer(former), "\"success\":true");
+    run_until_log_is_deleted(former, 'S');
+    rig_stop(&rig, leader);
+    expect(meta, "$JS.API.STREAM.PEER.REMOVE.S", peer(leader), "\"success\":true");
+    CU_ASSERT_FATAL(await_replicas(meta, CONSUMER_INFO, 3));
+    CU_ASSERT(await_replicas(meta, STREAM_INFO, 3));
+    consume(meta, "message-2-");
+    rig_close(&rig);
+}
+
+/* ---- shrinking to one replica ---- */
+
+static void a_consumer_keeps_its_acks_when_its_log_is_deleted(void)
+{
+    static const enum sim_end ends[] = {SIM_END_KILL, SIM_END_POWER};
+    for (size_t i = 0; i < 2; i++) {
+        open_cluster(3, STREAM("limits", 3));
+        consume(order[0], "message-1-");
+        consume(order[0], "message-2-");
+        send_change(order[0], CONSUMER_PUT, CONSUMER(1));
+        run_until_log_is_deleted(order[0], 'C');
+        sim_server_end(rig.servers[order[0]], ends[i]);
+        rig_start(&rig, order[0]);
+        CU_ASSERT_FATAL(await_replicas(order[1], CONSUMER_INFO, 1));
+        pull(order[1], "message-3-");
+        rig_close(&rig);
+    }
+}
+
+/* Follows the calls to a disk: has a directory in RAFT_DIR been removed since the last fsync of RAFT_DIR? */
+static void note_removal(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    bool *unsynced = ctx;
+    (void)bytes;
+    if (op == SIM_RMDIR && strncmp(path, RAFT_DIR "/", sizeof RAFT_DIR) == 0)
+        *unsynced = true;
+    else if (op == SIM_SYNC_DIR && strcmp(path, RAFT_DIR) == 0)
+        *unsynced = false;
+}
+
+/* A power cut undoes a removal without an fsync only by chance, so the test also looks for the fsync. */
+static void shrink_and_lose_power(char kind, const char *subject, const char *body, const char *info)
+{
+    static bool unsynced;
+    open_cluster(3, STREAM("limits", 3));
+    struct sim_disk *disk = sim_server_disk(rig.servers[order[0]]);
+    consume(order[0], "message-1-");
+    unsynced = false;
+    sim_disk_on_call(disk, note_removal, &unsynced);
+    send_change(order[0], subject, body);
+    run_until_log_is_deleted(order[0], kind);
+    CU_ASSERT_FALSE(unsynced);
+    sim_server_end(rig.servers[order[0]], SIM_END_POWER);
+    sim_disk_start(disk);
+    CU_ASSERT_FALSE(has_log(order[0], kind));
+    rig_start(&rig, order[0]);
+    CU_ASSERT_FATAL(await_replicas(order[1], info, 1));
+    pull(order[1], "message-2-");
+    rig_close(&rig);
+}
+
+static void a_power_cut_does_not_bring_back_the_log_of_a_consumer(void)
+{
+    shrink_and_lose_power('C', CONSUMER_PUT, CONSUMER(1), CONSUMER_INFO);
+}
+
+static void a_power_cut_does_not_bring_back_the_log_of_a_stream(void)
+{
+    shrink_and_lose_power('S', STREAM_UPDATE, STREAM("limits", 1), STREAM_INFO);
+}
+
+/* The consumer has shrunk and its stream has not, when their server is cut off. The stream has no leader that
+ * could remove the message, so only the consumer's state keeps it from being delivered again. */
+static void a_work_queue_without_a_leader_keeps_a_confirmed_ack(void)
+{
+    open_cluster(3, STREAM("workqueue", 3));
+    const unsigned host = order[0];
+    const char *ack = pull(host, "message-1-");
+    send_change(host, STREAM_UPDATE, STREAM("workqueue", 1));
+    run_until_log_is_deleted(host, 'C');
+    rig_isolate(&rig, host, true);
+    rig_run(&rig, 15 * RIG_SECOND);
+    CU_ASSERT_FATAL(has_log(host, 'S'));
+    struct sim_client *c = rig_client(&rig, host, false);
+    sim_client_send(c, "PUB %s _A.1 4\r\n+ACK\r\n", ack);
+    sim_client_expect(c, "MSG _A.1");
+    sim_server_end(rig.servers[host], SIM_END_KILL);
+    rig_isolate(&rig, host, false);
+    rig_start(&rig, host);
+    CU_ASSERT_FATAL(await_replicas(host, STREAM_INFO, 1));
+    consume(host, "message-2-");
+    CU_ASSERT(rig_await(&rig, host, STREAM_INFO, "", "\"messages\":3,"));
+    rig_close(&rig);
+}
+
+/* The consumer shrinks onto a server that cannot write the stream's log, and so lacks the pending message. */
+static void a_pending_message_waits_for_a_replica_that_lags(void)
+{
+    char placement[64];
+    open_cluster(3, STREAM("limits", 3));
+    const unsigned leader = order[0], lagging = order[1];
+    struct sim_disk *disk = sim_server_disk(rig.servers[lagging]);
+    expect(leader, "$JS.API.STREAM.PURGE.S", "", "\"success\":true");
+    rig_run(&rig, RIG_SECOND);
+    sim_disk_fail(
+        disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = RAFT_DIR "/S-*", .error = -ENOSPC});
+    CU_ASSERT_FATAL(rig_publish(&rig, leader, MESSAGES + 1, MESSAGES + 1, 1, 20));
+    pull(leader, "message-6-");
+    /* rig_lead_consumer needs the consumer's info, which a replica that lags does not give. */
+    snprintf(placement, sizeof placement, "{\"placement\":{\"preferred\":\"s%u\"}}", lagging + 1);
+    expect(leader, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C", placement, "\"success\":true");
+    rig_run(&rig, RIG_SECOND);
+    send_change(leader, CONSUMER_PUT, CONSUMER(1));
+    run_until_log_is_deleted(lagging, 'C');
+    rig_run(&rig, 200 * RIG_MS); /* its new subscription has reached the other servers */
+    expect(leader, NEXT, "{\"batch\":1,\"expires\":4500000000}", "408 Request Timeout"); /* after ack_wait */
+    sim_disk_heal(disk);
+    CU_ASSERT_FATAL(rig_await_copy(&rig, lagging, 1));
+    pull(leader, "message-6-");
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(an_evacuation_during_a_scale_down_needs_a_replacement),
+    UNIT_TEST(a_leader_that_removed_itself_can_lead_again),
+    UNIT_TEST(a_consumer_evicts_a_former_member_that_is_a_target_again),
+    UNIT_TEST(a_consumer_keeps_its_acks_when_its_log_is_deleted),
+    UNIT_TEST(a_power_cut_does_not_bring_back_the_log_of_a_consumer),
+    UNIT_TEST(a_power_cut_does_not_bring_back_the_log_of_a_stream),
+    UNIT_TEST(a_work_queue_without_a_leader_keeps_a_confirmed_ack),
+    UNIT_TEST(a_pending_message_waits_for_a_replica_that_lags),
+};
+UNIT_MAIN("faults while a stream or a consumer is scaled", tests)
