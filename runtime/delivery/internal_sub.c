@@ -70,11 +70,17 @@ static void run(struct mailbox *m)
             return;
         if (!box->read(box, l)) {
             box->held = l;
-            break;
+            return;
         }
         body_drop(l->body);
     }
     mailbox_again(m);
+}
+
+void internal_sub_resume(struct internal_sub *box)
+{
+    if (box->held != NULL)
+        mailbox_again(&box->mail);
 }
 
 void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t max_count, size_t max_bytes,

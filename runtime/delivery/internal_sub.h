@@ -34,10 +34,14 @@ struct internal_sub {
 };
 
 /* Initializes a queue that holds up to `max_count` messages and `max_bytes` bytes. `read` is called on the
- * owner's loop for each message, in arrival order. If it returns false, the message is offered again in the
- * next turn. */
+ * owner's loop for each message, in arrival order. If it returns false, the message stays first in the queue,
+ * and the queue sleeps until internal_sub_resume is called or another message arrives. */
 void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t max_count, size_t max_bytes,
                        bool (*read)(struct internal_sub *box, const struct internal_msg *l));
+
+/* [owner] Offers the message that `read` has deferred again, in the next turn. Does nothing if there is none.
+ * Call it whenever the reason for deferring may have ended. */
+void internal_sub_resume(struct internal_sub *box);
 
 /* [owner] Subscribes in account `a`; the resulting messages carry `tag`. Returns the subscription, to be
  * ended with internal_sub_unsubscribe, or NULL on allocation failure. */

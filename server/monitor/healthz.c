@@ -174,8 +174,11 @@ static void note(struct search *s, const struct js_view_name *n, const char *tex
 static void note_lost(void *ctx, slice account, slice stream)
 {
     char text[TROUBLE_MAX];
-    snprintf(text, sizeof text, "JetStream stream '%.*s > %.*s' could not be recovered", (int)account.len,
-             (const char *)account.ptr, (int)stream.len, (const char *)stream.ptr);
+    const struct search *s = ctx;
+    bool early = js_view_is_recovering(s->ask->monitor->jetstream);
+    snprintf(text, sizeof text, "JetStream stream '%.*s > %.*s' %s", (int)account.len,
+             (const char *)account.ptr, (int)stream.len, (const char *)stream.ptr,
+             early ? "is not recovered yet" : "could not be recovered");
     note(ctx, &(struct js_view_name){.account = account, .stream = stream}, text);
 }
 

@@ -2,7 +2,7 @@
  * runs a simulated server and counts calls in each turn, which the linker routes through this file (--wrap in
  * CMakeLists.txt). Steps of long work get a small budget here, so that few messages make many steps. */
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/node/hosted/throttle.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "net/conn.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"

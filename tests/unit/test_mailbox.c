@@ -20,6 +20,7 @@ static struct account *account;
 
 struct reader {
     struct internal_sub box; /* first */
+    struct net_task resume;  /* its function is set while it is posted */
     struct epoch_node dead;
     struct sub *sub;
     unsigned next[SENDERS]; /* expected of each */
@@ -37,12 +38,24 @@ static void on_loop(struct net_loop *l, void *ctx)
 }
 
 /* [loop 0] Now and then it has no time. */
+static void resume(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    task->fn = NULL;
+    internal_sub_resume(&reader.box);
+}
+
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct reader *r = (struct reader *)box;
     unsigned what[2];
-    if (++r->refusals % 1000 == 0)
+    if (++r->refusals % 1000 == 0) {
+        if (r->resume.fn == NULL) {
+            r->resume.fn = resume;
+            net_post(box->mail.owner, &r->resume);
+        }
         return false;
+    }
     memcpy(what, l->data.ptr, sizeof what);
     r->in_order = r->in_order && r->next[what[0]] == what[1] && l->tag == 77;
     r->next[what[0]] = what[1] + 1;

@@ -118,9 +118,9 @@ static void refuse_message(struct consumer *c, const struct codec_ack_reply *to,
     retry(c, to->stream_seq, now);
 }
 
-bool consumer_takes_acks(const struct consumer *c)
+bool consumer_takes_acks(const struct consumer_config *config)
 {
-    return c->config.ack_policy == CONSUMER_ACK_EXPLICIT || c->config.ack_policy == CONSUMER_ACK_ALL;
+    return config->ack_policy == CONSUMER_ACK_EXPLICIT || config->ack_policy == CONSUMER_ACK_ALL;
 }
 
 /* Returns the mark of a pending message, or 0. */
@@ -170,7 +170,7 @@ static bool take_term(struct consumer *c, const struct codec_ack_reply *to, slic
 void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
     struct codec_ack_reply to;
-    if (!consumer_takes_acks(c) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
+    if (!consumer_takes_acks(&c->config) || !codec_ack_reply_read(r->subject, &to) || to.stream_seq == 0)
         return;
     used(c, now);
     const struct codec_ack ack = codec_ack_read(r->data);

@@ -200,7 +200,7 @@ void consumer_pull(struct consumer *, const struct consumer_request *, int64_t n
 /* Handles a message on an ack subject: an ack, nak, termination, progress report or +NXT. */
 void consumer_ack(struct consumer *, const struct consumer_request *, int64_t now);
 /* Returns true if the ack policy is explicit or all, so that the owner must subscribe to the ack subjects. */
-bool consumer_takes_acks(const struct consumer *);
+bool consumer_takes_acks(const struct consumer_config *);
 /* Handles a flow control reply on $JS.FC.<stream>.<consumer>.*. */
 void consumer_flow(struct consumer *, const struct consumer_request *, int64_t now);
 

@@ -171,6 +171,7 @@ void js_account_loaded(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     a->state = JS_ACCOUNT_ON;
+    internal_sub_resume(&a->box);
     js_account_apply_config(a); /* the configuration may have changed meanwhile */
     js_start_check_ready(a->node);
 }

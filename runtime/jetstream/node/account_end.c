@@ -5,7 +5,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "store/files.h"
 
 #include <stdio.h>
@@ -54,6 +54,7 @@ static void one_closed(struct js_account *a, enum store_rc rc)
         return;
     a->state = a->state == JS_ACCOUNT_PURGING ? JS_ACCOUNT_ON : JS_ACCOUNT_OFF;
     a->purge = NULL;
+    internal_sub_resume(&a->box);
     if (purge != NULL)
         answer_purge(n, purge, a->closing_rc);
     js_account_apply_config(a);

@@ -46,9 +46,10 @@ struct js_node {
     /* The progress of the start; start.h. */
     void (*ready)(void *ctx); /* NULL after it was called */
     void *ready_ctx;
-    struct net_timer ready_timer, progress;
+    struct net_timer progress;
     int64_t began;
-    size_t opening, opened; /* counts of streams in the store directory */
+    size_t opening, opened;            /* counts of streams in the store directory */
+    size_t subscribing, opening_large; /* of the opening ones: those without subscriptions, and large ones */
 };
 
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */

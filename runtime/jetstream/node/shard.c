@@ -5,7 +5,7 @@
 #include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
-#include "jetstream/node/hosted/throttle.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/zones.h"
@@ -259,7 +259,7 @@ void js_shard_stop(struct js_shard *s)
     net_disarm(s->loop, &s->round);
     hosted_streams_stop_opening(s);
     js_open_jobs_stop(s);
-    js_throttle_stop(s);
+    js_task_queues_stop(s);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;
         hosted_stream_close(h, false);

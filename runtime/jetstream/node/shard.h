@@ -25,11 +25,16 @@ struct js_open_jobs {
     unsigned running;
 };
 
-/* A shard's state for throttle.h. */
+/* Streams whose tasks wait for the shard, oldest first; task_queue.h. */
+struct js_stream_list {
+    struct hosted_stream *first, *last;
+};
+
+/* A shard's state for hosted_stream_throttle. */
 struct js_throttle {
-    int64_t turn;                       /* the loop's time in the turn that `tasks` counts */
-    unsigned tasks;                     /* that have run in that turn */
-    struct hosted_stream *first, *last; /* streams whose tasks wait */
+    int64_t turn;   /* the loop's time in the turn that `tasks` counts */
+    unsigned tasks; /* that have run in that turn */
+    struct js_stream_list streams;
     struct net_task resume;
     bool posted; /* `resume` is in the inbox, or running */
 };
@@ -52,10 +57,10 @@ struct js_shard {
     struct long_work upkeep;    /* the stores that have a backlog of maintenance */
     bool stopped;               /* all streams are released, and nothing may be opened */
     atomic_bool over;           /* the same, for jobs on other threads */
-    unsigned leaving;           /* closed Raft groups whose files are not deleted yet */
     unsigned opening;           /* recovery jobs that run; slow_open.h */
     struct js_open_jobs open_jobs;
     struct js_throttle throttle;
+    struct js_stream_list awaiting_groups;
     struct js_store_opening *to_open; /* recovery jobs that have not started */
 };
 

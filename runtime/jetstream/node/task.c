@@ -15,7 +15,7 @@
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/throttle.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/preload.h"
@@ -725,16 +725,16 @@ static void run_work(struct net_task *t, struct net_loop *l)
 {
     struct work *w = work_of(t);
     struct hosted_stream *h = w->stream;
+    (void)l;
     if (w->shard->stopped) {
         js_preload_end(&w->preload);
         give_up(w);
     } else if (hosted_stream_defer(h, t) || js_preload_await(preload_of(w), t) ||
                (!only_reads(w) && hosted_stream_throttle(h, t))) {
-        /* it comes again */
+        if (w->task->kind == JS_CONSUMER_CREATE) /* The task runs again later. */
+            hosted_consumer_prepare(h, w->task->consumer, &w->task->consumer_config);
     } else if (h->engine == NULL && w->task->kind != JS_STREAM_CREATE) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
-    } else if (h->state == HOSTED_STREAM_PREPARED) {
-        net_post(l, t); /* after the task that opens it */
     } else {
         struct js_preload *preload = w->preload; /* The API loop may free `w` before carry_out returns. */
         w->preload = NULL;

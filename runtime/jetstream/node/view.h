@@ -37,6 +37,8 @@ enum js_view_missing { JS_VIEW_ALL_THERE, JS_VIEW_NO_ACCOUNT, JS_VIEW_NO_STREAM,
 /* [API loop] Returns the first of the three that this server lacks. An empty name ends the check. */
 enum js_view_missing js_view_missing(const struct js_node *, slice account, slice stream, slice consumer);
 
+/* [API loop] Returns whether streams of the store directory are still being read or opened. */
+bool js_view_is_recovering(const struct js_node *);
 /* [API loop] Calls `fn` for each stream in the store directory whose recovery has failed or not finished. The
  * name "*" stands for the streams of a directory that could not be listed. */
 void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream),

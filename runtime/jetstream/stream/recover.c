@@ -96,14 +96,14 @@ static bool note_id(struct stream *s, const struct store_msg *m)
     return id.len == 0 || msg_ids_add(&s->ids, id, m->seq, m->ts);
 }
 
-void recover_step(struct stream *s, int64_t now)
+bool recover_step(struct stream *s, int64_t now)
 {
     struct store_msg m[STEP_SIZE];
     struct store_state st;
     if (!s->tail_checked) {
         enum store_rc rc = recover_tail(s, now);
         if (rc == STORE_AGAIN)
-            return;
+            return false;
         s->tail_checked = true;
         if (rc == STORE_OK)
             rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
@@ -121,7 +121,7 @@ void recover_step(struct stream *s, int64_t now)
                 stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
         }
         if (rc == STORE_AGAIN)
-            return;
+            return false;
         if (rc == STORE_OK)
             continue;
         if (rc != STORE_EOF)
@@ -130,10 +130,11 @@ void recover_step(struct stream *s, int64_t now)
         recover_last_id(s, st.last);
         rc = schedules_recover(s, now);
         if (rc == STORE_AGAIN || rc == STORE_MORE)
-            return;
+            return rc == STORE_MORE;
         if (rc != STORE_OK)
             stream_log(s, 3, "Schedules could not be read: %s", store_rc_text(rc));
         s->ready = true;
-        return;
+        return false;
     }
+    return true;
 }

@@ -477,13 +477,12 @@ void stream_turn(struct stream *s, int64_t now)
     s->wake_requested = NO_WAKE_REQUEST;
     s->in_turn = true;
     stream_roll_back(s, now);
-    if (!s->ready)
-        recover_step(s, now);
+    bool more = !s->ready && recover_step(s, now);
     notify_fetched(s);
     forget_ids(s, now);
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
-    bool more = run_long_work(s, now);
+    more |= run_long_work(s, now);
     more |= retention_step(s);
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */
@@ -493,10 +492,8 @@ void stream_turn(struct stream *s, int64_t now)
     maintain(s, now);
     show_safe(s);
     s->in_turn = false;
-    if (s->wake_requested != STREAM_NOW) /* else something has come up meanwhile */
-        stream_wake(s,
-                    more || !s->ready
-                        ? STREAM_NOW
-                        : sooner(s->expire_at, sooner(sooner(s->forget_at, sooner(s->atomic_at, s->fast_at)),
-                                                      sooner(s->schedule_at, s->maintain_at))));
+    int64_t due = sooner(sooner(s->expire_at, s->forget_at),
+                         sooner(sooner(s->atomic_at, s->fast_at), sooner(s->schedule_at, s->maintain_at)));
+    if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
+        stream_wake(s, more ? STREAM_NOW : s->ready ? due : STORE_TIME_NONE);
 }

@@ -434,8 +434,9 @@ enum store_rc positions_begin(struct stream *);
 
 /* ---- recover.c ---- */
 
-/* Takes one step of recovery after stream_open, and sets `ready` after the last. */
-void recover_step(struct stream *, int64_t now);
+/* Takes one step of recovery after stream_open, and sets `ready` after the last. Returns true if the next
+ * step can follow at once, and false if there is none or it waits for a read of the store. */
+bool recover_step(struct stream *, int64_t now);
 /* Truncates an atomic batch that lacks its commit at the end of the store. Does nothing on a replicated
  * stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);

@@ -6,6 +6,7 @@
 #include "jetstream/node/shard.h"
 #include "store/mem_store.h"
 #include "store/msg_ttl.h"
+#include "jetstream/node/hosted/task_queue.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,6 +90,7 @@ void js_refill_step(struct hosted_stream *h)
         f->rc = copy_end(f);
     close_source(h);
     f->fn(f->ctx);
+    hosted_stream_resume(h);
 }
 
 static void read_more(void *ctx)
@@ -138,6 +140,7 @@ bool js_refill_begin(struct hosted_stream *h, const struct stream_config *c, voi
     f->ttl = c->allow_msg_ttl;
     f->fn = fn;
     f->ctx = ctx;
+    hosted_stream_pause(h);
     hosted_stream_wake(h);
     return true;
 }

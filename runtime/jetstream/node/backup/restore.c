@@ -457,6 +457,7 @@ static void begin_job(struct js_restore *r)
     r->busy = true;
     r->finish = r->complete;
     net_disarm(r->node->api_loop, &r->stall);
+    internal_sub_resume(&r->box); /* `waiting` has room again */
     run_job(r, work, job_done);
 }
 

@@ -11,7 +11,7 @@
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/throttle.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/preload.h"
 #include "jetstream/node/recovery/slow_open.h"
@@ -356,15 +356,6 @@ static void end_stream(struct order *o)
     o->asked = NULL;
 }
 
-/* A stream that is reset waits until its old files are gone, and its consumers wait for the stream. */
-static bool must_wait(const struct order *o)
-{
-    if (o->reset && o->kind == MAKE)
-        o->stream->awaits_removal =
-            o->shard->leaving > 0 || js_cluster_is_closing_groups(o->node->cluster, o->shard->loop->index);
-    return o->reset && o->stream->awaits_removal;
-}
-
 /* A store whose write has failed retries in store_maintain. It is only closed when all that it holds is safe.
  */
 static bool is_writable(const struct order *o)
@@ -378,38 +369,45 @@ static bool is_writable(const struct order *o)
 
 static struct js_preload *consumer_preload(struct order *o)
 {
-    if (o->preload == NULL && !(o->reset && o->stream->awaits_removal))
+    if (o->preload == NULL)
         o->preload = js_preload_consumer(o->stream, o->consumer_name, &o->consumer, o->created,
                                          o->replicated ? &o->replica : NULL);
     return o->preload;
+}
+
+/* Returns true if the order is in the stream's queue, and runs again later. A stream that is reset or
+ * reopened waits until its old Raft groups have released their files. */
+static bool must_wait(struct order *o)
+{
+    struct hosted_stream *h = o->stream;
+    return hosted_stream_defer(h, &o->post) ||
+           (o->kind == MAKE && o->reset && !o->prepared && hosted_stream_await_groups(h, &o->post)) ||
+           (o->kind == MAKE_CONSUMER && js_preload_await(consumer_preload(o), &o->post)) ||
+           ((o->kind == MAKE_CONSUMER || o->kind == END_CONSUMER) && hosted_stream_throttle(h, &o->post));
 }
 
 static void run_order(struct net_task *task, struct net_loop *l)
 {
     struct order *o = (struct order *)task;
     struct hosted_stream *h = o->stream;
+    (void)l;
     if (o->shard->stopped) {
         free_order(o);
         return;
     }
-    if (hosted_stream_defer(h, task))
+    if (must_wait(o)) {
+        if (o->kind == MAKE_CONSUMER && !o->replicated)
+            hosted_consumer_prepare(h, o->consumer_name, &o->consumer);
         return;
+    }
     if (o->prepared) {
         open_files(o);
         return;
     }
-    if (o->kind == MAKE_CONSUMER && js_preload_await(consumer_preload(o), task))
-        return;
-    if (must_wait(o)) { /* not for long */
-        net_post(l, task);
-        return;
-    }
     if ((o->kind == MAKE || o->kind == ALONE) && hosted_stream_is_open(h) && !regroup(o)) {
-        net_post(l, task); /* not for long either */
+        hosted_stream_park(h, task);
         return;
     }
-    if ((o->kind == MAKE_CONSUMER || o->kind == END_CONSUMER) && hosted_stream_throttle(h, task))
-        return;
     if (o->kind == MAKE && hosted_stream_is_open(h)) {
         change_stream(o);
         hosted_stream_wake(h);
@@ -625,7 +623,6 @@ static void order_consumer(struct js_clustered *c, const struct meta_change *m, 
     if (o == NULL)
         return;
     o->created = js_time_ns(k->created);
-    o->reset = reset;
     o->consumer_name = arena_copy(o->arena, k->name);
     bool step = make && m->old_consumer != NULL && slice_eq(m->old_consumer->reply, k->reply);
     if (fresh && !step && (make || m->effect == META_REMOVED))

@@ -365,8 +365,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     if (c->state == HOSTED_CONSUMER_CLOSED)
         return true;
-    if (!stream_ready(c->stream->engine))
-        return false;
+    if (c->state == HOSTED_CONSUMER_STARTING || !stream_ready(c->stream->engine))
+        return false; /* begin or the stream resumes the queue. */
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
     int64_t now = now_of(c);
@@ -383,30 +383,32 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     return true;
 }
 
-static bool subscribe(struct hosted_consumer *c, enum tag tag, const char *before, const char *behind)
+static bool subscribe(struct hosted_consumer *c, slice name, enum tag tag, const char *prefix,
+                      const char *suffix)
 {
     char subject[2 * JS_NAME_MAX + 384];
-    slice name = consumer_name(c->engine);
     int n =
-        snprintf(subject, sizeof subject, "%s%s.%.*s%s", before, c->stream->name, LOG_SLICE(name), behind);
-    c->subs[tag] =
-        internal_sub_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, tag);
+        snprintf(subject, sizeof subject, "%s%s.%.*s%s", prefix, c->stream->name, LOG_SLICE(name), suffix);
+    if (c->subs[tag] == NULL)
+        c->subs[tag] = internal_sub_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n),
+                                              SLICE_EMPTY, tag);
     return c->subs[tag] != NULL;
 }
 
-static bool subscribe_all(struct hosted_consumer *c)
+/* Adds the subscriptions that the consumer lacks. Returns false on allocation failure. */
+static bool subscribe_all(struct hosted_consumer *c, slice name, const struct consumer_config *config)
 {
     const struct consumer_stream *s = stream_for_consumers(c->stream->engine);
     slice domain = s->domain.len > 0 ? s->domain : SLICE_LIT("_");
     char ack[256], flow[256];
     snprintf(ack, sizeof ack, "$JS.ACK.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
     snprintf(flow, sizeof flow, "$JS.FC.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
-    return subscribe(c, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
-           subscribe(c, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
-           (!consumer_takes_acks(c->engine) || (subscribe(c, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
-                                                subscribe(c, TAG_ACK_V2, ack, ".*.*.*.*.>"))) &&
-           (!consumer_config(c->engine)->flow_control ||
-            (subscribe(c, TAG_FLOW, "$JS.FC.", ".*") && subscribe(c, TAG_FLOW_V2, flow, ".*")));
+    return subscribe(c, name, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
+           subscribe(c, name, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
+           (!consumer_takes_acks(config) || (subscribe(c, name, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
+                                             subscribe(c, name, TAG_ACK_V2, ack, ".*.*.*.*.>"))) &&
+           (!config->flow_control ||
+            (subscribe(c, name, TAG_FLOW, "$JS.FC.", ".*") && subscribe(c, name, TAG_FLOW_V2, flow, ".*")));
 }
 
 /* ---- push: who subscribes to its deliver subject ---- */
@@ -492,7 +494,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     }
     set_state(c, is_new && await_stream(c) ? HOSTED_CONSUMER_AWAITING_STREAM : HOSTED_CONSUMER_RUNNING);
     return join(c, config, why) &&
-           ((subscribe_all(c) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+           ((subscribe_all(c, name, config) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
 
 /* What belongs to a consumer alone: not yet there, lent by its replica, or that of the one before it. */
@@ -502,23 +504,59 @@ struct past {
     struct consumer_instance *instance;
 };
 
+/* Returns a STARTING consumer without subscriptions, or NULL on allocation failure. */
+static struct hosted_consumer *allocate(struct hosted_stream *s)
+{
+    struct hosted_consumer *c = calloc(1, sizeof *c);
+    if (c == NULL)
+        return NULL;
+    c->stream = s;
+    c->run.fn = run_engine;
+    c->heard.fn = heard;
+    internal_sub_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
+    return c;
+}
+
+void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct consumer_config *config)
+{
+    JS_ASSERT_OWNER(s->shard);
+    if (s->engine == NULL || name.len > JS_NAME_MAX || names_get(&s->prepared_consumers, name) != NULL ||
+        hosted_consumer_find(s, name) != NULL || consumer_replica_find(s, name) != NULL)
+        return;
+    struct hosted_consumer *c = allocate(s);
+    if (c == NULL)
+        return;
+    if (subscribe_all(c, name, config)) {
+        slice pulls = sub_subject(c->subs[TAG_PULL]); /* This subject ends with the name, and keeps it. */
+        if (names_put(&s->prepared_consumers, slice_from(pulls, pulls.len - name.len), c))
+            return;
+    }
+    hosted_consumer_close(c, CONSUMER_SHUTDOWN);
+}
+
+void hosted_consumers_drop_prepared(struct hosted_stream *s)
+{
+    struct names *all = &s->prepared_consumers;
+    while (all->count > 0)
+        hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
+}
+
 static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
                                      const struct consumer_config *config, int64_t created,
                                      const struct past *past, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
-    struct hosted_consumer *c = calloc(1, sizeof *c);
+    struct hosted_consumer *c = names_take(&s->prepared_consumers, name);
+    if (c == NULL)
+        c = allocate(s);
     if (c == NULL) {
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    c->stream = s;
     c->replica = past->replica;
     if (past->instance != NULL)
         c->instance = *past->instance;
-    c->run.fn = run_engine;
-    c->heard.fn = heard;
-    internal_sub_init(&c->box, s->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
+    internal_sub_resume(&c->box);
     if ((past->replica != NULL || past->instance != NULL ||
          consumer_instance_open(&c->instance, s, name, config, created, why)) &&
         start_engine(c, name, config, created, past->replica != NULL ? past->state : c->instance.state,

@@ -19,7 +19,7 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
 enum hosted_consumer_state {
-    HOSTED_CONSUMER_STARTING, /* It has no engine yet. */
+    HOSTED_CONSUMER_STARTING, /* It has no engine yet. If it was prepared, its pulls and acks wait. */
     /* It is new, and delivers nothing until the local replica of the stream is current. */
     HOSTED_CONSUMER_AWAITING_STREAM,
     HOSTED_CONSUMER_RUNNING,
@@ -62,6 +62,12 @@ struct hosted_consumer {
     struct epoch_node dead;
 };
 
+/* Subscribes for an R1 consumer that a task of the paused queue (task_queue.h) will open, so that its pulls,
+ * acks and flow control replies wait for it. Does nothing if the stream has no engine, the name is in use, or
+ * memory is short. */
+void hosted_consumer_prepare(struct hosted_stream *, slice name, const struct consumer_config *);
+/* Closes the prepared consumers that were not opened, and drops their messages. */
+void hosted_consumers_drop_prepared(struct hosted_stream *);
 /* Creates an R1 consumer, or recovers it from its directory. */
 struct hosted_consumer *hosted_consumer_open(struct hosted_stream *, slice name,
                                              const struct consumer_config *, int64_t created,

@@ -170,8 +170,15 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         direct_get(s, l, now);
     else
         taken = sourcing_receive(s->engine, &in, now);
-    hosted_stream_wake(s->stream);
+    if (taken)
+        hosted_stream_wake(s->stream);
     return taken;
+}
+
+void hosted_source_resume(struct hosted_stream *h)
+{
+    if (h->source != NULL)
+        internal_sub_resume(&h->source->box);
 }
 
 /* ---- a mirror that answers for its origin ---- */

@@ -14,6 +14,8 @@
 
 /* Starts or runs the engine. The leader calls it at the end of each turn of the stream. */
 void hosted_source_turn(struct hosted_stream *, int64_t now);
+/* Offers the stream the origin's message again that it could not take. */
+void hosted_source_resume(struct hosted_stream *);
 /* Extends its subscriptions to the account's current imports, after a reload. */
 void hosted_source_reload(struct hosted_stream *);
 /* Applies the stream's new configuration. Returns false on allocation failure. */

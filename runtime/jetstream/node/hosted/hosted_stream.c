@@ -30,6 +30,7 @@
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 #include "store/prefetch.h"
+#include "jetstream/node/hosted/task_queue.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -99,6 +100,25 @@ static void log_line(void *ctx, int level, const char *line)
     js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
 }
 
+/* Offers the stream what it has deferred. Whatever ends such a wait causes a turn of the stream. */
+static void resume_waiting(struct hosted_stream *h)
+{
+    if (stream_ready(h->engine)) {
+        internal_sub_resume(&h->box);
+        hosted_source_resume(h);
+    }
+    hosted_stream_unpark(h);
+}
+
+/* Consumers and their replicas sleep until their stream is ready. */
+static void wake_consumers(struct hosted_stream *h)
+{
+    for (size_t i = 0; i < h->consumers.count; i++)
+        internal_sub_resume(&((struct hosted_consumer *)h->consumers.items[i].value)->box);
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+        consumer_replica_wake(r);
+}
+
 void hosted_stream_run(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
@@ -107,6 +127,7 @@ void hosted_stream_run(struct hosted_stream *h)
         return;
     }
     int64_t now = js_shard_now(h->shard);
+    bool was_ready = stream_ready(h->engine);
     if (h->replica != NULL)
         replica_turn(h, now);
     else
@@ -116,6 +137,9 @@ void hosted_stream_run(struct hosted_stream *h)
     hosted_schedules_turn(h, now);
     if (atomic_load(&h->leads))
         hosted_source_turn(h, now);
+    if (!was_ready && stream_ready(h->engine))
+        wake_consumers(h);
+    resume_waiting(h);
 }
 
 static void run_turn(struct net_task *task, struct net_loop *l)
@@ -220,7 +244,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         return true;
     }
     if (!stream_ready(h->engine) || replica_is_leaving(h))
-        return false; /* it is being opened, or looks through what it has */
+        return false; /* resume_waiting offers the message again, also after the other refusals below. */
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
@@ -235,10 +259,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     } else {
         struct stream_publish p = {.message = m};
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
-                              : !stream_publish(h->engine, &p, now)) {
-            queue_turn(h);
+                              : !stream_publish(h->engine, &p, now))
             return false;
-        }
         js_ingest_dequeued(h, l);
     }
     queue_turn(h);
@@ -569,8 +591,10 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
 void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (hosted_stream_is_open(h))
-        store_maintain(stream_store(h->engine), now);
+    if (!hosted_stream_is_open(h))
+        return;
+    store_maintain(stream_store(h->engine), now);
+    resume_waiting(h); /* No event marks the end of a shortage of memory or disk space. */
 }
 
 static void free_hosted(struct epoch_node *n)
@@ -590,6 +614,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     account_unref(h->account, &l->reader);
     free(h->subs);
     free(h->consumers.items);
+    free(h->prepared_consumers.items);
     free(h->consumer_replica_names.items);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);
@@ -622,6 +647,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
         hosted_ids_save(h);
     unsubscribe(h, h->subs, h->sub_count);
     unsubscribe(h, h->direct, 2);
+    hosted_consumers_drop_prepared(h);
     while (h->consumer_replicas != NULL)
         consumer_replica_close(h->consumer_replicas, destroy);
     while (h->consumers.count > 0)
@@ -643,6 +669,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     set_state(h, HOSTED_STREAM_CLOSED);
     js_confirm_close(h);
     js_task_abandon(h);
+    internal_sub_resume(&h->box);
+    hosted_stream_unpark(h);
     return rc;
 }
 

@@ -40,6 +40,11 @@ static inline void hosted_group_set(struct hosted_group *g, slice name)
     snprintf(g->name, sizeof g->name, "%.*s", (int)name.len, (const char *)slice_ptr(name));
 }
 
+/* Tasks that wait, oldest first. */
+struct js_task_list {
+    struct net_task *first, *last;
+};
+
 enum hosted_stream_state {
     HOSTED_STREAM_NEW,      /* It has no engine, and is not in the shard's list yet. */
     HOSTED_STREAM_PREPARED, /* It has an engine and subscriptions, but no store. Publishes wait. */
@@ -65,7 +70,6 @@ struct hosted_stream {
     size_t conflict_bytes;   /* of the refusals that wait; conflict.h */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
-    bool awaits_removal;                   /* a reset or reopen waits until the old Raft groups have closed */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;
     struct hosted_stream *prev, *next; /* in the shard's list */
@@ -82,7 +86,8 @@ struct hosted_stream {
     uint8_t prefetched; /* queued messages that the last prefetch covers */
     bool receiver_full; /* a direct get met backpressure, so the turn that repeats it is delayed */
     struct net_timer timer;
-    struct names consumers; /* of struct hosted_consumer */
+    struct names consumers;          /* of struct hosted_consumer */
+    struct names prepared_consumers; /* those that wait to be opened; hosted_consumer_prepare */
     struct js_account *js_account;
     struct hosted_group group;
     struct work *works;                 /* the running tasks; task.h */
@@ -98,12 +103,13 @@ struct hosted_stream {
     int64_t schedules_due;
     uint64_t schedules_of;
 
-    /* slow_open.h. Tasks pause for the job of a consumer as well, so that is independent of `state`. */
     struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
+
+    /* task_queue.h. Tasks pause for the job of a consumer as well, so that is independent of `state`. */
     bool tasks_paused;
-    struct net_task *deferred, *deferred_last;
-    struct js_preload *preloads;          /* of the deferred tasks; preload.h */
-    struct hosted_stream *next_throttled; /* throttle.h */
+    struct js_task_list deferred, parked;
+    struct js_preload *preloads;        /* of the deferred tasks; preload.h */
+    struct hosted_stream *next_waiting; /* in a list of the shard */
 
     const char *restored;     /* while it opens from a backup: the directory of that; else NULL */
     struct js_refill *refill; /* refill.h */

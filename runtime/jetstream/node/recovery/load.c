@@ -14,6 +14,7 @@
 #include "jetstream/node/shard.h"
 #include "jetstream/node/view.h"
 #include "store/files.h"
+#include "jetstream/node/hosted/task_queue.h"
 
 #include <midge/duration.h>
 #include <stdio.h>
@@ -48,6 +49,7 @@ struct recovery {
     struct found_consumer *consumers;
     char name[JS_NAME_MAX + 1];
     bool complete; /* these are all */
+    bool large;    /* see hosted_stream_is_large_recovery */
     bool failed;
     int64_t begun;
 };
@@ -183,6 +185,7 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     if (!t->failed)
         js_load_mark_recovered(t->account, slice_str(t->name));
     n->opening--;
+    n->opening_large -= t->large;
     n->opened++;
     js_start_check_ready(n);
     free(task);
@@ -214,24 +217,53 @@ static void open_stream(void *ctx)
 static void run_open(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
+    struct hosted_stream *h = t->shard->stopped ? NULL : t->stream;
     (void)l;
     t->begun = js_shard_now(t->shard);
     log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
             LOG_SLICE(t->account->account->name), t->name);
-    if (t->shard->stopped || t->stream->engine == NULL ||
-        !hosted_stream_slow_open(t->stream, &t->config, t->created, open_stream, t))
-        open_stream(t);
+    if (h != NULL && h->engine != NULL && hosted_stream_slow_open(h, &t->config, t->created, open_stream, t))
+        return;
+    open_stream(t);
+    if (h != NULL)
+        hosted_stream_resume(h);
 }
 
-/* All streams of the loop subscribe before the first one is opened. */
+/* [API loop] */
+static void run_subscribed(struct net_task *task, struct net_loop *l)
+{
+    struct recovery *t = (struct recovery *)task;
+    (void)l;
+    t->node->subscribing--;
+    t->node->opening_large += t->large;
+    js_start_check_ready(t->node);
+    t->post.fn = run_open;
+    net_post(t->shard->loop, &t->post);
+}
+
+/* Subscribes for the stream and its consumers. The stream's tasks wait until it is open. */
+static void subscribe(struct recovery *t)
+{
+    struct hosted_stream *h = t->stream;
+    struct js_failure why = {0};
+    hosted_stream_pause(h);
+    if (!hosted_stream_prepare(h, &t->config, t->created, &why)) {
+        hosted_stream_close(h, false);
+        return;
+    }
+    for (const struct found_consumer *c = t->consumers; c != NULL; c = c->next)
+        hosted_consumer_prepare(h, c->name, &c->config);
+    t->large = hosted_stream_is_large_recovery(h);
+}
+
 static void run_prepare(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
-    struct js_failure why = {0};
-    if (!t->shard->stopped && !hosted_stream_prepare(t->stream, &t->config, t->created, &why))
-        hosted_stream_close(t->stream, false);
-    t->post.fn = run_open;
-    net_post(l, &t->post);
+    (void)l;
+    if (!t->shard->stopped)
+        subscribe(t);
+    t->post.fn = run_subscribed;
+    net_post(t->node->api_loop, &t->post);
 }
 
 /* ---- metadata, on the API loop ---- */
@@ -346,6 +378,7 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     t->consumers = consumers;
     t->complete = !l->incomplete;
     l->node->opening++;
+    l->node->subscribing++;
     net_post(h->shard->loop, &t->post);
 }
 

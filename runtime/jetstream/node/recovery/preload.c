@@ -10,7 +10,7 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
 #include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/node/task.h"
@@ -161,7 +161,7 @@ struct js_preload *js_preload_group(struct hosted_stream *h, const struct replic
 
 void js_preload_look_ahead(struct hosted_stream *h)
 {
-    struct net_task *t = hosted_stream_is_open(h) ? h->deferred : NULL;
+    struct net_task *t = hosted_stream_is_open(h) ? h->deferred.first : NULL;
     for (int i = 0; i < LOOK_AHEAD && t != NULL && (js_task_look_ahead(t) || js_order_look_ahead(t)); i++)
         t = t->next;
 }

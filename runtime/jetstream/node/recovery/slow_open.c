@@ -5,7 +5,7 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
 #include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/shard.h"
 #include "store/files.h"
 
@@ -14,6 +14,7 @@
 #include <string.h>
 
 #define CACHE ((size_t)16 << 20)
+#define LARGE (UINT64_C(64) << 20) /* bytes of a store's files */
 
 struct js_store_opening {
     struct js_store_opening *next; /* that waits for its turn */
@@ -62,43 +63,6 @@ static void work(void *ctx)
     f->rc = file_store_open(&f->options, &f->store);
     if (f->rc != STORE_OK)
         f->store = NULL;
-}
-
-/* ---- who waits for the stream ---- */
-
-bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
-{
-    JS_ASSERT_OWNER(h->shard);
-    if (!h->tasks_paused)
-        return false;
-    task->next = NULL;
-    *(h->deferred == NULL ? &h->deferred : &h->deferred_last->next) = task;
-    h->deferred_last = task;
-    js_preload_look_ahead(h);
-    return true;
-}
-
-void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
-{
-    JS_ASSERT_OWNER(h->shard);
-    h->tasks_paused = true;
-    if (h->deferred == NULL)
-        h->deferred_last = task;
-    task->next = h->deferred;
-    h->deferred = task;
-    js_preload_look_ahead(h);
-}
-
-/* A resumed task may pause the others again. */
-void hosted_stream_resume(struct hosted_stream *h)
-{
-    JS_ASSERT_OWNER(h->shard);
-    h->tasks_paused = false;
-    while (!h->tasks_paused && h->deferred != NULL) {
-        struct net_task *task = h->deferred;
-        h->deferred = task->next;
-        task->fn(task, h->shard->loop);
-    }
 }
 
 /* ---- one after another ---- */
@@ -155,7 +119,7 @@ static void done(void *ctx)
 
 static bool begin(struct js_store_opening *f)
 {
-    const struct env_job job = {.work = work, .done = done, .ctx = f, .waits = true, .yields = true};
+    const struct env_job job = {.work = work, .done = done, .ctx = f, .waits = true};
     if (env_job(f->shard->loop->el, &job) != 0)
         return false;
     f->shard->opening++;
@@ -206,6 +170,24 @@ static bool is_new(struct disk *disk, const char *dir)
     return files_path(path, dir, "meta.inf") && disk_stat(disk, path, &st) == -ENOENT;
 }
 
+bool hosted_stream_is_large_recovery(const struct hosted_stream *h)
+{
+    char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    struct disk *disk = h->shard->node->options.env->disk;
+    struct files_list list = {0};
+    uint64_t bytes = 0;
+    if (h->dir == NULL || !files_path(msgs, h->dir, "msgs") || !file_store_takes_long(disk, h->dir))
+        return false;
+    bool listed = files_list_dir(disk, msgs, &list) == STORE_OK;
+    for (size_t i = 0; listed && i < list.count && bytes < LARGE; i++) {
+        struct disk_stat st;
+        if (files_path(path, msgs, list.names[i]) && disk_stat(disk, path, &st) == 0)
+            bytes += st.size;
+    }
+    files_free_list(&list);
+    return bytes >= LARGE;
+}
+
 bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                              void (*fn)(void *ctx), void *ctx)
 {
@@ -222,7 +204,7 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
         return false;
     f->fn = fn;
     f->ctx = ctx;
-    h->tasks_paused = true;
+    hosted_stream_pause(h);
     if (!takes_long) {
         f->creation = (struct js_open_job){.shard = s, .work = work, .done = on_created, .ctx = f};
         js_open_job_submit(&f->creation);

@@ -10,6 +10,8 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
+/* Returns whether a PREPARED stream needs a recovery job, and has files of 64 MiB or more. */
+bool hosted_stream_is_large_recovery(const struct hosted_stream *);
 /* Starts a job for a PREPARED stream and pauses its tasks. Returns false if no job is needed or memory is
  * short; the caller then calls hosted_stream_open itself. After true, `fn` is called once, perhaps before
  * this returns, and calls hosted_stream_open; the tasks resume afterwards. If the shard has stopped by then,
@@ -22,13 +24,5 @@ enum store_rc hosted_stream_take_store(struct hosted_stream *, const struct stor
                                        struct store **store);
 /* Cancels the recoveries that have not started, and calls their `fn`. The shard must have stopped. */
 void hosted_streams_stop_opening(struct js_shard *);
-
-/* A task that may change the stream calls this first. If the tasks are paused, it queues the task to run
- * again later and returns true. Otherwise it returns false, and the task continues. */
-bool hosted_stream_defer(struct hosted_stream *, struct net_task *);
-/* Pauses the tasks, and puts the current one back at the head of the queue. */
-void hosted_stream_hold(struct hosted_stream *, struct net_task *);
-/* Runs the queued tasks in order, until none is left or one of them pauses the rest again. */
-void hosted_stream_resume(struct hosted_stream *);
 
 #endif

@@ -3,17 +3,23 @@
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/view.h"
 
-#define TIMEOUT INT64_C(250000000)
-#define SECOND  INT64_C(1000000000)
+#define SECOND INT64_C(1000000000)
 
-static bool is_busy(const struct js_node *n)
+/* Returns whether a message for a stored stream or consumer could still find no subscriber. */
+static bool is_subscribing(const struct js_node *n)
 {
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
         if (a->state == JS_ACCOUNT_LOADING)
             return true;
     }
-    return n->opening > 0;
+    return n->subscribing > 0;
+}
+
+bool js_view_is_recovering(const struct js_node *n)
+{
+    return is_subscribing(n) || n->opening > 0;
 }
 
 static void admit_clients(void *ctx)
@@ -28,7 +34,7 @@ static void admit_clients(void *ctx)
 static void log_progress(void *ctx)
 {
     struct js_node *n = ctx;
-    if (!is_busy(n))
+    if (!js_view_is_recovering(n))
         return;
     log_inf(n->options.log, "JetStream is recovering its streams: %zu of %zu", n->opened,
             n->opened + n->opening);
@@ -39,16 +45,18 @@ void js_start_begin(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
     n->began = n->api_loop->now;
-    net_arm(n->api_loop, &n->ready_timer, n->began + TIMEOUT, admit_clients, n);
     net_arm(n->api_loop, &n->progress, n->began + SECOND, log_progress, n);
 }
 
 void js_start_check_ready(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
-    if (is_busy(n) || n->api_shard->stopped)
+    if (is_subscribing(n) || n->api_shard->stopped)
         return;
-    net_disarm(n->api_loop, &n->ready_timer);
+    if (n->opening_large > 0)
+        admit_clients(n);
+    if (n->opening > 0)
+        return;
     net_disarm(n->api_loop, &n->progress);
     if (n->opened > 0)
         log_inf(n->options.log, "JetStream recovered %zu streams in %.3f s", n->opened,
@@ -60,6 +68,5 @@ void js_start_check_ready(struct js_node *n)
 void js_start_end(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
-    net_disarm(n->api_loop, &n->ready_timer);
     net_disarm(n->api_loop, &n->progress);
 }

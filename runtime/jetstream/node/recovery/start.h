@@ -1,7 +1,8 @@
 /* start.h: decides when a starting server may accept clients, and logs the progress of recovery.
  *
- * The `ready` callback of js_node_start is called when all stored streams are open, or after 250 ms. A
- * message that is published earlier than its stream opens waits in the stream's queue.
+ * The `ready` callback of js_node_start is called when all stored streams and consumers are open. If a large
+ * store has to be recovered (slow_open.h), it is called as soon as all of them have subscribed. A publish,
+ * pull or ack then waits in the queue of its stream or consumer until that is open.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_START_H
@@ -9,12 +10,12 @@
 
 struct js_node;
 
-/* Arms the timeout, and a timer that logs the progress once a second. */
+/* Arms a timer that logs the progress once a second. */
 void js_start_begin(struct js_node *);
-/* Calls `ready`, unless it was called before or an account or stream is still loading. Call this function
- * whenever one of them has finished. */
+/* Calls `ready` if its condition holds, unless it was called before. Call this function whenever an account
+ * has been read, or a stream has subscribed or opened. */
 void js_start_check_ready(struct js_node *);
-/* Disarms the timers when the API loop stops. */
+/* Disarms the timer when the API loop stops. */
 void js_start_end(struct js_node *);
 
 #endif

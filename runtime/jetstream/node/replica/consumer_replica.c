@@ -15,12 +15,12 @@
 #include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/task_queue.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SOON    INT64_C(50000000)   /* ns */
 #define TIMEOUT INT64_C(5000000000) /* ns */
 
 enum consumer_replica_state {
@@ -54,8 +54,7 @@ struct consumer_replica {
 
     struct net_task turn; /* what may not be done from inside of the group */
     bool turn_queued;
-    bool gave_up;   /* it has failed, and must not be elected again */
-    bool destroyed; /* it counts in js_shard.leaving until its files are deleted */
+    bool gave_up; /* it has failed, and must not be elected again */
     enum consumer_replica_state state;
     enum consumer_end end; /* why it leads no longer */
     int64_t since;
@@ -242,10 +241,8 @@ static const struct raft_upper upper = {on_apply, on_state, on_note, on_refused}
 static void take_turn(struct consumer_replica *r, struct net_loop *l)
 {
     struct js_shard *s = r->stream->shard;
-    if (!hosted_stream_is_open(r->stream) || !stream_ready(r->stream->engine)) {
-        net_arm(l, &r->timer, l->now + SOON, queue_turn, r);
-        return;
-    }
+    if (!hosted_stream_is_open(r->stream) || !stream_ready(r->stream->engine))
+        return; /* The stream wakes its consumers when it is ready. */
     consumer_group_turn(r->engine, js_shard_now(s));
     int64_t at = consumer_group_deadline(r->engine);
     if (at == STORE_TIME_NONE)
@@ -447,8 +444,7 @@ static void free_replica(void *ctx, enum store_rc rc)
     if (rc != STORE_OK)
         log_err(r->log, "JetStream could not remove the group of consumer %s: %s", r->name,
                 store_rc_text(rc));
-    if (r->destroyed)
-        r->shard->leaving--;
+    js_shard_group_closed(r->shard);
     set_state(r, CONSUMER_REPLICA_CLOSED);
     if (!r->turn_queued)
         free(r);
@@ -472,8 +468,6 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
         consumer_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
     set_state(r, CONSUMER_REPLICA_CLOSING);
     free_parts(r, destroy);
-    r->destroyed = destroy;
-    h->shard->leaving += destroy;
     net_disarm(h->shard->loop, &r->timer);
     raft_group_close(r->group, destroy, free_replica, r);
 }

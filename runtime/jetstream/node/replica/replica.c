@@ -21,6 +21,7 @@
 #include "jetstream/node/replica/replica_repair.h"
 #include "jetstream/node/shard.h"
 #include "raft/log.h"
+#include "jetstream/node/hosted/task_queue.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -789,7 +790,7 @@ static void box_gone(struct internal_sub *box)
 static void group_gone(void *ctx, enum store_rc rc)
 {
     struct js_shard *s = ctx;
-    s->leaving--;
+    js_shard_group_closed(s);
     if (rc != STORE_OK)
         log_err(s->node->options.log, "JetStream could not remove the raft group of a stream: %s",
                 store_rc_text(rc));
@@ -812,10 +813,8 @@ void replica_close(struct hosted_stream *h, bool destroy)
     stream_group_free(r->engine);
     r->engine = NULL;
     r->reads.group = NULL;
-    if (r->group != NULL) {
-        h->shard->leaving += destroy;
-        raft_group_close(r->group, destroy, destroy ? group_gone : NULL, h->shard);
-    }
+    if (r->group != NULL)
+        raft_group_close(r->group, destroy, group_gone, h->shard);
     r->group = NULL;
     set_state(r, REPLICA_CLOSED);
     while (r->subs != NULL)

@@ -51,7 +51,7 @@ bool replica_open(struct hosted_stream *);
  * with the failure, and the stream then remains R1. */
 bool replica_adopt(struct hosted_stream *, const struct replica_config *, struct js_failure *);
 /* Scales down: deletes the replica and its log, and the stream continues as R1. Returns false while entries
- * are outstanding; the caller must repeat the call in a later turn. */
+ * are outstanding; the caller must repeat the call after the stream's next turn. */
 bool replica_release(struct hosted_stream *);
 /* Returns whether replica_release has begun, so that publishes must wait. An R1 stream returns false. */
 bool replica_is_leaving(const struct hosted_stream *);

@@ -1,0 +1,162 @@
+#include "jetstream/node/hosted/task_queue.h"
+
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/shard.h"
+
+/* ---- the queue of one stream ---- */
+
+static void append_task(struct js_task_list *list, struct net_task *task)
+{
+    task->next = NULL;
+    *(list->first == NULL ? &list->first : &list->last->next) = task;
+    list->last = task;
+}
+
+static struct net_task *take_task(struct js_task_list *list)
+{
+    struct net_task *task = list->first;
+    list->first = task->next;
+    return task;
+}
+
+bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
+{
+    JS_ASSERT_OWNER(h->shard);
+    if (!h->tasks_paused)
+        return false;
+    append_task(&h->deferred, task);
+    js_preload_look_ahead(h);
+    return true;
+}
+
+void hosted_stream_pause(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    h->tasks_paused = true;
+}
+
+void hosted_stream_hold(struct hosted_stream *h, struct net_task *task)
+{
+    hosted_stream_pause(h);
+    if (h->deferred.first == NULL)
+        h->deferred.last = task;
+    task->next = h->deferred.first;
+    h->deferred.first = task;
+    js_preload_look_ahead(h);
+}
+
+void hosted_stream_resume(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    h->tasks_paused = false;
+    while (!h->tasks_paused && h->deferred.first != NULL) {
+        struct net_task *task = take_task(&h->deferred);
+        task->fn(task, h->shard->loop);
+    }
+    if (!h->tasks_paused)
+        hosted_consumers_drop_prepared(h); /* No task is left that could open them. */
+}
+
+void hosted_stream_park(struct hosted_stream *h, struct net_task *task)
+{
+    JS_ASSERT_OWNER(h->shard);
+    append_task(&h->parked, task);
+}
+
+void hosted_stream_unpark(struct hosted_stream *h)
+{
+    while (h->parked.first != NULL)
+        net_post(h->shard->loop, take_task(&h->parked));
+}
+
+/* ---- streams that wait for their shard ---- */
+
+static void append_stream(struct js_stream_list *list, struct hosted_stream *h)
+{
+    h->next_waiting = NULL;
+    *(list->first == NULL ? &list->first : &list->last->next_waiting) = h;
+    list->last = h;
+}
+
+static struct hosted_stream *take_stream(struct js_stream_list *list)
+{
+    struct hosted_stream *h = list->first;
+    list->first = h->next_waiting;
+    return h;
+}
+
+/* A stream that has more tasks than the turn allows goes to the end of the list again. */
+static void resume_streams(struct net_task *task, struct net_loop *l)
+{
+    struct js_throttle *t = CONTAINER_OF(task, struct js_throttle, resume);
+    t->turn = l->now;
+    t->tasks = 0;
+    while (t->streams.first != NULL && t->tasks < JS_THROTTLE_TASKS)
+        hosted_stream_resume(take_stream(&t->streams));
+    t->posted = t->streams.first != NULL;
+    if (t->posted)
+        net_post(l, task);
+}
+
+static void resume_in_later_turn(struct hosted_stream *h)
+{
+    struct js_throttle *t = &h->shard->throttle;
+    append_stream(&t->streams, h);
+    if (t->posted)
+        return;
+    t->posted = true;
+    t->resume.fn = resume_streams;
+    net_post(h->shard->loop, &t->resume);
+}
+
+bool hosted_stream_throttle(struct hosted_stream *h, struct net_task *task)
+{
+    JS_ASSERT_OWNER(h->shard);
+    struct js_throttle *t = &h->shard->throttle;
+    if (!hosted_stream_is_open(h))
+        return false;
+    if (t->turn != h->shard->loop->now) {
+        t->turn = h->shard->loop->now;
+        t->tasks = 0;
+    }
+    if (t->tasks < JS_THROTTLE_TASKS) {
+        t->tasks++;
+        return false;
+    }
+    hosted_stream_hold(h, task);
+    resume_in_later_turn(h);
+    return true;
+}
+
+static bool is_closing_groups(const struct js_shard *s)
+{
+    return js_cluster_is_closing_groups(s->node->cluster, s->loop->index);
+}
+
+bool hosted_stream_await_groups(struct hosted_stream *h, struct net_task *task)
+{
+    if (!is_closing_groups(h->shard))
+        return false;
+    hosted_stream_hold(h, task);
+    append_stream(&h->shard->awaiting_groups, h);
+    return true;
+}
+
+void js_shard_group_closed(struct js_shard *s)
+{
+    JS_ASSERT_OWNER(s);
+    while (s->awaiting_groups.first != NULL && !is_closing_groups(s))
+        resume_in_later_turn(take_stream(&s->awaiting_groups));
+}
+
+void js_task_queues_stop(struct js_shard *s)
+{
+    while (s->awaiting_groups.first != NULL)
+        hosted_stream_resume(take_stream(&s->awaiting_groups));
+    while (s->throttle.streams.first != NULL)
+        hosted_stream_resume(take_stream(&s->throttle.streams));
+}
