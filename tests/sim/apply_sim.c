@@ -82,7 +82,7 @@ static void take(struct cluster_world *w, struct sim_client *c, const struct sim
 void apply_pass_time(struct apply_sim *g, int64_t ns)
 {
     for (; ns > 0 && !g->w.failed; ns -= 200 * MS) {
-        if (g->faulty && apply_below(g, 12) == 0)
+        if (g->faulty && world_fault_is_due(&g->w, 12))
             world_inject_fault(&g->w);
         if (g->faulty && apply_below(g, 2) == 0)
             load_step(g);

@@ -353,7 +353,7 @@ static void play_round(struct simulation *g)
             publish_some(g, c);
         if (c != NULL && sched_below(g->w.sched, 3) == 0)
             pull(g, c, (unsigned)sched_below(g->w.sched, g->streams));
-        if (sched_below(g->w.sched, 8) == 0)
+        if (world_fault_is_due(&g->w, 8))
             world_inject_fault(&g->w);
         if (g->w.size > REPLICAS && sched_below(g->w.sched, 6) == 0)
             move(g);

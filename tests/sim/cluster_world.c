@@ -143,8 +143,9 @@ static void begin_life(struct cluster_world *w, unsigned server)
 
 static void end_life(struct cluster_world *w, unsigned server)
 {
+    struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
     static const char *const names[] = {"stops", "dies", "loses power"};
-    enum sim_end how = (enum sim_end)sched_below(w->sched, 3);
+    enum sim_end how = (enum sim_end)rng_below(faults, 3);
     cluster_trace(w, "server %u %s", server + 1, names[how]);
     sim_server_end(w->servers[server], how);
     listen_to_all(w); /* what had left before */
@@ -157,7 +158,7 @@ static void end_life(struct cluster_world *w, unsigned server)
     w->faults.power_cuts += how == SIM_END_POWER;
     if (w->wiped == server + 1)
         close_admin(w);
-    if (w->wipes && (w->wiped == 0 || w->wiped == server + 1) && sched_below(w->sched, 4) == 0)
+    if (w->wipes && (w->wiped == 0 || w->wiped == server + 1) && rng_below(faults, 4) == 0)
         wipe(w, server);
 }
 
@@ -166,12 +167,18 @@ static struct sim_host *host(struct cluster_world *w, unsigned server)
     return sim_server_host(w->servers[server]);
 }
 
+bool world_fault_is_due(struct cluster_world *w, unsigned n)
+{
+    return rng_below(sched_rng(w->sched, RNG_FAULTS), n) == 0;
+}
+
 void world_inject_fault(struct cluster_world *w)
 {
-    unsigned a = (unsigned)sched_below(w->sched, w->size),
-             b = (a + 1 + (unsigned)sched_below(w->sched, w->size - 1)) % w->size;
-    bool cut = sched_below(w->sched, 2) == 0, both = sched_below(w->sched, 2) == 0;
-    switch (sched_below(w->sched, 7)) {
+    struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
+    unsigned a = (unsigned)rng_below(faults, w->size),
+             b = (a + 1 + (unsigned)rng_below(faults, w->size - 1)) % w->size;
+    bool cut = rng_below(faults, 2) == 0, both = rng_below(faults, 2) == 0;
+    switch (rng_below(faults, 7)) {
     case 0:
     case 1:
         cluster_trace(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1,
@@ -190,7 +197,7 @@ void world_inject_fault(struct cluster_world *w)
         if (w->down[a])
             break;
         cluster_trace(w, "the clock of %u jumps", a + 1);
-        sim_env_skew(sim_server_env(w->servers[a]), sched_between(w->sched, -60 * SECOND, 60 * SECOND));
+        sim_env_skew(sim_server_env(w->servers[a]), rng_between(faults, -60 * SECOND, 60 * SECOND));
         w->faults.jumps++;
         break;
     default:

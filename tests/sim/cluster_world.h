@@ -60,6 +60,8 @@ struct sim_client *world_any_client(struct cluster_world *);
 /* Injects or ends one random fault: it cuts, resets or restores a link, makes a clock jump, ends a server,
  * perhaps with the loss of its disk, or starts one. */
 void world_inject_fault(struct cluster_world *);
+/* Draws from RNG_FAULTS, and returns true in one of n calls. */
+bool world_fault_is_due(struct cluster_world *, unsigned n);
 /* Restores all links and starts all servers. */
 void world_restore(struct cluster_world *);
 

@@ -39,7 +39,7 @@ bool crash_model_run(const struct crash_model_options *o, struct crash_model_cou
 {
     char what[REPORT_MAX] = "";
     struct crash_world m = {
-        .o = o, .counts = counts, .sched = sched_new(o->seed), .now = SIM_EPOCH_NS, .report = what};
+        .o = o, .counts = counts, .sched = sched_new_shared(o->seed), .now = SIM_EPOCH_NS, .report = what};
     crash_make_world(&m);
     if (!crash_up(&m))
         abort();

@@ -4,7 +4,8 @@
  *   crash_ops.c     what a step may do: operations of a store, of its consumer, and troubles
  *   crash_world.c   the stores on their disk: up, down, recovery, judging
  *
- * All chance comes from the world's scheduler, so a seed replays exactly. */
+ * All chance comes from one generator (sched_new_shared), so a seed replays exactly. A new draw anywhere in
+ * this simulation or in the simulated disk gives the seeds of failed_seeds.txt other histories. */
 #ifndef SIM_CRASH_WORLD_H
 #define SIM_CRASH_WORLD_H
 

@@ -285,7 +285,7 @@ static void begin_life(struct simulation *g, unsigned server)
 
 static void end_life(struct simulation *g, unsigned server)
 {
-    enum sim_end how = sched_below(g->sched, 2) == 0 ? SIM_END_STOP : SIM_END_KILL;
+    enum sim_end how = rng_below(sched_rng(g->sched, RNG_FAULTS), 2) == 0 ? SIM_END_STOP : SIM_END_KILL;
     say(g, "server %u %s", server + 1, how == SIM_END_STOP ? "stops" : "dies");
     for (unsigned i = 0; i < g->player_count; i++) {
         if (server_of(g, &g->players[i]) == server && g->players[i].client != NULL)
@@ -300,15 +300,15 @@ static void end_life(struct simulation *g, unsigned server)
 
 static void disturb(struct simulation *g)
 {
-    unsigned a = (unsigned)sched_below(g->sched, g->plan.count),
-             b = (unsigned)sched_below(g->sched, g->plan.count);
-    int64_t ns = sched_between(g->sched, 1, 2000 * MS);
+    struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
+    unsigned a = (unsigned)rng_below(faults, g->plan.count), b = (unsigned)rng_below(faults, g->plan.count);
+    int64_t ns = rng_between(faults, 1, 2000 * MS);
     if (a == b)
         return;
-    switch (sched_below(g->sched, 8)) {
+    switch (rng_below(faults, 8)) {
     case 0:
     case 1: {
-        bool cut = sched_below(g->sched, 2) == 0, both = sched_below(g->sched, 2) == 0;
+        bool cut = rng_below(faults, 2) == 0, both = rng_below(faults, 2) == 0;
         say(g, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1, both ? " and back" : "");
         sim_cut(host(g, a), host(g, b), cut);
         if (both)
@@ -333,7 +333,7 @@ static void disturb(struct simulation *g)
         if (g->down[a])
             break;
         say(g, "the clock of %u jumps", a + 1);
-        sim_env_skew(sim_server_env(g->servers[a]), sched_between(g->sched, -3600 * SECOND, 3600 * SECOND));
+        sim_env_skew(sim_server_env(g->servers[a]), rng_between(faults, -3600 * SECOND, 3600 * SECOND));
         g->result->jumps++;
         break;
     default:
@@ -444,7 +444,7 @@ static void play_round(struct simulation *g)
 {
     for (unsigned i = 0; i < STEPS && !g->result->failed; i++) {
         change(g);
-        if (sched_below(g->sched, 6) == 0)
+        if (rng_below(sched_rng(g->sched, RNG_FAULTS), 6) == 0)
             disturb(g);
         if (sched_below(g->sched, 3) == 0)
             pass_time(g, sched_below(g->sched, 5) == 0 ? sched_between(g->sched, 0, 20 * SECOND)

@@ -61,7 +61,7 @@ static void on_want_sync(void *ctx)
     struct group_consumer *c = ctx;
     struct sched *s = c->server->w->s;
     if (!c->sync_set)
-        sched_after(s, sched_between(s, 0, 5 * MS), sync_now, c);
+        sched_after(s, rng_between(sched_rng(s, RNG_DISK), 0, 5 * MS), sync_now, c);
     c->sync_set = true;
 }
 
@@ -238,7 +238,7 @@ static void open_node(struct group_consumer *c)
         .group = slice_str(name),
         .block_size = 32768,
         .raft = {.id = ids[s->number],
-                 .seed = sched_rand(s->w->s),
+                 .seed = rng_next(sched_rng(s->w->s, RNG_SERVER)),
                  .managed = true,
                  .initializing = s->lives == 1},
         .boot = {.size = GROUP_SERVERS, .count = GROUP_SERVERS, .ids = ids},

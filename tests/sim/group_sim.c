@@ -279,21 +279,23 @@ static void begin_again(void *ctx)
 
 static void end_some(struct simulation *g)
 {
-    enum group_end how = (enum group_end)sched_below(chance(g), 3);
-    unsigned all = sched_chance(chance(g), 0.15);
-    unsigned one = (unsigned)sched_below(chance(g), GROUP_SERVERS);
+    struct rng *faults = sched_rng(chance(g), RNG_FAULTS);
+    enum group_end how = (enum group_end)rng_below(faults, 3);
+    unsigned all = rng_chance(faults, 0.15);
+    unsigned one = (unsigned)rng_below(faults, GROUP_SERVERS);
     for (unsigned i = 0; i < GROUP_SERVERS; i++) {
         if (i != one && !all)
             continue;
         group_server_end(&g->w.servers[i], how);
-        sched_after(chance(g), sched_between(chance(g), 10 * MS, 8 * SECOND), begin_again, &g->w.servers[i]);
+        sched_after(chance(g), rng_between(faults, 10 * MS, 8 * SECOND), begin_again, &g->w.servers[i]);
     }
 }
 
 static void cut_some(struct simulation *g)
 {
-    unsigned alone = (unsigned)sched_below(chance(g), GROUP_SERVERS);
-    bool deaf = sched_chance(chance(g), 0.7), mute = !deaf || sched_chance(chance(g), 0.7);
+    struct rng *faults = sched_rng(chance(g), RNG_FAULTS);
+    unsigned alone = (unsigned)rng_below(faults, GROUP_SERVERS);
+    bool deaf = rng_chance(faults, 0.7), mute = !deaf || rng_chance(faults, 0.7);
     group_trace(&g->w, &g->w.servers[alone], "is cut off%s%s", deaf ? ", deaf" : "", mute ? ", mute" : "");
     for (unsigned i = 0; i < GROUP_SERVERS; i++) {
         if (i != alone && deaf)
@@ -305,7 +307,7 @@ static void cut_some(struct simulation *g)
 
 static void save(struct simulation *g)
 {
-    struct group_server *s = &g->w.servers[sched_below(chance(g), GROUP_SERVERS)];
+    struct group_server *s = &g->w.servers[rng_below(sched_rng(chance(g), RNG_FAULTS), GROUP_SERVERS)];
     if (s->up)
         stream_group_save_at_shutdown(s->group, group_now(&g->w));
 }
@@ -313,11 +315,12 @@ static void save(struct simulation *g)
 static void fault(void *ctx)
 {
     struct simulation *g = ctx;
+    struct rng *faults = sched_rng(chance(g), RNG_FAULTS);
     if (g->calm || g->w.over)
         return;
-    if (sched_chance(chance(g), 0.4))
+    if (rng_chance(faults, 0.4))
         links_up(&g->w);
-    switch (sched_below(chance(g), 8)) {
+    switch (rng_below(faults, 8)) {
     case 0:
     case 1:
     case 2:
@@ -327,8 +330,8 @@ static void fault(void *ctx)
         cut_some(g);
         break;
     case 4:
-        g->w.loss = (double)sched_below(chance(g), 30) / 100;
-        g->w.delay = sched_between(chance(g), MS, 300 * MS);
+        g->w.loss = (double)rng_below(faults, 30) / 100;
+        g->w.delay = rng_between(faults, MS, 300 * MS);
         break;
     case 5: {
         struct group_server *s = leader(g);
@@ -340,7 +343,7 @@ static void fault(void *ctx)
     default:
         save(g);
     }
-    sched_after(chance(g), sched_between(chance(g), 100 * MS, 5 * SECOND), fault, g);
+    sched_after(chance(g), rng_between(faults, 100 * MS, 5 * SECOND), fault, g);
 }
 
 /* ---- the judgement ---- */

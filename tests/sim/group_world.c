@@ -143,7 +143,7 @@ static void post(struct group_server *from, struct group_server *to, slice subje
     memcpy(p->bytes + subject.len, slice_ptr(reply), reply.len);
     memcpy(p->bytes + subject.len + reply.len, slice_ptr(body), body.len);
     /* In order, as on a connection. */
-    int64_t at = sched_now(w->s) + sched_between(w->s, MS / 10, w->delay);
+    int64_t at = sched_now(w->s) + rng_between(sched_rng(w->s, RNG_NETWORK), MS / 10, w->delay);
     if (at <= from->last_to[to->number])
         at = from->last_to[to->number] + 1;
     from->last_to[to->number] = at;
@@ -154,7 +154,8 @@ void group_broadcast(struct group_server *from, slice subject, slice reply, slic
 {
     for (unsigned i = 0; i < GROUP_SERVERS; i++) {
         struct group_server *to = &from->w->servers[i];
-        if (to != from && somebody_hears(to, subject) && !sched_chance(from->w->s, from->w->loss))
+        if (to != from && somebody_hears(to, subject) &&
+            !rng_chance(sched_rng(from->w->s, RNG_NETWORK), from->w->loss))
             post(from, to, subject, reply, body);
     }
 }
@@ -208,7 +209,7 @@ static void on_want_sync(void *ctx)
 {
     struct group_server *s = ctx;
     if (!s->sync_set)
-        sched_after(s->w->s, sched_between(s->w->s, 0, 5 * MS), sync_now, s);
+        sched_after(s->w->s, rng_between(sched_rng(s->w->s, RNG_DISK), 0, 5 * MS), sync_now, s);
     s->sync_set = true;
 }
 
@@ -437,7 +438,7 @@ static void open_node(struct group_server *s)
                                        .group = SLICE_LIT("S-R3F-simulate"),
                                        .block_size = 32768,
                                        .raft = {.id = ids[s->number],
-                                                .seed = sched_rand(s->w->s),
+                                                .seed = rng_next(sched_rng(s->w->s, RNG_SERVER)),
                                                 .managed = true,
                                                 .initializing = s->lives == 1,
                                                 .preferred = s->lives == 1 && s->number == 0},

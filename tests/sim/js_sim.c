@@ -268,6 +268,7 @@ static void begin_life(struct simulation *g, bool first)
 
 static void trouble(struct simulation *g)
 {
+    struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
     static const struct sim_disk_rule rules[] = {
         {.ops = SIM_OP(SIM_SYNC), .error = -EIO, .times = 1},
         {.ops = SIM_OP(SIM_SYNC) | SIM_OP(SIM_WRITE), .error = -EIO, .one_in = 4},
@@ -276,10 +277,10 @@ static void trouble(struct simulation *g)
     if (g->faulty) {
         sim_disk_heal(g->disk);
         sim_disk_limit(g->disk, 0, 0);
-    } else if (sched_below(g->sched, 4) == 0) {
-        sim_disk_limit(g->disk, sim_disk_used(g->disk) + sched_below(g->sched, 5000), 0);
+    } else if (rng_below(faults, 4) == 0) {
+        sim_disk_limit(g->disk, sim_disk_used(g->disk) + rng_below(faults, 5000), 0);
     } else {
-        sim_disk_fail(g->disk, rules[sched_below(g->sched, sizeof rules / sizeof rules[0])]);
+        sim_disk_fail(g->disk, rules[rng_below(faults, sizeof rules / sizeof rules[0])]);
     }
     g->faulty = !g->faulty;
     g->result->faults += g->faulty;
@@ -305,14 +306,16 @@ static void recover(struct simulation *g)
 
 static void live(struct simulation *g)
 {
-    if (sched_below(g->sched, 3) != 0)
-        sim_server_end_at(g->server, sched_below(g->sched, 2) == 0 ? SIM_END_POWER : SIM_END_KILL,
-                          1 + sched_below(g->sched, 200));
+    struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
+    if (rng_below(faults, 3) != 0) {
+        enum sim_end how = rng_below(faults, 2) == 0 ? SIM_END_POWER : SIM_END_KILL;
+        sim_server_end_at(g->server, how, 1 + rng_below(faults, 200));
+    }
     for (unsigned i = 0; i < STEPS && !sim_disk_is_off(g->disk); i++) {
         publish_some(g);
         if (sched_below(g->sched, 3) == 0)
             pull(g);
-        if (sched_below(g->sched, 15) == 0)
+        if (rng_below(faults, 15) == 0)
             trouble(g);
         if (sched_below(g->sched, 4) == 0)
             sim_server_run(g->server, (int64_t)sched_below(g->sched, 20) * MS);
@@ -325,7 +328,8 @@ static void live(struct simulation *g)
 
 static void end_life(struct simulation *g)
 {
-    enum sim_end end = sim_disk_is_off(g->disk) ? SIM_END_KILL : (enum sim_end)sched_below(g->sched, 3);
+    enum sim_end end =
+        sim_disk_is_off(g->disk) ? SIM_END_KILL : (enum sim_end)rng_below(sched_rng(g->sched, RNG_FAULTS), 3);
     g->result->cuts += end == SIM_END_POWER;
     g->result->kills += end == SIM_END_KILL;
     g->result->stops += end == SIM_END_STOP;

@@ -200,9 +200,9 @@ static void play(struct simulation *g)
             pull(g, c);
         if (c != NULL && below(g, 8) == 0)
             operate(g, c);
-        if (below(g, 12) == 0)
+        if (world_fault_is_due(&g->w, 12))
             world_inject_fault(&g->w);
-        else if (below(g, 12) == 0)
+        else if (world_fault_is_due(&g->w, 12))
             world_restore(&g->w);
         world_pass_time(&g->w, sched_between(g->w.sched, 0, below(g, 6) == 0 ? 3 * SECOND : 5 * MS));
     }

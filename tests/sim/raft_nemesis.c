@@ -235,7 +235,7 @@ static void alone(void *ctx)
         return;
     if (w->lonely != NULL)
         mend(w->lonely);
-    cut_around(w, 1u << n->number, sched_between(w->s, 10 * RAFT_S, 30 * RAFT_S));
+    cut_around(w, 1u << n->number, rng_between(sched_rng(w->s, RNG_FAULTS), 10 * RAFT_S, 30 * RAFT_S));
     w->lonely = w->cuts;
 }
 
@@ -244,11 +244,12 @@ static void alone(void *ctx)
 void nemesis_elected(struct sim_node *n)
 {
     struct world *w = n->w;
+    struct rng *faults = sched_rng(w->s, RNG_FAULTS);
     if (w->duel == 0)
         return;
     w->duel--;
-    int64_t wait = sched_chance(w->s, 0.5) ? 0 : sched_between(w->s, 0, 3 * RAFT_S);
-    w->clients_wait_until = sched_now(w->s) + sched_between(w->s, 0, 4 * RAFT_S);
+    int64_t wait = rng_chance(faults, 0.5) ? 0 : rng_between(faults, 0, 3 * RAFT_S);
+    w->clients_wait_until = sched_now(w->s) + rng_between(faults, 0, 4 * RAFT_S);
     sched_after(w->s, wait, alone, n);
 }
 
@@ -339,9 +340,10 @@ static void flip(struct world *w, const struct raft_action *a, struct sim_node *
 /* Damage that a running process has not met yet is met at its next start. */
 static void restart_damaged(struct world *w, struct sim_node *n)
 {
-    if (n->life == NODE_UP && n->damaged && !n->damage_seen && sched_chance(w->s, 0.05)) {
+    struct rng *faults = sched_rng(w->s, RNG_FAULTS);
+    if (n->life == NODE_UP && n->damaged && !n->damage_seen && rng_chance(faults, 0.05)) {
         node_stop(n, false);
-        sched_after(w->s, sched_between(w->s, 0, 2 * RAFT_S), restart, n);
+        sched_after(w->s, rng_between(faults, 0, 2 * RAFT_S), restart, n);
     }
 }
 
@@ -686,7 +688,7 @@ static void look(void *ctx)
         struct sim_node *n = &w->nodes[i];
         if (n->life == NODE_UP && sim_disk_is_off(n->disk))
             node_stop(n, true); /* the power was cut in the middle of a call */
-        if (n->life == NODE_DOWN && sched_chance(w->s, 0.05))
+        if (n->life == NODE_DOWN && rng_chance(sched_rng(w->s, RNG_FAULTS), 0.05))
             restart(n);
         if (n->life == NODE_UP)
             look_at_damage(w, n);

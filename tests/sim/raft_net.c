@@ -208,12 +208,13 @@ void net_forget(struct sim_node *n)
 
 static int64_t delay(struct world *w, uint32_t from, uint32_t to)
 {
-    int64_t d = sched_between(w->s, w->plan->latency_min, w->plan->latency_max);
+    struct rng *network = sched_rng(w->s, RNG_NETWORK);
+    int64_t d = rng_between(network, w->plan->latency_min, w->plan->latency_max);
     int64_t now = sched_now(w->s);
-    if (now < w->slow_until && sched_chance(w->s, 0.3))
-        d += sched_between(w->s, 0, SLOW_MAX);
+    if (now < w->slow_until && rng_chance(network, 0.3))
+        d += rng_between(network, 0, SLOW_MAX);
     /* In order, as on a connection, unless this one is to overtake. */
-    if (!sched_chance(w->s, w->reorder)) {
+    if (!rng_chance(network, w->reorder)) {
         if (now + d <= w->last_arrival[from][to])
             d = w->last_arrival[from][to] - now + 1;
         w->last_arrival[from][to] = now + d;
@@ -225,14 +226,15 @@ static void post(struct sim_node *from, struct sim_node *to, struct raft_addr su
                  struct body *body)
 {
     struct world *w = from->w;
-    if (!linked(w, from, to) || sched_chance(w->s, w->loss))
+    struct rng *network = sched_rng(w->s, RNG_NETWORK);
+    if (!linked(w, from, to) || rng_chance(network, w->loss))
         return;
-    int copies = sched_chance(w->s, w->dup) ? 2 : 1;
+    int copies = rng_chance(network, w->dup) ? 2 : 1;
     for (int i = 0; i < copies; i++) {
         struct packet *p = packet_to(from, to, subject, reply, body);
         int64_t d = delay(w, from->number, to->number);
-        if (i > 0 && sched_chance(w->s, 0.5)) /* a second copy may be late */
-            d += sched_between(w->s, 0, 2 * RAFT_S);
+        if (i > 0 && rng_chance(network, 0.5)) /* a second copy may be late */
+            d += rng_between(network, 0, 2 * RAFT_S);
         sched_after(w->s, d, arrive, p);
     }
 }
@@ -261,7 +263,7 @@ void net_inject(struct sim_node *to, struct raft_addr subject, struct raft_addr 
 /* As late as it may be: while the one that it goes to lives, as a connection does. */
 void net_repeat(struct world *w)
 {
-    const struct packet *o = w->old[sched_below(w->s, OLD_PACKETS)];
+    const struct packet *o = w->old[rng_below(sched_rng(w->s, RNG_NETWORK), OLD_PACKETS)];
     if (o == NULL || o->incarnation != o->to->incarnation)
         return;
     struct packet *p = packet_to(o->from, o->to, o->subject, o->reply, o->body);
@@ -284,8 +286,9 @@ static void power_goes(void *ctx)
 {
     struct sim_node *n = ctx;
     struct sched *s = n->w->s;
+    struct rng *faults = sched_rng(s, RNG_FAULTS);
     node_stop(n, true);
-    nemesis_restart(n, sched_between(s, 0, sched_chance(s, 0.5) ? 300 * RAFT_MS : 5 * RAFT_S));
+    nemesis_restart(n, rng_between(faults, 0, rng_chance(faults, 0.5) ? 300 * RAFT_MS : 5 * RAFT_S));
 }
 
 /* The worst moment to lose power: something was just said. */

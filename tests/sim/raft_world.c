@@ -124,12 +124,13 @@ static void sync_now(void *ctx)
 static void on_want_sync(void *ctx)
 {
     struct sim_node *n = ctx;
+    struct rng *disk_rng = sched_rng(n->w->s, RNG_DISK);
     if (n->sync_pending)
         return;
     n->sync_pending = true;
-    int64_t wait = sched_between(n->w->s, n->w->plan->sync_min, n->w->plan->sync_max);
+    int64_t wait = rng_between(disk_rng, n->w->plan->sync_min, n->w->plan->sync_max);
     if (n->slow_disk)
-        wait += sched_between(n->w->s, 0, 2 * RAFT_S);
+        wait += rng_between(disk_rng, 0, 2 * RAFT_S);
     sched_after(n->w->s, wait, sync_now, n);
 }
 
@@ -164,7 +165,7 @@ static void report(void *ctx)
     raft_node_save_draft(n->node);
     if (n->machine.index == n->reported &&
         (n->snapshot_wanted || n->machine.index - n->machine.snapshot_at >= n->w->plan->snapshot_every))
-        node_take_snapshot(n, sched_chance(n->w->s, 0.2));
+        node_take_snapshot(n, rng_chance(sched_rng(n->w->s, RNG_SERVER), 0.2));
     node_stepped(n);
 }
 
@@ -237,7 +238,8 @@ static void disk_failed(void *ctx);
 static void reopen(struct sim_node *n)
 {
     check_restarted(n);
-    int rc = raft_node_reopen(&n->node, node_clock(n), node_wall(n), sched_rand(n->w->s));
+    int rc =
+        raft_node_reopen(&n->node, node_clock(n), node_wall(n), rng_next(sched_rng(n->w->s, RNG_SERVER)));
     TRACE(n->w, n, "reopens its files: %d", rc);
     n->damage_seen |= rc == 0;
     n->close_noticed = rc != 0;
@@ -267,7 +269,8 @@ void node_stepped(struct sim_node *n)
     check_step(n);
     if (!n->applying && n->machine.index > n->reported) {
         n->applying = true;
-        sched_after(n->w->s, sched_between(n->w->s, 0, n->w->plan->apply_delay), report, n);
+        sched_after(n->w->s, rng_between(sched_rng(n->w->s, RNG_SCHEDULING), 0, n->w->plan->apply_delay),
+                    report, n);
     }
     if (n->seen_role == RAFT_CLOSED && !n->close_noticed) {
         n->close_noticed = true;
@@ -368,7 +371,7 @@ void node_start(struct sim_node *n)
         .block_size = 32768,
         .keep_commit = !w->plan->managed,
         .raft = {.id = n->id,
-                 .seed = sched_rand(w->s),
+                 .seed = rng_next(sched_rng(w->s, RNG_SERVER)),
                  .managed = w->plan->managed,
                  .initializing = brand_new,
                  .learner = n->learner_start,
@@ -397,7 +400,7 @@ void node_start(struct sim_node *n)
           (unsigned long long)s.snapshot_index, (unsigned long long)s.pterm, (unsigned long long)s.pindex,
           s.forgot ? ", has forgotten something" : "", n->learner_start ? ", learner" : "");
     node_stepped(n);
-    sched_after(w->s, sched_between(w->s, 0, 100 * RAFT_MS), network_up, n);
+    sched_after(w->s, rng_between(sched_rng(w->s, RNG_NETWORK), 0, 100 * RAFT_MS), network_up, n);
 }
 
 void node_stop(struct sim_node *n, bool cut)

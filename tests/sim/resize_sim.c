@@ -39,6 +39,11 @@ static unsigned below(unsigned n)
     return (unsigned)sched_below(sim_server_sched(g.rig.servers[0]), n);
 }
 
+static unsigned fault_below(unsigned n)
+{
+    return (unsigned)rng_below(sched_rng(sim_server_sched(g.rig.servers[0]), RNG_FAULTS), n);
+}
+
 static int64_t now(void)
 {
     return sched_now(sim_server_sched(g.rig.servers[0]));
@@ -178,7 +183,7 @@ static void start(unsigned server)
 static void fault(void)
 {
     static const char *const ends[] = {"stops", "is killed", "loses power"};
-    unsigned server = below(SERVERS), how = below(3);
+    unsigned server = fault_below(SERVERS), how = fault_below(3);
     trace("s%u %s", server + 1, g.down[server] ? "is down already" : ends[how]);
     if (g.down[server])
         return;
@@ -197,18 +202,18 @@ static void fault(void)
 
 static void step(void)
 {
-    unsigned what = below(20), server = below(SERVERS);
-    if (what < 7)
+    unsigned what = below(18), server = fault_below(SERVERS);
+    if (fault_below(10) == 0)
+        fault();
+    else if (what < 7)
         publish();
     else if (what < 11)
         consume();
     else if (what < 15)
         change();
-    else if (what < 17)
-        fault();
     else
         rig_run(&g.rig, (int64_t)below(3000) * RIG_MS);
-    if (g.down[server] && below(2) == 0)
+    if (g.down[server] && fault_below(2) == 0)
         start(server);
 }
 

@@ -1,5 +1,6 @@
 #include "sim/sched.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* A binary heap ordered by (time, random tie, id). A cancelled event stays in the heap with fn NULL and is
@@ -15,21 +16,14 @@ struct sched_event {
 
 struct sched {
     uint64_t seed;
-    uint64_t rng[4]; /* xoshiro256** */
+    struct rng rng[RNG_SOURCES];
+    bool shared; /* all sources draw from rng[RNG_CLIENTS] */
     int64_t now;
     uint64_t steps;
     uint64_t next_id;
     struct sched_event *heap;
     size_t count, cap;
 };
-
-static uint64_t splitmix(uint64_t *x)
-{
-    uint64_t z = (*x += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
-}
 
 struct sched *sched_new(uint64_t seed)
 {
@@ -38,9 +32,15 @@ struct sched *sched_new(uint64_t seed)
         abort();
     s->seed = seed;
     s->next_id = 1;
-    uint64_t x = seed;
-    for (int i = 0; i < 4; i++)
-        s->rng[i] = splitmix(&x);
+    for (unsigned i = 0; i < RNG_SOURCES; i++)
+        s->rng[i] = rng_make(seed, i);
+    return s;
+}
+
+struct sched *sched_new_shared(uint64_t seed)
+{
+    struct sched *s = sched_new(seed);
+    s->shared = true;
     return s;
 }
 
@@ -67,49 +67,37 @@ uint64_t sched_steps(const struct sched *s)
     return s->steps;
 }
 
-static uint64_t rotl(uint64_t x, int k)
+struct rng *sched_rng(struct sched *s, enum rng_source source)
 {
-    return (x << k) | (x >> (64 - k));
+    assert(source < RNG_SOURCES);
+    return &s->rng[s->shared ? RNG_CLIENTS : source];
 }
 
 uint64_t sched_rand(struct sched *s)
 {
-    uint64_t *r = s->rng;
-    uint64_t out = rotl(r[1] * 5, 7) * 9;
-    uint64_t t = r[1] << 17;
-    r[2] ^= r[0];
-    r[3] ^= r[1];
-    r[1] ^= r[2];
-    r[0] ^= r[3];
-    r[2] ^= t;
-    r[3] = rotl(r[3], 45);
-    return out;
+    return rng_next(sched_rng(s, RNG_CLIENTS));
 }
 
 uint64_t sched_below(struct sched *s, uint64_t n)
 {
-    uint64_t limit = UINT64_MAX - UINT64_MAX % n;
-    uint64_t x;
-    do {
-        x = sched_rand(s);
-    } while (x >= limit);
-    return x % n;
+    return rng_below(sched_rng(s, RNG_CLIENTS), n);
 }
 
 int64_t sched_between(struct sched *s, int64_t lo, int64_t hi)
 {
-    return hi <= lo ? lo : lo + (int64_t)sched_below(s, (uint64_t)(hi - lo) + 1);
+    return rng_between(sched_rng(s, RNG_CLIENTS), lo, hi);
 }
 
 bool sched_chance(struct sched *s, double p)
 {
-    return (double)(sched_rand(s) >> 11) * 0x1.0p-53 < p;
+    return rng_chance(sched_rng(s, RNG_CLIENTS), p);
 }
 
 void sched_bytes(void *sched, void *buf, size_t len)
 {
+    struct rng *r = sched_rng(sched, RNG_SERVER);
     for (size_t i = 0; i < len; i++)
-        ((uint8_t *)buf)[i] = (uint8_t)sched_rand(sched);
+        ((uint8_t *)buf)[i] = (uint8_t)rng_next(r);
 }
 
 static bool before(const struct sched_event *a, const struct sched_event *b)
@@ -159,9 +147,9 @@ uint64_t sched_after(struct sched *s, int64_t delay, sched_fn fn, void *ctx)
         if (s->heap == NULL)
             abort();
     }
-    uint64_t id = s->next_id++;
+    uint64_t id = s->next_id++, tie = rng_next(sched_rng(s, RNG_SCHEDULING));
     s->heap[s->count] = (struct sched_event){
-        .at = s->now + (delay > 0 ? delay : 0), .tie = sched_rand(s), .id = id, .fn = fn, .ctx = ctx};
+        .at = s->now + (delay > 0 ? delay : 0), .tie = tie, .id = id, .fn = fn, .ctx = ctx};
     sift_up(s, s->count++);
     return id;
 }

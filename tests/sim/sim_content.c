@@ -123,12 +123,12 @@ void sim_content_sync(struct sim_content *c)
     }
 }
 
-void sim_content_sync_failed(struct sim_content *c, struct sched *s)
+void sim_content_sync_failed(struct sim_content *c, struct rng *rng)
 {
     for (size_t i = 0; i < c->log_count; i++) {
         if (c->log[i].state != CHANGE_UNSYNCED)
             continue;
-        c->log[i].state = (enum change_state)sched_below(s, 3);
+        c->log[i].state = (enum change_state)rng_below(rng, 3);
         c->has_lost = c->has_lost || c->log[i].state == CHANGE_LOST;
     }
 }
@@ -197,28 +197,28 @@ static void redo(struct sim_content *c, const struct sim_change *ch)
 }
 
 /* Each disk sector of the write by itself. */
-static void redo_sectors(struct sim_content *c, const struct sim_change *ch, struct sched *s)
+static void redo_sectors(struct sim_content *c, const struct sim_change *ch, struct rng *rng)
 {
     for (size_t from = 0; from < ch->len;) {
         size_t to = from + SECTOR - (ch->at + from) % SECTOR;
         if (to > ch->len)
             to = ch->len;
-        if (sched_below(s, 2) == 0)
+        if (rng_below(rng, 2) == 0)
             redo_part(c, ch, from, to);
         from = to;
     }
 }
 
 /* Part of a write: its beginning, its end, some sectors, or just the new length with zeros. */
-static void redo_torn(struct sim_content *c, const struct sim_change *ch, struct sched *s)
+static void redo_torn(struct sim_content *c, const struct sim_change *ch, struct rng *rng)
 {
     if (ch->kind == CHANGE_TRUNCATE) {
-        if (sched_below(s, 2) == 0)
+        if (rng_below(rng, 2) == 0)
             redo(c, ch);
         return;
     }
-    size_t cut = (size_t)sched_below(s, ch->len + 1);
-    switch (sched_below(s, 8)) {
+    size_t cut = (size_t)rng_below(rng, ch->len + 1);
+    switch (rng_below(rng, 8)) {
     default:
         redo_part(c, ch, 0, cut);
         break;
@@ -226,7 +226,7 @@ static void redo_torn(struct sim_content *c, const struct sim_change *ch, struct
         redo_part(c, ch, cut, ch->len);
         break;
     case 6:
-        redo_sectors(c, ch, s);
+        redo_sectors(c, ch, rng);
         break;
     case 7:
         if (ch->at + ch->len > c->size)
@@ -236,24 +236,24 @@ static void redo_torn(struct sim_content *c, const struct sim_change *ch, struct
 }
 
 /* One change comes out by chance. */
-static void redo_chance(struct sim_content *c, const struct sim_change *ch, struct sched *s)
+static void redo_chance(struct sim_content *c, const struct sim_change *ch, struct rng *rng)
 {
-    uint64_t pick = sched_below(s, 4);
+    uint64_t pick = rng_below(rng, 4);
     if (pick < 2)
         redo(c, ch);
     else if (pick == 2)
-        redo_torn(c, ch, s);
+        redo_torn(c, ch, rng);
 }
 
-void sim_content_crash(struct sim_content *c, struct sched *s)
+void sim_content_crash(struct sim_content *c, struct rng *rng)
 {
     if (c->log_count == 0)
         return;
     for (size_t i = c->log_count; i-- > 0;)
         undo(c, &c->log[i]);
-    enum sim_survival mode = (enum sim_survival)sched_below(s, 4);
+    enum sim_survival mode = (enum sim_survival)rng_below(rng, 4);
     size_t first =
-        (size_t)sched_below(s, c->log_count); /* SIM_FIRST: whole before this, torn here, none behind */
+        (size_t)rng_below(rng, c->log_count); /* SIM_FIRST: whole before this, torn here, none behind */
     for (size_t i = 0; i < c->log_count; i++) {
         const struct sim_change *ch = &c->log[i];
         if (ch->state == CHANGE_LOST) {
@@ -264,9 +264,9 @@ void sim_content_crash(struct sim_content *c, struct sched *s)
         if (ch->state == CHANGE_SAFE || mode == SIM_ALL || (mode == SIM_FIRST && i < first))
             redo(c, ch);
         else if (mode == SIM_FIRST && i == first)
-            redo_torn(c, ch, s);
+            redo_torn(c, ch, rng);
         else if (mode == SIM_ANY)
-            redo_chance(c, ch, s);
+            redo_chance(c, ch, rng);
     }
     c->log_count = 0;
     c->kept_size = 0;

@@ -17,7 +17,7 @@
 #ifndef SIM_CONTENT_H
 #define SIM_CONTENT_H
 
-#include "sim/sched.h"
+#include "sim/rng.h"
 #include <sys/uio.h>
 
 /* Above this many logged bytes all is taken as synced: a kernel writes back by itself in the end, too. */
@@ -50,8 +50,8 @@ void sim_content_truncate(struct sim_content *c, uint64_t size);
 /* All logged changes are safe, but those that a failed sync has lost. */
 void sim_content_sync(struct sim_content *c);
 /* A sync that failed: each change is safe, stays unsynced, or is lost. */
-void sim_content_sync_failed(struct sim_content *c, struct sched *s);
+void sim_content_sync_failed(struct sim_content *c, struct rng *rng);
 /* The power is cut: what is left is what readers see from now on. */
-void sim_content_crash(struct sim_content *c, struct sched *s);
+void sim_content_crash(struct sim_content *c, struct rng *rng);
 
 #endif

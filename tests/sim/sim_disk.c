@@ -10,6 +10,7 @@
 struct sim_disk {
     struct disk base;
     struct sched *sched;
+    struct rng *rng;
     struct sim_tree tree;
     uint64_t capacity;
     unsigned max_open, open;
@@ -64,7 +65,7 @@ static int rule_error(struct sim_disk *d, enum sim_disk_op op, const char *path)
             r->after--;
             continue;
         }
-        if (r->one_in > 1 && sched_below(d->sched, r->one_in) != 0)
+        if (r->one_in > 1 && rng_below(d->rng, r->one_in) != 0)
             continue;
         int error = r->error;
         if (r->times > 0 && --r->times == 0)
@@ -97,7 +98,7 @@ static int enter(struct sim_disk *d, enum sim_disk_op op, bool changing, const c
     if (d->off)
         return -EIO;
     if (changing && d->cut_in > 0 && --d->cut_in == 0) {
-        if (op != SIM_WRITE && sched_below(d->sched, 2) == 0) {
+        if (op != SIM_WRITE && rng_below(d->rng, 2) == 0) {
             sim_disk_crash(d);
             return -EIO;
         }
@@ -209,14 +210,14 @@ static int sim_open(struct disk *base, const char *path, int flags, struct disk_
 static void rot_read(struct sim_disk *d, const char *path, uint8_t *buf, size_t len, uint64_t at)
 {
     unsigned one_in = d->read_rot.one_in;
-    if (one_in == 0 || fnmatch(d->read_rot.pattern, path, 0) != 0 || sched_below(d->sched, one_in) != 0)
+    if (one_in == 0 || fnmatch(d->read_rot.pattern, path, 0) != 0 || rng_below(d->rng, one_in) != 0)
         return;
-    size_t place = (size_t)sched_below(d->sched, len);
+    size_t place = (size_t)rng_below(d->rng, len);
     d->read_rot.one_in = 0; /* while it is told */
     bool goes = d->read_rot.fn(d->read_rot.ctx, path, at + place);
     d->read_rot.one_in = one_in;
     if (goes)
-        buf[place] ^= (uint8_t)(1u << sched_below(d->sched, 8));
+        buf[place] ^= (uint8_t)(1u << rng_below(d->rng, 8));
 }
 
 static ssize_t sim_pread(struct disk_file *base, void *buf, size_t len, uint64_t at)
@@ -262,7 +263,7 @@ static ssize_t sim_pwritev(struct disk_file *base, const struct iovec *iov, int 
         return leave(d, -EBADF);
     if (at > SIM_FILE_MAX || len > SIM_FILE_MAX - at)
         return leave(d, -EFBIG);
-    size_t lands = rc < 0 ? (size_t)sched_below(d->sched, len + 1) : len;
+    size_t lands = rc < 0 ? (size_t)rng_below(d->rng, len + 1) : len;
     uint64_t most = most_size(d, f->node);
     if (at + lands > most) {
         lands = most > at ? (size_t)(most - at) : 0;
@@ -324,7 +325,7 @@ static int sim_sync(struct disk_file *base)
     if (f->life != f->disk->life)
         return -EIO;
     if (rc < 0)
-        sim_content_sync_failed(&f->node->content, f->disk->sched);
+        sim_content_sync_failed(&f->node->content, f->disk->rng);
     else
         sim_content_sync(&f->node->content);
     return leave(f->disk, rc);
@@ -490,7 +491,7 @@ static int sim_list(struct disk *base, const char *path, disk_list_fn fn, void *
     if (copy == NULL)
         abort();
     for (size_t i = 0; i < count; i++) {
-        size_t k = (size_t)sched_below(d->sched, i + 1);
+        size_t k = (size_t)rng_below(d->rng, i + 1);
         copy[i] = copy[k];
         copy[k] = (struct sim_entry){strdup(dir->entries[i].name), dir->entries[i].node};
         if (copy[k].name == NULL)
@@ -567,6 +568,7 @@ struct sim_disk *sim_disk_new(struct sched *s)
         abort();
     d->base.ops = &sim_ops;
     d->sched = s;
+    d->rng = sched_rng(s, RNG_DISK);
     sim_tree_init(&d->tree);
     return d;
 }
@@ -620,11 +622,11 @@ void sim_disk_crash(struct sim_disk *d)
     for (struct sim_node *n = d->tree.first; n != NULL; n = n->next) {
         if (n->is_dir)
             continue;
-        sim_content_crash(&n->content, d->sched);
+        sim_content_crash(&n->content, d->rng);
         n->reserved = 0;
         sim_node_charge(&d->tree, n);
     }
-    sim_tree_crash(&d->tree, d->sched);
+    sim_tree_crash(&d->tree, d->rng);
 }
 
 void sim_disk_cut_at(struct sim_disk *d, uint64_t n)
@@ -701,7 +703,7 @@ static void pick_visit(struct walk *w, struct sim_node *n)
         return;
     if (p->files++ != p->pick)
         return;
-    *p->at = sched_below(p->disk->sched, n->content.size);
+    *p->at = rng_below(p->disk->rng, n->content.size);
     memcpy(p->path, w->path, strlen(w->path) + 1);
 }
 
@@ -712,7 +714,7 @@ bool sim_disk_pick(struct sim_disk *d, const char *pattern, char *path, uint64_t
     walk_tree(&w.base, d->tree.root, 0);
     if (w.files == 0)
         return false;
-    w.pick = sched_below(d->sched, w.files);
+    w.pick = rng_below(d->rng, w.files);
     w.files = 0;
     walk_tree(&w.base, d->tree.root, 0);
     return true;
@@ -724,7 +726,7 @@ bool sim_disk_rot(struct sim_disk *d, const char *pattern, char *path, uint64_t 
     uint64_t place;
     if (!sim_disk_pick(d, pattern, p, &place))
         return false;
-    sim_disk_flip(d, p, place, (uint8_t)(1 + sched_below(d->sched, 255)));
+    sim_disk_flip(d, p, place, (uint8_t)(1 + rng_below(d->rng, 255)));
     if (path != NULL)
         memcpy(path, p, strlen(p) + 1);
     if (at != NULL)

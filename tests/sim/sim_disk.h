@@ -18,10 +18,10 @@
  * disk_close of them does its work. The test tears its server down, then sim_disk_start lets the next life
  * begin.
  *
- * Single-threaded. All chance comes from the schedule given, which must outlive the disk; sound operation
- * draws nothing from it but the order of disk_list. Paths: relative ones count from the root; ".." is
- * -EINVAL. mtime is SIM_EPOCH_NS + the schedule's time. Calls take no virtual time; on_call may account for
- * it. Aborts when the machine itself is out of memory. */
+ * Single-threaded. All chance comes from RNG_DISK of the schedule, which must outlive the disk; sound
+ * operation draws nothing from it but the order of disk_list. Paths: relative ones count from the root; ".."
+ * is -EINVAL. mtime is SIM_EPOCH_NS + the schedule's time. Calls take no virtual time; on_call may account
+ * for it. Aborts when the machine itself is out of memory. */
 #ifndef SIM_DISK_H
 #define SIM_DISK_H
 

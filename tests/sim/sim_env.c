@@ -117,6 +117,7 @@ void sim_name(struct sim_world *w, const char *name, const char *ip)
 
 struct sim_env *sim_env_new(struct sim_host *h, struct disk *disk)
 {
+    struct rng *server_rng = sched_rng(h->world->sched, RNG_SERVER);
     struct sim_env *e = sim_alloc(sizeof *e);
     e->base.ops = &sim_env_ops;
     e->base.disk = disk;
@@ -125,9 +126,9 @@ struct sim_env *sim_env_new(struct sim_host *h, struct disk *disk)
     e->host = h;
     /* Monotonic time has nothing to do with the wall clock, nor with that of other machines. */
     /* Half of the machines have just booted: their monotonic clock is less than any interval. */
-    bool booted = sched_chance(h->world->sched, 0.5);
+    bool booted = rng_chance(server_rng, 0.5);
     int64_t uptime_max = booted ? 60 * 1000 * MS : INT64_C(30) * 24 * 3600 * 1000 * MS;
-    e->clock_base = sched_between(h->world->sched, 1, uptime_max);
+    e->clock_base = rng_between(server_rng, 1, uptime_max);
     e->clock_at = sched_now(h->world->sched);
     h->world->envs++;
     return e;
@@ -209,9 +210,7 @@ static int64_t op_mono(struct env *e)
 
 static void op_random(struct env *e, void *buf, size_t len)
 {
-    struct sched *s = ((struct sim_env *)e)->world->sched;
-    for (uint8_t *p = buf; len > 0; p++, len--)
-        *p = (uint8_t)sched_rand(s);
+    sched_bytes(((struct sim_env *)e)->world->sched, buf, len);
 }
 
 static int op_resolve(struct env *e, const char *host, struct env_addr *out, int max)
@@ -314,7 +313,7 @@ static void gather(struct sim_loop *l, struct items *t)
     }
     l->ready_count = 0;
     for (size_t i = t->count; i > 1; i--) {
-        size_t k = (size_t)sched_below(l->world->sched, i);
+        size_t k = (size_t)rng_below(sched_rng(l->world->sched, RNG_SCHEDULING), i);
         struct item swap = t->item[i - 1];
         t->item[i - 1] = t->item[k];
         t->item[k] = swap;
@@ -450,12 +449,13 @@ static void on_turn(void *ctx)
 void sim_loop_due(struct sim_loop *l)
 {
     struct sim_world *w = l->world;
+    struct rng *scheduling = sched_rng(w->sched, RNG_SCHEDULING);
     if (l->turn_scheduled || l->ended || l->in_turn || l->env->frozen)
         return;
     l->turn_scheduled = true;
-    int64_t delay = sched_between(w->sched, 0, w->o.turn_delay);
-    if (sched_below(w->sched, w->o.stall_one_in) == 0)
-        delay += sched_between(w->sched, 0, w->o.stall);
+    int64_t delay = rng_between(scheduling, 0, w->o.turn_delay);
+    if (rng_below(scheduling, w->o.stall_one_in) == 0)
+        delay += rng_between(scheduling, 0, w->o.stall);
     loop_event(l, delay, on_turn);
 }
 
@@ -512,7 +512,8 @@ static void look_at_timer(struct sim_loop *l)
         return;
     int64_t left = l->timer - sim_mono(l->env);
     if (left > 0)
-        left += left / 1000000 * -l->env->ppm + 1 + sched_between(w->sched, 0, w->o.timer_slack);
+        left += left / 1000000 * -l->env->ppm + 1 +
+                rng_between(sched_rng(w->sched, RNG_SCHEDULING), 0, w->o.timer_slack);
     else
         left = 0;
     if (l->timer_at <= sched_now(w->sched) + left)
@@ -612,7 +613,7 @@ static int op_job(struct env_loop *base, const struct env_job *job)
     d->loop = l;
     l->jobs++;
     l->env->jobs++;
-    sched_after(w->sched, sched_between(w->sched, 0, w->o.job_delay), on_work, d);
+    sched_after(w->sched, rng_between(sched_rng(w->sched, RNG_SCHEDULING), 0, w->o.job_delay), on_work, d);
     return 0;
 }
 

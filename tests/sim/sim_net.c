@@ -220,8 +220,8 @@ static struct sim_conn *conn_new(struct sim_host *from)
     c->host[0] = from;
     c->life[0] = from->life;
     for (int i = 0; i < 2; i++)
-        c->flow[i].window =
-            (size_t)sched_between(w->sched, (int64_t)w->o.buffer_min, (int64_t)w->o.buffer_max);
+        c->flow[i].window = (size_t)rng_between(sched_rng(w->sched, RNG_NETWORK), (int64_t)w->o.buffer_min,
+                                                (int64_t)w->o.buffer_max);
     return c;
 }
 
@@ -230,7 +230,7 @@ static int64_t latency(const struct sim_conn *c, int from)
 {
     const struct sim_options *o = &c->world->o;
     const struct sim_host *to = c->host[1 - from];
-    int64_t t = sched_between(c->world->sched, o->latency_min, o->latency_max);
+    int64_t t = rng_between(sched_rng(c->world->sched, RNG_NETWORK), o->latency_min, o->latency_max);
     if (c->host[0] == c->host[1])
         return t / 10;
     return to == NULL ? t : t + c->host[from]->detour[to->id];
@@ -263,7 +263,7 @@ static void break_end(struct sim_conn *c, int side, int error)
 static void reset_arrives(struct sim_conn *c, int side)
 {
     struct flow *f = &c->flow[1 - side];
-    if (sched_below(c->world->sched, 2) == 0)
+    if (rng_below(sched_rng(c->world->sched, RNG_NETWORK), 2) == 0)
         f->arrived = f->read;
     break_end(c, side, c->end[side] != NULL && !c->end[side]->connected ? -ECONNREFUSED : -ECONNRESET);
 }
@@ -816,7 +816,8 @@ void sim_pipe_want(struct env_pipe *base, int want)
 /* Some of n, at least 1: all of it most times. */
 static size_t split(struct sim_world *w, size_t n)
 {
-    return n > 1 && sched_below(w->sched, w->o.split_one_in) == 0 ? 1 + (size_t)sched_below(w->sched, n) : n;
+    struct rng *network = sched_rng(w->sched, RNG_NETWORK);
+    return n > 1 && rng_below(network, w->o.split_one_in) == 0 ? 1 + (size_t)rng_below(network, n) : n;
 }
 
 ssize_t sim_pipe_read(struct env_pipe *base, void *buf, size_t len)

@@ -302,17 +302,17 @@ void sim_tree_sync_all(struct sim_tree *t)
     settle_oldest(t, t->pending_count);
 }
 
-static void choose_survivors(struct sim_tree *t, struct sched *s)
+static void choose_survivors(struct sim_tree *t, struct rng *rng)
 {
-    enum sim_survival mode = (enum sim_survival)sched_below(s, 4);
-    size_t first = (size_t)sched_below(s, t->pending_count);
+    enum sim_survival mode = (enum sim_survival)rng_below(rng, 4);
+    size_t first = (size_t)rng_below(rng, t->pending_count);
     for (size_t i = 0; i < t->pending_count; i++)
         t->pending[i].chosen = mode == SIM_ALL || (mode == SIM_FIRST && i < first) ||
-                               (mode == SIM_ANY && sched_below(s, 2) == 0);
+                               (mode == SIM_ANY && rng_below(rng, 2) == 0);
     close_choice(t);
 }
 
-void sim_tree_crash(struct sim_tree *t, struct sched *s)
+void sim_tree_crash(struct sim_tree *t, struct rng *rng)
 {
     if (t->pending_count == 0)
         return;
@@ -321,7 +321,7 @@ void sim_tree_crash(struct sim_tree *t, struct sched *s)
         for (int k = op->count; k-- > 0;)
             assign(t, op->slot[k].dir, op->slot[k].name, op->slot[k].before);
     }
-    choose_survivors(t, s);
+    choose_survivors(t, rng);
     for (size_t i = 0; i < t->pending_count; i++) {
         struct sim_name_op *op = &t->pending[i];
         for (int k = 0; op->chosen && k < op->count; k++)

@@ -78,6 +78,6 @@ bool sim_tree_holds(const struct sim_node *dir, const struct sim_node *n); /* di
 /* The names of a folder are safe, and with them what they depend on. */
 void sim_tree_sync(struct sim_tree *t, const struct sim_node *dir);
 void sim_tree_sync_all(struct sim_tree *t);
-void sim_tree_crash(struct sim_tree *t, struct sched *s);
+void sim_tree_crash(struct sim_tree *t, struct rng *rng);
 
 #endif

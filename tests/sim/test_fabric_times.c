@@ -112,8 +112,9 @@ static void close_book(struct book *b, struct sim_server *s)
     "debug: true\nlisten: \"10.0.0." n ":4222\"\ncluster { name: c, listen: \"10.0.0." n \
     ":6222\", pool_size: -1, " more " }\n"
 
-/* Who was configured is called again after a second, and for ever; who was heard of at once, and as often as
- * `connect_retries` says. By this seed the first server hears of the last one from the other. */
+/* A server dials a lost configured route after a second, and for ever. It dials a lost discovered route at
+ * once, and as often as `connect_retries` says. The last server joins after the middle one, so that the
+ * middle one discovers it and dials. */
 static void test_lost_routes(void)
 {
     static const char first[] = MEMBER("1", ""),
@@ -121,8 +122,9 @@ static void test_lost_routes(void)
                       last[] = MEMBER("3", "routes: [ \"nats://10.0.0.1:6222\" ]");
     struct book b;
     double at[100];
-    struct sim_server *a = sim_server_new(2, 1, first), *m = sim_server_beside(a, 1, middle),
-                      *z = sim_server_beside(a, 1, last);
+    struct sim_server *a = sim_server_new(2, 1, first), *m = sim_server_beside(a, 1, middle);
+    sim_server_run(a, 5 * SECOND);
+    struct sim_server *z = sim_server_beside(a, 1, last);
     open_book(&b, a);
     sim_server_run(a, 5 * SECOND);
     double lost = (double)now(a) / 1e9;

@@ -371,7 +371,7 @@ static void cut_off(struct simulation *g, unsigned server)
             sim_cut(sim_server_host(g->servers[i]), sim_server_host(g->servers[server]), cut);
         }
         g->failures++;
-        for (uint64_t n = cut ? 1 + sched_below(g->sched, 80) : 0; n > 0; n--)
+        for (uint64_t n = cut ? 1 + rng_below(sched_rng(g->sched, RNG_FAULTS), 80) : 0; n > 0; n--)
             run(g, 100 * MS);
     }
 }
@@ -390,6 +390,17 @@ static void recover(struct simulation *g)
     g->failures++;
 }
 
+static void inject_fault(struct simulation *g)
+{
+    struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
+    unsigned server = (unsigned)rng_below(faults, g->server_count);
+    if (rng_chance(faults, 0.3) && g->server_count > 1)
+        cut_off(g, server);
+    else
+        restart(g, server, (enum sim_end)rng_below(faults, SIM_END_POWER + 1));
+    recover(g);
+}
+
 static void step(struct simulation *g, bool with_failures)
 {
     struct peer *p = &g->peers[sched_below(g->sched, PEERS)];
@@ -400,15 +411,11 @@ static void step(struct simulation *g, bool with_failures)
     } else if (dice < 120 && p->greeted) {
         note(g, p, "hangs up", 0, 0);
         hang_up(p);
-    } else if (dice < 990) {
+    } else {
         acknowledge(p, (unsigned)sched_below(g->sched, 6));
-    } else if (with_failures) {
-        if (dice < 993 && g->server_count > 1)
-            cut_off(g, any_server(g));
-        else
-            restart(g, any_server(g), (enum sim_end)sched_below(g->sched, SIM_END_POWER + 1));
-        recover(g);
     }
+    if (with_failures && rng_chance(sched_rng(g->sched, RNG_FAULTS), 0.01))
+        inject_fault(g);
     g->to_publish += g->to_publish < 5;
     run(g, (int64_t)(1 + sched_below(g->sched, 40)) * MS);
 }

@@ -36,18 +36,6 @@ static void groups_of_any_size_survive_all_faults(void)
     run_seeds(3001, 3000 + RAFT_SIM_SHARE, 0);
 }
 
-static void seeds_that_found_faults(void)
-{
-    run_seeds(2116, 2116, 0);     /* a wiped member caught up from a leader that was replaced */
-    run_seeds(10548, 10548, 0);   /* a log was damaged before the entries that added members */
-    run_seeds(10918, 10918, 0);   /* a power cut brought a damaged snapshot back */
-    run_seeds(24512, 24512, 0);   /* new servers elected one of themselves beside the group */
-    run_seeds(32042, 32042, 0);   /* commit.idx outlived the entries that it meant */
-    run_seeds(32240, 32240, 0);   /* the same */
-    run_seeds(39430, 39430, 0);   /* a new member was damaged before it had caught up */
-    run_seeds(139478, 139478, 0); /* a wiped leader was elected again in the same term */
-}
-
 /* The whole trace of a seed, to be freed. */
 static char *history(uint64_t seed, struct raft_result *r)
 {
@@ -115,10 +103,9 @@ static void without_faults_there_is_one_leader(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(three_nodes_survive_all_faults),        UNIT_TEST(five_nodes_survive_all_faults),
-    UNIT_TEST(groups_of_any_size_survive_all_faults), UNIT_TEST(seeds_that_found_faults),
-    UNIT_TEST(a_seed_is_one_exact_history),           UNIT_TEST(the_faults_bite_and_the_clients_get_on),
-    UNIT_TEST(without_faults_there_is_one_leader),
+    UNIT_TEST(three_nodes_survive_all_faults),         UNIT_TEST(five_nodes_survive_all_faults),
+    UNIT_TEST(groups_of_any_size_survive_all_faults),  UNIT_TEST(a_seed_is_one_exact_history),
+    UNIT_TEST(the_faults_bite_and_the_clients_get_on), UNIT_TEST(without_faults_there_is_one_leader),
 };
 
 UNIT_MAIN("raft in the simulator", tests)

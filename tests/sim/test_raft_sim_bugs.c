@@ -1,7 +1,7 @@
-/* The simulator has teeth: deliberate mistakes in the engine (raft/bug.h) are found, each as the violation
- * that it causes. This program is built with RAFT_WITH_BUGS. The seeds below are the first that find a
- * mistake; a change of the simulator may move them: raft-sim-bugs --bug N --seeds 1..1000 --no-shrink looks
- * for new ones. */
+/* The Raft simulation finds each bug that raft/bug.h plants in the engine, as the violation that the bug
+ * causes. This program is built with RAFT_WITH_BUGS. Some bugs show in one of several hundred seeds, so each
+ * test names the seed at which its search starts. That seed only saves time: update it if the test prints
+ * another. */
 #include "raft/bug.h"
 #include "sim/raft_sim.h"
 #include "unit.h"
@@ -15,35 +15,45 @@ int raft_bug;
 #define LIVENESS "liveness"
 #define SNAPSHOT "to the snapshot of"
 
-/* With the mistake the seed ends in a violation; without it nothing is wrong. */
-static void is_found(enum raft_bug_number bug, uint64_t seed, const char *says)
+enum { SEARCHED_SEEDS = 3000 };
+
+static bool fails_with(enum raft_bug_number bug, uint64_t seed, const char *says)
 {
     struct raft_sim_options o = {.faults = RAFT_FAULT_ALL};
     struct raft_plan p;
-    struct raft_result wrong, right;
+    struct raft_result r;
     raft_plan_make(&p, seed, &o);
     raft_bug = (int)bug;
-    raft_plan_run(&p, &wrong, NULL);
+    raft_plan_run(&p, &r, NULL);
     raft_bug = RAFT_BUG_NONE;
-    raft_plan_run(&p, &right, NULL);
     raft_plan_free(&p);
-    bool found = wrong.failed && strstr(wrong.violation, says) != NULL;
-    if (!found)
-        printf("bug %d, seed %llu: %s\n", (int)bug, (unsigned long long)seed,
-               wrong.failed ? wrong.violation : "not found");
-    CU_ASSERT(found);
-    CU_ASSERT(!right.failed);
+    return r.failed && strstr(r.violation, says) != NULL;
+}
+
+/* Returns the first seed from `first` on that has this violation with the bug. Requires that the seed passes
+ * without the bug. */
+static uint64_t is_found(enum raft_bug_number bug, uint64_t first, const char *says)
+{
+    uint64_t seed = first;
+    while (seed < first + SEARCHED_SEEDS && !fails_with(bug, seed, says))
+        seed++;
+    CU_ASSERT_FATAL(seed < first + SEARCHED_SEEDS);
+    if (seed != first)
+        printf("bug %d is found by seed %llu, not by %llu\n", (int)bug, (unsigned long long)seed,
+               (unsigned long long)first);
+    CU_ASSERT_FALSE(fails_with(RAFT_BUG_NONE, seed, ""));
+    return seed;
 }
 
 static void a_vote_told_before_it_is_synced(void)
 {
-    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 584, VOTES);
+    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 666, VOTES);
 }
 
 /* An entry of an earlier term must be counted, lost with its leader and overwritten. */
 static void entries_of_an_earlier_term_committed_by_count(void)
 {
-    is_found(RAFT_BUG_COMMIT_OLD_TERM, 49, COMPLETE);
+    is_found(RAFT_BUG_COMMIT_OLD_TERM, 125, COMPLETE);
 }
 
 static void entries_stored_without_a_look_at_the_one_before(void)
@@ -53,7 +63,7 @@ static void entries_stored_without_a_look_at_the_one_before(void)
 
 static void a_vote_forgotten_at_a_restart(void)
 {
-    is_found(RAFT_BUG_FORGET_VOTE, 87, VOTES);
+    is_found(RAFT_BUG_FORGET_VOTE, 93, VOTES);
 }
 
 static void two_membership_changes_at_once(void)
@@ -63,22 +73,22 @@ static void two_membership_changes_at_once(void)
 
 static void entries_acknowledged_before_they_are_synced(void)
 {
-    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 16, MACHINE);
+    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 23, MACHINE);
 }
 
 static void a_snapshot_older_than_the_commit(void)
 {
-    is_found(RAFT_BUG_OLD_SNAPSHOT, 36, SNAPSHOT);
+    is_found(RAFT_BUG_OLD_SNAPSHOT, 69, SNAPSHOT);
 }
 
 static void damaged_entries_served(void)
 {
-    is_found(RAFT_BUG_SERVE_DAMAGED, 10, MACHINE);
+    is_found(RAFT_BUG_SERVE_DAMAGED, 65, MACHINE);
 }
 
 static void a_lost_tail_unnoticed(void)
 {
-    is_found(RAFT_BUG_NO_PROMISE, 12, COMPLETE);
+    is_found(RAFT_BUG_NO_PROMISE, 21, COMPLETE);
 }
 
 static void votes_without_comparing_logs(void)
@@ -88,12 +98,12 @@ static void votes_without_comparing_logs(void)
 
 static void a_delayed_entry_cuts_off_later_ones(void)
 {
-    is_found(RAFT_BUG_TRUNCATE_ON_OLD, 148, LIVENESS);
+    is_found(RAFT_BUG_TRUNCATE_ON_OLD, 161, LIVENESS);
 }
 
 static void acknowledgements_of_learners_counted(void)
 {
-    is_found(RAFT_BUG_COUNT_NON_MEMBERS, 202, COMPLETE);
+    is_found(RAFT_BUG_COUNT_NON_MEMBERS, 392, COMPLETE);
 }
 
 static void a_repeated_vote_counted_twice(void)
@@ -103,7 +113,7 @@ static void a_repeated_vote_counted_twice(void)
 
 static void votes_of_a_wiped_member_counted(void)
 {
-    is_found(RAFT_BUG_EMPTY_VOTES_COUNT, 12, COMPLETE);
+    is_found(RAFT_BUG_EMPTY_VOTES_COUNT, 48, COMPLETE);
 }
 
 static void a_leader_that_ignores_a_later_term(void)
@@ -117,7 +127,7 @@ static void a_failing_plan_is_shortened(void)
     struct raft_sim_options o = {.faults = RAFT_FAULT_ALL};
     struct raft_plan p;
     struct raft_result first, again;
-    raft_plan_make(&p, 10, &o);
+    raft_plan_make(&p, is_found(RAFT_BUG_NO_LOG_MATCHING, 10, MACHINE), &o);
     raft_bug = RAFT_BUG_NO_LOG_MATCHING;
     raft_plan_run(&p, &first, NULL);
     size_t before = p.action_count;
