@@ -58,7 +58,7 @@ static_tool(store midge-store-tool midge-storing)
 static_tool(creds midge-creds)
 
 get_target_property(linked midge LINK_LIBRARIES)
-static_collect(${linked})
+static_collect(${linked} PkgConfig::MSGPACK)
 target_link_libraries(midge-static PRIVATE -Wl,--start-group ${static_libraries} pcap -Wl,--end-group)
 # A position-independent file gets address space randomisation. glibc has no such start-up code for 32-bit ARM.
 target_link_options(midge-static PRIVATE $<IF:$<EQUAL:${CMAKE_SIZEOF_VOID_P},8>,-static-pie,-static>

@@ -1,4 +1,5 @@
 /* midge-capture: a transparent TCP proxy that records what passes and prints its events live. */
+#include "server/decode/pack.h"
 #include "server/decode/relay.h"
 #include "server/decode/session.h"
 #include <errno.h>
@@ -69,7 +70,7 @@ static bool observe(void *context, uint64_t connection, enum codec_direction dir
     struct codec_out out = codec_out_on(r->room, sizeof(r->room));
     uint64_t time = clock_ns(CLOCK_MONOTONIC) - r->begun;
     struct codec_capture_record record = {time, connection, direction, bytes};
-    codec_capture_write_record(&out, &record);
+    pack_capture_record(&out, &record);
     if (!save(r, &out))
         return false;
     if (r->sessions == NULL)
@@ -116,7 +117,7 @@ static bool begin(struct recorder *r, const struct settings *o, struct printer *
         return false;
     struct codec_out out = codec_out_on(r->room, sizeof(r->room));
     struct codec_capture_header header = {o->protocol, r->started};
-    codec_capture_write_header(&out, &header);
+    pack_capture_header(&out, &header);
     return save(r, &out);
 }
 

@@ -1,6 +1,7 @@
 /* print.c: events on their way out. */
 #include "server/decode/print.h"
 #include "codec/utf8.h"
+#include "server/decode/pack.h"
 #include <midge/base64.h>
 #include <midge/json.h>
 #include <stdlib.h>
@@ -180,7 +181,7 @@ bool printer_event(struct printer *p, const struct origin *o, const struct codec
             ok = codec_value_write_json(&p->buffer, &v);
             codec_out_byte(&p->buffer, '\n');
         } else {
-            ok = codec_value_write_msgpack(&p->buffer, &v);
+            ok = pack_value(&p->buffer, &v);
         }
     }
     return ok && codec_out_ok(&p->buffer) && fwrite(p->buffer.ptr, 1, p->buffer.len, p->out) == p->buffer.len;

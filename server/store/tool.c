@@ -1,5 +1,7 @@
 #include "server/store/tool.h"
 
+#include "server/decode/pack.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -68,8 +70,7 @@ void tool_emit(struct tool *t, struct codec_member *members, size_t count)
     v.object.count = count;
     t->buffer.grow = grow;
     t->buffer.len = 0;
-    bool ok = t->format == TOOL_MSGPACK ? codec_value_write_msgpack(&t->buffer, &v)
-                                        : codec_value_write_json(&t->buffer, &v);
+    bool ok = t->format == TOOL_MSGPACK ? pack_value(&t->buffer, &v) : codec_value_write_json(&t->buffer, &v);
     if (t->format != TOOL_MSGPACK)
         codec_out_byte(&t->buffer, '\n');
     if (!ok || !codec_out_ok(&t->buffer) || fwrite(t->buffer.ptr, 1, t->buffer.len, t->out) != t->buffer.len)

@@ -5,6 +5,10 @@ target_compile_definitions(test_decode PRIVATE MIDGE_DECODE="$<TARGET_FILE:midge
 target_link_libraries(test_decode PRIVATE midge-decoding)
 add_dependencies(test_decode midge-decode)
 
+midge_warnings_for(test_msgpack.c)
+midge_test(test_msgpack test_msgpack.c)
+target_link_libraries(test_msgpack PRIVATE midge-decoding)
+
 midge_warnings_for(test_resync.c)
 midge_test(test_resync test_resync.c)
 target_link_libraries(test_resync PRIVATE midge-decoding)
