@@ -42,8 +42,19 @@ foreach(function delivery_mapped import_answer delivery_publish_inside shadows_f
 endforeach()
 
 # MQTT sessions.
-midge_warnings_for(test_mqtt_sim.c)
+midge_warnings_for(main_mqtt_sim.c test_mqtt_sim.c)
+add_executable(mqtt-sim main_mqtt_sim.c)
+target_link_libraries(mqtt-sim PRIVATE midge-sim)
+set_target_properties(mqtt-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_mqtt_sim test_mqtt_sim.c)
+target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec)
+
+# The planted bugs of store-crash, whose other tests are in tests/unit/test_store_crash.c.
+midge_warnings_for(test_store_crash_bugs.c)
+midge_test(test_store_crash_bugs test_store_crash_bugs.c)
+foreach(function file_store_open consumer_store_open fs_tombstone hash64)
+    target_link_options(test_store_crash_bugs PRIVATE -Wl,--wrap=${function})
+endforeach()
 
 # JetStream on one server.
 midge_warnings_for(test_js_sim.c test_js_sim_bugs.c)
@@ -178,7 +189,11 @@ foreach(function key_index_is_free key_index_remove consumer_state_decode dead_c
 endforeach()
 
 # Replicas whose message files are damaged.
-midge_warnings_for(test_repair_sim.c)
+midge_warnings_for(main_repair_sim.c test_repair_sim.c)
+add_executable(repair-sim main_repair_sim.c)
+target_link_libraries(repair-sim PRIVATE midge-sim)
+target_link_options(repair-sim PRIVATE -Wl,--wrap=file_store_block_size)
+set_target_properties(repair-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_repair_sim test_repair_sim.c)
 if(MIDGE_SANITIZE)
     target_compile_definitions(test_repair_sim PRIVATE REPAIR_SEEDS=4)
@@ -211,4 +226,5 @@ add_executable(resize-sim main_resize_sim.c)
 target_link_libraries(resize-sim PRIVATE midge-sim)
 set_target_properties(resize-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_resize_sim test_resize_sim.c)
+target_link_options(test_resize_sim PRIVATE -Wl,--wrap=converge_next -Wl,--wrap=consumer_state_decode)
 target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})

@@ -246,9 +246,10 @@ static const char *play(struct simulation *g)
 const char *repair_sim_run(uint64_t seed, FILE *log)
 {
     static struct simulation g;
-    (void)log;
     g = (struct simulation){.chance = sched_new(seed)};
     rig_open(&g.rig, seed, SERVERS, seed % 4 == 0 ? "key: secret" : "");
+    if (log != NULL)
+        sim_server_log(g.rig.servers[0], log);
     const char *wrong = play(&g);
     rig_close(&g.rig);
     sched_free(g.chance);

@@ -9,6 +9,10 @@
 
 #include "sim/cluster_rig.h"
 
+/* A program that runs the simulation wraps file_store_block_size to return this, so that a small stream has
+ * many blocks. */
+enum { REPAIR_BLOCK_SIZE = 16384 };
+
 enum block_damage { DAMAGE_PAGE, DAMAGE_HALF, DAMAGE_FILE, DAMAGE_ALL_FILES };
 
 /* Damages the n-th block file (modulo their number) of the stream S on a server, running or not. A page is
@@ -19,7 +23,8 @@ bool repair_damage(struct cluster_rig *, unsigned server, enum block_damage, uns
  * message n must come, for n in 1..last. Returns NULL, or what was wrong. */
 const char *repair_check_messages(struct cluster_rig *, unsigned server, const bool *present, uint64_t last);
 
-/* Runs one seed. Returns NULL, or the violation. `log` is ignored; set LOG in the environment instead. */
+/* Runs one seed. Returns NULL, or the violation. `log`, unless NULL, gets the servers' logs. LOG in the
+ * environment prints those and the damage. */
 const char *repair_sim_run(uint64_t seed, FILE *log);
 
 #endif

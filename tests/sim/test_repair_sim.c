@@ -14,7 +14,7 @@
 enum { MESSAGES = 300, SIZE = 400 };
 
 static enum { NO_MISTAKE, IGNORE_DAMAGE, TRUST_AFTER_CRASH } mistake;
-static uint64_t block_size = 16384;
+static uint64_t block_size = REPAIR_BLOCK_SIZE;
 static struct cluster_rig rig;
 static bool present[MESSAGES + 2];
 
@@ -328,7 +328,7 @@ static void all_files_of_a_large_stream_come_back(void)
     CU_ASSERT(rig_await_copy(&rig, 1, MESSAGES));
     CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 1, "JSZ"), "\"repair\""));
     rig_close(&rig);
-    block_size = 16384;
+    block_size = REPAIR_BLOCK_SIZE;
 }
 
 static const struct unit_test tests[] = {

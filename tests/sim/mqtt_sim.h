@@ -1,0 +1,32 @@
+/* mqtt_sim.h: random histories of MQTT sessions on one server and in a cluster, checked against a model of
+ * the standard.
+ *
+ * A publisher sends numbered messages to five topics and retransmits as MQTT prescribes. Persistent
+ * subscribers of both versions, with small windows, acknowledge late, drop their connections, take their own
+ * sessions over and move between servers, which are stopped, killed and cut off. Each subscriber checks every
+ * packet:
+ *
+ * - QoS 2 arrives exactly once and in order. QoS 1 arrives in order without gaps.
+ * - A message that is sent again has DUP and its first packet id, for QoS 1 unless a server has failed
+ *   meanwhile.
+ * - The window is never exceeded, and the session is always present.
+ *
+ * At the end everything has arrived, a shared subscription's messages at one of its members at least, and
+ * nothing is left in the streams once the sessions have ended. Single-threaded; the seed determines the run.
+ */
+#ifndef SIM_MQTT_SIM_H
+#define SIM_MQTT_SIM_H
+
+#include "sim/sim_seeds.h"
+
+struct mqtt_sim_totals {
+    unsigned received, resent, takeovers, moves, restarts;
+};
+
+/* Runs one seed. Returns the violation, or NULL. */
+sim_run_fn mqtt_sim;
+
+/* Returns what has happened in all runs of this process. */
+struct mqtt_sim_totals mqtt_sim_totals(void);
+
+#endif
