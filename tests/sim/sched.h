@@ -31,7 +31,7 @@ enum rng_source {
 
 struct sched *sched_new(uint64_t seed);
 /* Returns a schedule whose sources all share one generator. It exists for the recorded seeds of
- * crash_model.h and history/history.h, which replay their faults only with that sequence of draws. */
+ * crash_model.h, which replay their faults only with that sequence of draws. */
 struct sched *sched_new_shared(uint64_t seed);
 void sched_free(struct sched *s); /* pending events are dropped, not run */
 

@@ -210,14 +210,13 @@ static struct sim_server *add_server(struct deployment *t, unsigned loops, bool 
     return s;
 }
 
-/* Takes over the schedule. */
-static struct sim_server *new_server(struct sched *sched, unsigned loops, const char *config,
+static struct sim_server *new_server(uint64_t seed, unsigned loops, const char *config,
                                      const struct sim_options *nature, bool with_disk)
 {
     struct deployment *t = calloc(1, sizeof *t);
     if (t == NULL)
         sim_die("out of memory");
-    t->sched = sched;
+    t->sched = sched_new(seed);
     t->world = sim_world_new(t->sched, nature);
     struct sim_server *s = add_server(t, loops, with_disk);
     t->client_host = sim_host_new(t->world, "10.0.1.1");
@@ -235,17 +234,12 @@ struct sim_server *sim_server_new(uint64_t seed, unsigned loops, const char *con
 struct sim_server *sim_server_new_in(uint64_t seed, unsigned loops, const char *config,
                                      const struct sim_options *nature)
 {
-    return new_server(sched_new(seed), loops, config, nature, false);
+    return new_server(seed, loops, config, nature, false);
 }
 
 struct sim_server *sim_server_with_disk(uint64_t seed, unsigned loops, const char *config)
 {
-    return new_server(sched_new(seed), loops, config, NULL, true);
-}
-
-struct sim_server *sim_server_with_shared_rng(uint64_t seed, unsigned loops, const char *config)
-{
-    return new_server(sched_new_shared(seed), loops, config, NULL, true);
+    return new_server(seed, loops, config, NULL, true);
 }
 
 struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, const char *config)

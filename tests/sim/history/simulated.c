@@ -43,7 +43,7 @@ static void open_world(void *ctx, uint64_t seed)
     struct world *w = ctx;
     char text[CONFIG_MAX];
     unsigned loops = 1 + (unsigned)(seed / 16 % 2);
-    w->servers[0] = sim_server_with_shared_rng(seed, loops, config_of(w, 0, text));
+    w->servers[0] = sim_server_with_disk(seed, loops, config_of(w, 0, text));
     for (unsigned i = 1; i < w->target.replicas; i++)
         w->servers[i] = sim_server_beside(w->servers[0], loops, config_of(w, i, text));
     if (getenv("SERVER_LOG") != NULL)
