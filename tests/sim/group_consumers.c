@@ -264,7 +264,7 @@ static void open_consumer(struct group_server *s, unsigned number)
                                              .name = config->durable_name,
                                              .meta = SLICE_LIT("{}"),
                                              .logged = true,
-                                             .policy = {config->ack_policy, 0}};
+                                             .policy = {.ack = config->ack_policy}};
     if (consumer_store_open(&o, &c->state, why) != STORE_OK)
         abort();
     const struct consumer_group_options g = {

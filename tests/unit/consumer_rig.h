@@ -176,8 +176,8 @@ static inline struct consumer_config rig_config(const struct rig *r, const char 
 static inline void rig_consumer(struct rig *r, const char *json)
 {
     struct consumer_config config = rig_config(r, json);
-    const struct consumer_policy policy = {config.ack_policy,
-                                           config.max_deliver > 0 ? (uint64_t)config.max_deliver : 0};
+    const struct consumer_policy policy = {
+        .ack = config.ack_policy, .max_deliver = config.max_deliver > 0 ? (uint64_t)config.max_deliver : 0};
     rig_open(r);
     consumer_store_set_policy(r->state, &policy);
     const struct consumer_options o = {.stream = &r->view,

@@ -120,7 +120,7 @@ static bool notes_requests(void *ctx)
 static void open_replica(struct replica *r)
 {
     char why[64];
-    const struct consumer_store_options o = {.policy = {CONSUMER_ACK_EXPLICIT, 0}};
+    const struct consumer_store_options o = {.policy = {.ack = CONSUMER_ACK_EXPLICIT}};
     CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &r->state, why), STORE_OK);
     const struct consumer_group_options g = {
         .sink = {r, propose, applied, snapshot, step_down, trouble, wake, lead, settled, notes_requests},

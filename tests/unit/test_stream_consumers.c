@@ -88,7 +88,7 @@ static void enter(struct reader *r, struct stream_rig *rig, const char *name, co
 {
     char why[64];
     struct consumer_store_options so = {
-        .stream = SLICE_LIT("S"), .name = slice_str(name), .policy = {CONSUMER_ACK_EXPLICIT, 0}};
+        .stream = SLICE_LIT("S"), .name = slice_str(name), .policy = {.ack = CONSUMER_ACK_EXPLICIT}};
     *r = (struct reader){.rig = rig, .config = read_config(name, members)};
     CU_ASSERT_EQUAL_FATAL(consumer_store_open(&so, &r->state, why), STORE_OK);
     struct consumer_options o = {.stream = stream_for_consumers(rig->stream),

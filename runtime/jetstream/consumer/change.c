@@ -66,8 +66,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     int64_t pause = paused_until(c);
     c->config = *config;
     *config = old;
-    const struct consumer_policy policy = {c->config.ack_policy,
-                                           c->config.max_deliver > 0 ? (uint64_t)c->config.max_deliver : 0};
+    const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);
     consumer_store_set_policy(c->store, &policy);
     apply_settings(c);
     if (c->config.max_deliver != old.max_deliver || c->revives != may_revive(c))
@@ -85,6 +84,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
         release_pin(c, NULL, now);
     if (!same_filters(c, &old)) {
+        if (policy.work_queue && c->next > 1) /* The new filters may match jobs that it has passed. */
+            (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
         filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_restart(c);

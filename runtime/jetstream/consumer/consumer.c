@@ -59,6 +59,13 @@ static void request_wake(struct consumer *c)
 
 /* ---- what survives ---- */
 
+struct consumer_policy consumer_policy_of(const struct consumer_config *c, const struct stream_config *stream)
+{
+    return (struct consumer_policy){.ack = c->ack_policy,
+                                    .max_deliver = c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0,
+                                    .work_queue = stream->retention == RETENTION_WORKQUEUE};
+}
+
 enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_entry *e, int64_t now)
 {
     const struct consumer_delivery d = {e->consumer, e->stream, e->count, e->ts};

@@ -256,6 +256,9 @@ void consumer_advise_action(struct consumer *, bool created, int64_t now);
 
 /* ---- replicated state ---- */
 
+/* Returns the rules by which the state of such a consumer on such a stream changes. */
+struct consumer_policy consumer_policy_of(const struct consumer_config *, const struct stream_config *);
+
 enum consumer_entry_kind {
     CONSUMER_ENTRY_DELIVERED, /* uses all fields */
     CONSUMER_ENTRY_ACKED,     /* uses `consumer` and `stream` */

@@ -7,6 +7,7 @@
 
 struct need {
     uint64_t seq;
+    bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched;
 };
 
@@ -15,13 +16,15 @@ static bool does_not_need(void *ctx, void *who)
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     n->matched = true;
+    if (!n->consumed && m->ops->skipped_through != NULL && n->seq <= m->ops->skipped_through(m->consumer))
+        return false;
     return !m->ops->needs(m->consumer, n->seq);
 }
 
 /* A work queue keeps what has had no consumer; with interest retention that is just what goes. */
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
-    struct need n = {.seq = seq};
+    struct need n = {.seq = seq, .consumed = consumed};
     bool failed = false;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;

@@ -122,6 +122,8 @@ struct stream_consumer_ops {
     void (*fetched)(void *consumer);
     /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
     bool (*needs)(void *consumer, uint64_t seq);
+    /* Returns consumer_state.skipped_through. May be NULL. */
+    uint64_t (*skipped_through)(void *consumer);
     /* Returns the sequence up to which the consumer needs no message. */
     uint64_t (*floor)(void *consumer);
     /* Reports the removal, for any reason, of one message that matches the filters. */

@@ -5,6 +5,7 @@
 
 #define MAGIC       22
 #define LASTS_TAG   'L' /* before lasts_through, after the fields that the Go server reads */
+#define SKIPPED_TAG 'S' /* before skipped_through, after that */
 #define SECOND      1000000000LL
 #define BAD_BIT     (1ULL << 63)
 #define ENTRY_MIN1  2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
@@ -70,6 +71,10 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_u8(out, LASTS_TAG);
         buf_uv(out, s->lasts_through);
     }
+    if (s->skipped_through > 0) {
+        buf_u8(out, SKIPPED_TAG);
+        buf_uv(out, s->skipped_through);
+    }
 }
 
 static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsigned version, uint64_t count)
@@ -133,9 +138,13 @@ static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigne
         return false;
     if (!decode_redelivered(s, r))
         return false;
-    if (!r->bad && reader_left(r) > 0 && take_u8(r) == LASTS_TAG) {
+    while (!r->bad && reader_left(r) > 0) {
+        uint8_t tag = take_u8(r);
+        if (tag != LASTS_TAG && tag != SKIPPED_TAG)
+            break;
         uint64_t through = take_uv(r);
-        s->lasts_through = r->bad || through > STORE_SEQUENCE_MAX ? 0 : through;
+        *(tag == LASTS_TAG ? &s->lasts_through : &s->skipped_through) =
+            r->bad || through > STORE_SEQUENCE_MAX ? 0 : through;
     }
     return true;
 }

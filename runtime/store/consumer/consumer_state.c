@@ -103,6 +103,8 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
         return STORE_OK;
     }
     if (d->ts == CONSUMER_DROPPED) {
+        if (p->work_queue)
+            raise_to(&s->skipped_through, d->sseq);
         consumer_state_forget(s, d->sseq);
         return STORE_OK;
     }
@@ -199,6 +201,20 @@ const char *consumer_state_check(const struct consumer_state *now, const struct 
     return NULL;
 }
 
+static bool has_key_through(const struct seqmap *map, uint64_t seq)
+{
+    const struct seqmap_entry *first = seqmap_after(map, 0);
+    return first != NULL && first->key <= seq;
+}
+
+void consumer_state_note_reset(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
+{
+    bool skips = start > s->delivered.stream || has_key_through(&s->pending, start) ||
+                 has_key_through(&s->redelivered, start);
+    if ((p->work_queue && skips) || s->skipped_through > start)
+        s->skipped_through = start;
+}
+
 void consumer_state_reset(struct consumer_state *s, uint64_t start)
 {
     seqmap_free(&s->pending);
@@ -211,6 +227,8 @@ void consumer_state_reset(struct consumer_state *s, uint64_t start)
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
 {
     raise_to(&s->delivered.stream, start);
+    if (p->work_queue)
+        raise_to(&s->skipped_through, start);
     if (p->ack == CONSUMER_ACK_NONE)
         raise_to(&s->floor.stream, start);
 }

@@ -2,7 +2,8 @@
  *
  * The same for consumers in files and in memory. Transitions follow spec/storage.md section 12.3; a refused
  * one changes nothing. The encoded form is o.dat version 2, which is also the body of a consumer's raft
- * snapshot; versions 1 and 2 are read. lasts_through follows the Go server's fields, which ignores it.
+ * snapshot; versions 1 and 2 are read. lasts_through and skipped_through follow the Go server's fields,
+ * and that server ignores them.
  * Owner: one thread. Zeroed memory is the state of a new consumer. */
 #ifndef STORE_CONSUMER_CONSUMER_STATE_H
 #define STORE_CONSUMER_CONSUMER_STATE_H
@@ -44,6 +45,9 @@ struct consumer_state {
     /* A last_per_subject consumer delivers only the last message of each subject up to this stream sequence,
      * which was the stream's last one when the consumer was created. 0: there is no such bound. */
     uint64_t lasts_through;
+    /* On a work queue, the consumer may have passed jobs up to this stream sequence that nobody acknowledged,
+     * because of a new filter or a reset. Only an ack removes one of them. 0: it has passed none. */
+    uint64_t skipped_through;
     /* When this server last applied a delivery and an ack; 0: never. They are not stored. */
     int64_t delivered_at, acked_at;
 };
@@ -51,6 +55,7 @@ struct consumer_state {
 struct consumer_policy {
     enum consumer_ack ack;
     uint64_t max_deliver; /* 0: no limit */
+    bool work_queue;      /* the state records skipped_through */
 };
 
 /* One delivery: consumer sequence, stream sequence, how often this message was delivered now, when. */
@@ -86,6 +91,8 @@ void consumer_state_forget(struct consumer_state *, uint64_t sseq);
 const char *consumer_state_check(const struct consumer_state *now, const struct consumer_state *update,
                                  bool age, char *text, size_t cap);
 
+/* Updates skipped_through for a reset to after this stream sequence. Call it before the reset. */
+void consumer_state_note_reset(struct consumer_state *, const struct consumer_policy *, uint64_t start);
 /* Start (or start over) after this stream sequence. Keeps lasts_through. */
 void consumer_state_reset(struct consumer_state *, uint64_t start);
 /* Only raises the delivered sequence (and, without acks, the floor). */

@@ -437,6 +437,7 @@ enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_st
 enum store_rc consumer_store_reset(struct consumer_store *c, uint64_t start, int64_t now)
 {
     bool sync = c->sync || (c->sync_start && !c->loaded);
+    consumer_state_note_reset(&c->state, &c->policy, start);
     consumer_state_reset(&c->state, start);
     c->loaded = c->dirty = true;
     return write_state_as(c, sync, now);

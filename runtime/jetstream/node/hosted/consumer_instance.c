@@ -38,16 +38,16 @@ static bool guards_removals(const struct hosted_stream *s)
 bool consumer_instance_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
                                bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
 {
-    *o = (struct consumer_store_options){
-        .stream = slice_str(s->name),
-        .name = name,
-        .keys = s->shard->node->options.keys,
-        .sync = !logged && guards_removals(s),
-        .logged = logged,
-        .salvage = true,
-        .sync_start = !logged && config->durable_name.len > 0 && starts_at_the_end(config),
-        .brief = config->durable_name.len == 0,
-        .policy = {config->ack_policy, config->max_deliver > 0 ? (uint64_t)config->max_deliver : 0}};
+    *o = (struct consumer_store_options){.stream = slice_str(s->name),
+                                         .name = name,
+                                         .keys = s->shard->node->options.keys,
+                                         .sync = !logged && guards_removals(s),
+                                         .logged = logged,
+                                         .salvage = true,
+                                         .sync_start = !logged && config->durable_name.len > 0 &&
+                                                       starts_at_the_end(config),
+                                         .brief = config->durable_name.len == 0,
+                                         .policy = consumer_policy_of(config, stream_config(s->engine))};
     o->keys.info = s->account->name;
     if (in_memory(s, config))
         return true;

@@ -299,7 +299,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .settled = on_settled,
                  .notes_requests = notes_requests},
         .state = r->instance.state,
-        .policy = {c->ack_policy, c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0},
+        .policy = consumer_policy_of(c, stream_config(r->stream->engine)),
         .keeps_interest = stream_config(r->stream->engine)->retention != RETENTION_LIMITS,
         .at_once = c->ack_policy == CONSUMER_ACK_NONE || (c->flow_control && !consumer_needs_midge(c))};
 }
