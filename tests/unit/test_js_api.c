@@ -43,16 +43,6 @@ static bool next_line(FILE *f, char *line)
     return true;
 }
 
-/* The recorded overlap errors are the Go server's, which do not name the other stream. */
-static void drop_stream_name(char *reply)
-{
-    char *name = strstr(reply, "with an existing stream: ");
-    if (name == NULL)
-        return;
-    name = strchr(name, ':');
-    memmove(name, strchr(name, '"'), strlen(strchr(name, '"')) + 1);
-}
-
 static void check_reply(const char *subject, const char *body, const char *want, const char *got)
 {
     if (strcmp(got, want) != 0)
@@ -78,7 +68,6 @@ static void play(struct js_world *w, const char *file)
             answer = w->sent_count == 0 ? "" : w->sent[0].data;
         }
         mask(answer[0] == 0 ? "nothing" : answer, got);
-        drop_stream_name(got);
         check_reply(subject, body, want + 2, got);
         played++;
     }

@@ -126,7 +126,7 @@ static void test_long_lists(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(create_long(&w, "X", "subjects", "\"e.*.x", "\"", 50), "did_create"));
     CU_ASSERT_PTR_NOT_NULL(strstr(create_long(&w, "Y", "subjects", "\"e.*.y", "\"", 50), "did_create"));
     CU_ASSERT_PTR_NOT_NULL(
-        strstr(create_long(&w, "Z", "subjects", "\"e.", ".y49\"", 50), "existing stream: Y\""));
+        strstr(create_long(&w, "Z", "subjects", "\"e.", ".y49\"", 50), "existing stream\""));
     CU_ASSERT_PTR_NOT_NULL(
         strstr(create_long(&w, "Z", "sources", "{\"name\":\"s", "\"}", 16385), "at most 16384 sources"));
     world_close(&w);

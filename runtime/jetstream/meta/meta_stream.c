@@ -56,12 +56,7 @@ static bool check_overlap(const struct meta_account *a, const struct stream_conf
 {
     const struct meta_stream *other =
         subject_owners_find_overlap(&a->subject_owners, &c->subjects, meta_stream(a, c->name));
-    if (other == NULL)
-        return true;
-    f->error = JS_ERR_STREAM_SUBJECT_OVERLAP;
-    snprintf(f->text, sizeof f->text, "%s: %.*s", js_error_text(f->error), (int)other->name.len,
-             (const char *)other->name.ptr);
-    return false;
+    return other == NULL || js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
 }
 
 static bool check_replicas(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)

@@ -357,6 +357,8 @@ static void update_stream(struct work *w)
 
 static void delete_stream(struct work *w)
 {
+    if (!w->task->unanswered) /* Otherwise the stream moves, or the deletion is an old one. */
+        hosted_consumers_advise_deleted(w->stream);
     strike(w); /* it does not end with the stream, it is the end */
     enum store_rc rc = hosted_stream_close(w->stream, true);
     finish_as(w, rc == STORE_OK || js_fail_text(&w->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc)));
@@ -482,12 +484,10 @@ static void write_consumer(struct work *w, struct hosted_consumer *c)
     struct codec_json_writer json = codec_json_writer_on(&w->object);
     struct codec_out cluster = js_out();
     bool asks = slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
-    if (c->replica != NULL)
-        consumer_replica_write(c->replica, &cluster);
+    hosted_consumer_put_cluster(c, &cluster);
     codec_json_object(&json);
-    (asks ? consumer_info_write : consumer_create_info_write)(
-        &json, c->engine, c->replica != NULL ? codec_out_slice(&cluster) : js_clustered_r1_info(w->node),
-        now_of(w));
+    (asks ? consumer_info_write : consumer_create_info_write)(&json, c->engine, codec_out_slice(&cluster),
+                                                              now_of(w));
     codec_json_object_end(&json);
     free(cluster.ptr);
 }

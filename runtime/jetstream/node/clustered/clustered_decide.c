@@ -133,8 +133,8 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         return;
     }
     bool offline = (removes || creates) && is_offline(c, t);
-    if (offline && creates) {
-        refuse(c, t, JS_ERR_STREAM_OFFLINE);
+    if (offline && creates) { /* The watchers and ordered consumers of nats.go retry after 10023 alone. */
+        refuse(c, t, t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
     bool at_once = t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER;

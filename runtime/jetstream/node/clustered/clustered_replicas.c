@@ -346,6 +346,8 @@ static void end_stream(struct order *o)
     const struct raft_group *g = h->replica == NULL ? NULL : replica_group(h->replica);
     bool answers = atomic_load(&h->leads) || g == NULL || !js_group_has_live_leader(g);
     struct js_failure why = {0};
+    if (o->asked != NULL) /* Otherwise the replica moves or is reset, or the deletion is an old one. */
+        hosted_consumers_advise_deleted(h);
     enum store_rc rc = hosted_stream_close(h, true);
     if (rc != STORE_OK)
         js_fail_text(&why, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc));

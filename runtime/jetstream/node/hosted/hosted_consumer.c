@@ -15,6 +15,7 @@
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
 #include "store/format/bytes.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -296,14 +297,26 @@ static const struct consumer_sink sink = {.deliver = deliver,
 
 /* ---- incoming messages ---- */
 
-/* The consumer as its info document tells it. false on allocation failure. */
+void hosted_consumer_put_cluster(const struct hosted_consumer *c, struct codec_out *out)
+{
+    if (c->replica != NULL)
+        consumer_replica_write(c->replica, out);
+    else
+        codec_out_put(out, js_clustered_r1_info(c->stream->shard->node));
+}
+
+/* Writes the consumer's info. Returns false on allocation failure. */
 static bool describe(struct hosted_consumer *c, struct codec_out *info, int64_t now)
 {
     struct codec_json_writer w = codec_json_writer_on(info);
+    struct codec_out cluster = js_out();
+    hosted_consumer_put_cluster(c, &cluster);
+    bool ok = codec_out_ok(&cluster);
     codec_json_object(&w);
-    consumer_info_write(&w, c->engine, SLICE_EMPTY, now);
+    consumer_info_write(&w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now);
     codec_json_object_end(&w);
-    return codec_out_ok(info);
+    free(cluster.ptr);
+    return ok && codec_out_ok(info);
 }
 
 /* An answer that waits until others know, too, what it tells. */
@@ -532,6 +545,15 @@ void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct c
             return;
     }
     hosted_consumer_close(c, CONSUMER_SHUTDOWN);
+}
+
+void hosted_consumers_advise_deleted(const struct hosted_stream *s)
+{
+    JS_ASSERT_OWNER(s->shard);
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct hosted_consumer *c = s->consumers.items[i].value;
+        consumer_advise_action(c->engine, false, now_of(c));
+    }
 }
 
 void hosted_consumers_drop_prepared(struct hosted_stream *s)

@@ -92,6 +92,10 @@ bool hosted_consumer_update(struct hosted_consumer *, const struct consumer_conf
 /* Calls the waiter once, perhaps before it returns, when the count of pending messages is complete. That can
  * take several turns on a large stream, and on a follower includes waiting for the stream's read index. */
 void hosted_consumer_when_counted(struct hosted_consumer *, struct consumer_waiter *);
+/* Appends the `cluster` object of the consumer's info, or nothing on a standalone server. */
+void hosted_consumer_put_cluster(const struct hosted_consumer *, struct codec_out *);
+/* Publishes the DELETED advisory of each consumer that this server leads, before their stream is deleted. */
+void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Stops the consumer, calls its waiters and frees it later; the caller must not use it again. For
  * CONSUMER_DELETED it deletes the store that it owns. Returns the result of closing that store. */
 enum store_rc hosted_consumer_close(struct hosted_consumer *, enum consumer_end why);
