@@ -106,7 +106,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     if (s->fabric != NULL)
         fabric_lame_duck(s->fabric);
     if (s->jetstream != NULL)
-        js_node_transfer_leadership(s->jetstream);
+        js_node_lame_duck(s->jetstream);
     net_listener_close(s->listener);
     websocket_server_close(s->websocket);
     mqtt_server_pause(s->mqtt);

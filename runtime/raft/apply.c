@@ -21,6 +21,13 @@ void raft_hand_up(struct raft *r)
     }
 }
 
+/* Starts to measure how long the upper layer needs for all that is committed now. */
+static void measure_lag(struct raft *r)
+{
+    r->lag_index = r->commit;
+    r->lag_since = r->now;
+}
+
 void raft_commit_to(struct raft *r, uint64_t index)
 {
     assert(index <= r->log.last);
@@ -28,7 +35,10 @@ void raft_commit_to(struct raft *r, uint64_t index)
         r->hcommit = index;
     if (raft_holds_commits(r) || index <= r->commit)
         return;
+    bool idle = r->processed >= r->commit;
     r->commit = index;
+    if (idle)
+        measure_lag(r);
     raft_doubt_committed(r);
     raft_hand_up(r);
     raft_changes_committed(r);
@@ -52,6 +62,10 @@ enum raft_rc raft_applied(struct raft *r, uint64_t processed, uint64_t applied)
         r->applied = applied;
     if (r->processed < r->applied)
         r->processed = r->applied;
+    if (r->processed == r->commit || r->processed >= r->lag_index) {
+        r->keeps_pace = r->processed == r->commit || (r->keeps_pace && r->now - r->lag_since <= RAFT_LAG_MAX);
+        measure_lag(r);
+    }
     raft_members_compact(&r->members, r->applied);
     lead_for_real(r);
     raft_lone_campaign(r);

@@ -382,6 +382,7 @@ void raft_get_status(const struct raft *r, struct raft_status *s)
         .catching_up = r->catchup.active,
         .forgot = raft_forgot(r) || raft_behind_promise(r),
         .current = is_current(r),
+        .keeps_pace = r->processed == r->commit || (r->keeps_pace && r->now - r->lag_since <= RAFT_LAG_MAX),
         .overruns = r->overruns,
         .size = raft_members_now(&r->members)->size,
         .quorum = r->quorum,

@@ -46,7 +46,8 @@
 #define RAFT_OBSERVER_INTERVAL (INT64_C(48) * 3600 * RAFT_S)
 #define RAFT_GONE_GRACE        (2 * RAFT_S) /* a peer whose connection has ended counts for so long */
 #define RAFT_CATCHUP_STALL     (2 * RAFT_S)
-#define RAFT_LIVE              (3 * RAFT_S)   /* heard within: a live peer */
+#define RAFT_LIVE              (3 * RAFT_S) /* heard within: a live peer */
+#define RAFT_LAG_MAX           (3 * RAFT_S) /* from the commit of an entry until it is processed; see `keeps_pace` */
 #define RAFT_REJOIN_AFTER      (300 * RAFT_S) /* unmanaged groups: a removed peer stays out so long */
 #define RAFT_RESCUE_LASTS      (300 * RAFT_S)
 #define RAFT_CATCHUP_WINDOW    (UINT64_C(2) << 20)
@@ -373,6 +374,8 @@ struct raft_status {
     bool leading;  /* leader, and the upper layer has been told */
     bool changing; /* a member that comes or goes is not settled yet: another one has to wait */
     bool had_leader, observer, learner, paused, overrun, catching_up, forgot, current;
+    /* The upper layer has processed all that is committed, or has stayed within RAFT_LAG_MAX since it had. */
+    bool keeps_pace;
     uint64_t overruns;
     uint32_t size, quorum;
     bool rescued;

@@ -115,6 +115,10 @@ struct raft {
 
     struct raft_map log;
     struct raft_pos snapshot;
+    /* The upper layer has yet to process `lag_index`, which was the commit index at `lag_since`. */
+    uint64_t lag_index;
+    int64_t lag_since;
+    bool keeps_pace; /* it has processed all once, and has reached each `lag_index` in time since */
     uint64_t commit, processed, applied;
     uint64_t handed;       /* entries up to it were given to the upper layer */
     uint64_t hcommit;      /* commit to reach when no longer paused or learner */

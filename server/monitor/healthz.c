@@ -154,7 +154,7 @@ static void note(struct search *s, const struct js_view_name *n, const char *tex
 {
     const struct healthz_options *o = &s->options;
     if ((o->account.len > 0 && !slice_eq(o->account, n->account)) ||
-        (o->stream.len > 0 && !slice_eq(o->stream, n->stream)) ||
+        (o->stream.len > 0 && n->stream.len > 0 && !slice_eq(o->stream, n->stream)) ||
         (o->consumer.len > 0 && n->consumer.len > 0 && !slice_eq(o->consumer, n->consumer)))
         return;
     if (s->ill++ == 0)
@@ -163,9 +163,12 @@ static void note(struct search *s, const struct js_view_name *n, const char *tex
         codec_out_byte(&s->list, ',');
     struct codec_json_writer w = codec_json_writer_on(&s->list);
     codec_json_object(&w);
-    codec_json_put_string(&w, "type", n->consumer.len > 0 ? SLICE_LIT("CONSUMER") : SLICE_LIT("STREAM"));
+    codec_json_put_string(&w, "type",
+                          slice_str(n->consumer.len > 0 ? "CONSUMER"
+                                    : n->stream.len > 0 ? "STREAM"
+                                                        : "ACCOUNT"));
     codec_json_put_string(&w, "account", n->account);
-    codec_json_put_string(&w, "stream", n->stream);
+    put_string_if(&w, "stream", n->stream);
     put_string_if(&w, "consumer", n->consumer);
     codec_json_put_string(&w, "error", slice_str(text));
     codec_json_object_end(&w);
@@ -192,6 +195,25 @@ static void note_behind(void *ctx, const struct js_view_name *n, const char *why
              (const char *)n->stream.ptr, consumer ? " > " : "", (int)n->consumer.len,
              (const char *)slice_ptr(n->consumer), clustered ? "is not current: " : "", why);
     note(ctx, n, text);
+}
+
+static void note_absent(void *ctx, slice account, slice stream)
+{
+    char text[TROUBLE_MAX];
+    const struct search *s = ctx;
+    const struct js_view_name name = {.account = account, .stream = stream};
+    bool clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
+    if (stream.len == 0) {
+        snprintf(text, sizeof text,
+                 clustered ? "JetStream can not lookup account \"%.*s\": account missing"
+                           : "JetStream account '%.*s' could not be resolved",
+                 LOG_SLICE(account));
+        note(ctx, &name, text);
+    } else if (clustered) {
+        note_behind(ctx, &name, "stream not found");
+    } else {
+        note_lost(ctx, account, stream);
+    }
 }
 
 static void answer_ill(struct search *s)
@@ -265,9 +287,10 @@ static void search(struct net_task *task, struct net_loop *l)
     struct search *s = CONTAINER_OF(task, struct search, task);
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
-    s->trouble = c == NULL ? NULL : js_cluster_health_error(c);
+    s->trouble = js_view_member_error(s->ask->monitor->jetstream);
     if (!o->js_meta_only || c == NULL) {
         js_view_unrecovered(s->ask->monitor->jetstream, note_lost, s);
+        js_view_absent(s->ask->monitor->jetstream, note_absent, s);
         s->missing = js_view_missing(s->ask->monitor->jetstream, o->account, o->stream, o->consumer);
     }
     bool all = s->trouble == NULL && (c == NULL || !o->js_meta_only) && s->missing == JS_VIEW_ALL_THERE;

@@ -6,7 +6,8 @@
 #include <math.h>
 
 ROW_TABLE(replica, ROW_STRING(replica_row, name, "name"), ROW_NUMBER(replica_row, lag, "lag"),
-          ROW_FLAG(replica_row, current, "current"), ROW_FLAG(replica_row, offline, "offline"));
+          ROW_NUMBER(replica_row, active, "active"), ROW_FLAG(replica_row, current, "current"),
+          ROW_FLAG(replica_row, offline, "offline"));
 
 ROW_TABLE(repair, ROW_FLAG(repair_row, damaged, "damaged"), ROW_NUMBER(repair_row, missing, "missing"),
           ROW_NUMBER(repair_row, repaired, "repaired"), ROW_NUMBER(repair_row, lost, "lost"));

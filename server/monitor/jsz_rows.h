@@ -10,6 +10,7 @@
 struct replica_row {
     slice name;
     double lag;
+    double active; /* ns since the leader heard the replica; 0: it has not */
     bool current, offline;
 };
 

@@ -191,6 +191,14 @@ static void list_reported_replicas(struct survey *s, const struct sighting *repo
     }
 }
 
+/* A leader calls a follower current only if it has every committed entry, which a busy group's slowest one
+ * rarely has. A follower that replies and lacks no more than the entries in flight is not behind. */
+static bool keeps_up(const struct replica_row *r)
+{
+    const double in_flight = 1024, recently = 2e9; /* entries, and ns */
+    return r->current || (r->active > 0 && r->active < recently && r->lag > 0 && r->lag <= in_flight);
+}
+
 static void take_leaders_view(const struct sighting *report, struct survey_item *item)
 {
     const struct group_row *g = group_of(report);
@@ -203,7 +211,7 @@ static void take_leaders_view(const struct sighting *report, struct survey_item 
         for (size_t i = 0; i < g->replicas.count; i++) {
             if (!slice_eq(rows[i].name, r->name))
                 continue;
-            r->current = rows[i].current && !r->offline;
+            r->current = keeps_up(&rows[i]) && !r->offline;
             r->lag = rows[i].lag;
         }
         if (r->lag > item->numbers[SURVEY_LAG])

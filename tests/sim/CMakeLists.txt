@@ -100,6 +100,11 @@ target_link_options(test_sublist_race PRIVATE -Wl,--wrap=tree_prune -Wl,--wrap=t
 midge_warnings_for(test_write_health.c)
 midge_test(test_write_health test_write_health.c)
 
+# /healthz under load, on a removed server and without an account; consumers through restarts and deletions.
+midge_warnings_for(test_health.c test_consumer_lifecycle.c)
+midge_test(test_health test_health.c)
+midge_test(test_consumer_lifecycle test_consumer_lifecycle.c)
+
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)
 midge_test(test_consumer_growth test_consumer_growth.c)

@@ -250,7 +250,7 @@ void js_account_apply_config(struct js_account *a)
     JS_ASSERT_API_LOOP(a->node);
     const struct js_node *n = a->node;
     const struct accounts *t = accounts_now(n->options.accounts);
-    struct account *account = n->off ? NULL : accounts_find(t, a->account->name);
+    struct account *account = js_node_is_off(n) ? NULL : accounts_find(t, a->account->name);
     if (!n->api_shard->stopped && !follow(a, account, accounts_jetstream_of(t, a->account->name)))
         log_err(n->options.log, "out of memory for JetStream");
 }
@@ -263,10 +263,10 @@ void js_accounts_apply_config(struct js_node *n)
     if (n->api_shard->stopped)
         return;
     for (struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        if (n->off || accounts_find(t, a->account->name) == NULL)
+        if (js_node_is_off(n) || accounts_find(t, a->account->name) == NULL)
             ok = follow(a, NULL, NULL) && ok;
     }
-    for (size_t i = 0; !n->off && accounts_at(t, i) != NULL; i++) {
+    for (size_t i = 0; !js_node_is_off(n) && accounts_at(t, i) != NULL; i++) {
         struct account *account = accounts_at(t, i);
         struct js_account *a = js_account_find(n, account->name);
         if (a == NULL)

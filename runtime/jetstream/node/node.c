@@ -29,6 +29,11 @@
 #define ATOMIC_BATCHES 1000
 #define FAST_BATCHES   50000
 
+bool js_node_is_off(const struct js_node *n)
+{
+    return n->off || (n->clustered != NULL && n->clustered->expelled);
+}
+
 struct js_shard *js_node_next_shard(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
@@ -249,8 +254,9 @@ static void hand_over(struct net_loop *l, void *ctx)
     js_cluster_leave(((struct js_node *)ctx)->cluster, l->index);
 }
 
-void js_node_transfer_leadership(struct js_node *n)
+void js_node_lame_duck(struct js_node *n)
 {
+    atomic_store(&n->lame_duck, true);
     if (n->cluster != NULL && net_gather(n->options.loops, hand_over, NULL, n) < 0)
         log_err(n->options.log, "out of memory: streams are led here until the server stops");
 }

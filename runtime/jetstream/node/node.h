@@ -98,8 +98,9 @@ void js_node_allow_leadership(struct js_node *, slice account, bool on);
 /* [each worker] Applies a new table of accounts to this loop: its limits, and the imports of its streams. */
 void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 
-/* [any] Transfers the leadership of all Raft groups to other servers, in preparation for a stop. */
-void js_node_transfer_leadership(struct js_node *);
+/* [any] Enters lame duck mode: transfers the leadership of all Raft groups to other servers, and deletes no
+ * consumer for inactivity any more. */
+void js_node_lame_duck(struct js_node *);
 /* Notifies the clients that wait for messages, transfers leadership, and then stops the connection loops.
  * Does not wait; net_loops_free has to follow. */
 void js_node_end(struct js_node *);

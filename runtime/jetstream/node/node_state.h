@@ -33,10 +33,12 @@ struct js_node {
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     atomic_bool no_stale_reads;
 
+    atomic_bool lame_duck; /* js_node_lame_duck was called */
+
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* bytes; -1: no limit */
     _Atomic int64_t limit_logged;            /* when quota.c last logged a refusal by those limits */
-    bool off;                                /* a reload or a removal from the cluster disabled JetStream */
+    bool off;                                /* a reload has disabled JetStream */
     struct js_cluster *cluster;              /* the Raft groups; NULL on a standalone server */
     struct js_clustered *clustered;          /* clustered.h; NULL on a standalone server */
     struct raft_log_keys log_keys;
@@ -52,6 +54,8 @@ struct js_node {
     size_t subscribing, opening_large; /* of the opening ones: those without subscriptions, and large ones */
 };
 
+/* [API loop] Returns whether a reload, or this server's removal from the cluster, has disabled JetStream. */
+bool js_node_is_off(const struct js_node *);
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */
 struct js_shard *js_node_next_shard(struct js_node *);
 

@@ -114,7 +114,7 @@ void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
     for (const struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         struct js_view_name name = {.account = h->account->name, .stream = slice_str(h->name)};
         const char *why = NULL;
-        if (h->engine == NULL) /* it ends */
+        if (h->engine == NULL) /* js_view_absent reports it, unless it ends. */
             continue;
         if (!hosted_stream_is_open(h) || !stream_ready(h->engine))
             why = n->clustered != NULL ? "stream not found" : NULL;

@@ -37,6 +37,14 @@ enum js_view_missing { JS_VIEW_ALL_THERE, JS_VIEW_NO_ACCOUNT, JS_VIEW_NO_STREAM,
 /* [API loop] Returns the first of the three that this server lacks. An empty name ends the check. */
 enum js_view_missing js_view_missing(const struct js_node *, slice account, slice stream, slice consumer);
 
+/* [API loop] Returns NULL on a standalone server, and on a member of the meta group that is current and
+ * counts toward its quorum. Otherwise returns a static text for the health check. */
+const char *js_view_member_error(const struct js_node *);
+typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream);
+/* [API loop] Calls `fn` for each stream that is assigned to this server and does not run. On a standalone
+ * server those are the stored streams of accounts without JetStream, and the call reads the disk. An account
+ * that the server lacks is reported once, with an empty stream. */
+void js_view_absent(const struct js_node *, js_view_absent_fn fn, void *ctx);
 /* [API loop] Returns whether streams of the store directory are still being read or opened. */
 bool js_view_is_recovering(const struct js_node *);
 /* [API loop] Calls `fn` for each stream in the store directory whose recovery has failed or not finished. The

@@ -41,7 +41,7 @@ bool js_group_has_live_leader(const struct raft_group *g)
     return false;
 }
 
-/* Whoever follows needs to have looked at all that is committed; what it has on disk comes later. */
+/* A follower is healthy if it hears its leader, counts toward the quorum and keeps pace with the commits. */
 const char *js_group_health_error(const struct raft_group *g)
 {
     struct raft_status s;
@@ -49,12 +49,12 @@ const char *js_group_health_error(const struct raft_group *g)
     js_group_status(g, &s);
     if (s.role == RAFT_CLOSED)
         return "node write error";
-    if (s.leading || s.current)
+    if (s.leading)
         return NULL;
     bool heard = s.leader != 0 && find_status(raft_node_raft(raft_group_node(g)), s.leader, &leader) &&
                  leader.last_heard > 0 && raft_group_now(g) - leader.last_heard <= 2 * RAFT_HEARTBEAT;
-    bool follows = heard && !s.catching_up && !s.paused && s.commit > 0 && s.processed == s.commit;
-    return follows ? NULL : "group node unhealthy";
+    bool follows = s.current || (heard && !s.catching_up && !s.paused && s.commit > 0 && s.keeps_pace);
+    return follows && !s.forgot && !s.learner ? NULL : "group node unhealthy";
 }
 
 static void describe(const struct js_cluster *c, const struct raft_group *g, raft_id id, struct replica *out)

@@ -314,7 +314,8 @@ const char *js_cluster_health_error(const struct js_cluster *c)
         return "JetStream meta layer is not running";
     if (s.leader == 0)
         return "JetStream has not established contact with a meta leader";
-    return s.current || s.leading ? NULL : "JetStream is not current with the meta leader";
+    return js_group_health_error(c->meta.group) == NULL ? NULL
+                                                        : "JetStream is not current with the meta leader";
 }
 
 /* Requests are not queued here; the log waits for its next snapshot. */

@@ -38,7 +38,7 @@ struct js_clustered {
     char self[9];      /* this server's peer ID */
     char r1_info[512]; /* see js_clustered_r1_info */
     size_t r1_info_len;
-    bool expelled; /* this server was removed from the meta group, and ignores all messages */
+    bool expelled; /* this server was removed from the meta group, and runs nothing until it is admitted */
     bool ended;    /* the API loop has stopped; nothing is sent or started any more */
 
     /* clustered_meta.h */

@@ -218,8 +218,10 @@ static void run_note(struct net_task *t, struct net_loop *l)
         js_group_status(js_cluster_meta(c->node->cluster), &s);
         if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
             lead(c);
-        if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS)
+        if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
             save_now(c, true);
+            js_clustered_members_changed(c);
+        }
         if (n->note == RAFT_NOTE_REMOVED)
             js_clustered_server_removed(c, n->peer);
         if (n->note == RAFT_NOTE_NOT_LEADER)

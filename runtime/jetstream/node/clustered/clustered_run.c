@@ -399,6 +399,15 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
         return; /* js_clustered_account runs it later */
     if (c->lead == NULL)
         js_clustered_update_view(c, m);
+    if (m->effect == META_RUN && meta_account(c->node->meta, m->account) == NULL) {
+        log_limited_key(
+            c->node->options.log, LOG_WRN, m->account,
+            "JetStream does not run the streams of account '%.*s': the account is missing, or has no "
+            "JetStream on this server",
+            LOG_SLICE(m->account));
+        if (c->expelled)
+            return; /* js_clustered_account runs it when this server is admitted again. */
+    }
     if (m->effect == META_STOP) {
         log_wrn(c->node->options.log, "Detected unsupported %s '%.*s > %.*s': %s",
                 m->consumer != NULL ? "consumer" : "stream", LOG_SLICE(m->account),

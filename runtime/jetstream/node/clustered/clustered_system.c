@@ -7,6 +7,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/clustered/clustered_run.h"
 
 #include <strings.h>
 
@@ -156,21 +157,37 @@ static void advise_removal(const struct js_clustered *c)
     free(out.ptr);
 }
 
-/* What it had is on other servers now, and these answer. */
-static void leave(struct js_clustered *c)
+static bool is_member(const struct js_clustered *c)
 {
     struct raft_status s;
     js_group_status(js_cluster_meta(c->node->cluster), &s);
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == js_cluster_self(c->node->cluster))
-            return; /* it has come back since */
+            return true;
     }
-    if (c->expelled)
+    return false;
+}
+
+/* Closes this server's streams, unless it has been admitted again since its removal. */
+static void leave(struct js_clustered *c)
+{
+    if (c->expelled || is_member(c))
         return;
     log_err(c->node->options.log, "JetStream being DISABLED, our server was removed from the cluster");
     advise_removal(c);
-    c->expelled = c->node->off = true;
+    c->expelled = true;
     js_accounts_apply_config(c->node);
+}
+
+void js_clustered_members_changed(struct js_clustered *c)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    if (!c->expelled || !is_member(c))
+        return;
+    log_inf(c->node->options.log, "JetStream is enabled again, our server was admitted to the cluster");
+    c->expelled = false;
+    js_accounts_apply_config(c->node);
+    js_clustered_rebuild_view(c, c->table);
 }
 
 void js_clustered_server_removed(struct js_clustered *c, raft_id id)

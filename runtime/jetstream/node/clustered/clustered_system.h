@@ -22,5 +22,7 @@ void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
  * disables JetStream. The ID 0 means that this server is not the leader any more, and fails a waiting
  * removal. */
 void js_clustered_server_removed(struct js_clustered *, raft_id);
+/* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
+void js_clustered_members_changed(struct js_clustered *);
 
 #endif

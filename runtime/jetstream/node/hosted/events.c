@@ -83,6 +83,12 @@ static void run_remove(struct net_task *t, struct net_loop *l)
     free(e);
 }
 
+/* Returns whether the server itself keeps clients out, so that their absence proves nothing. */
+static bool refuses_clients(const struct js_node *n)
+{
+    return n->ready != NULL || atomic_load(&n->lame_duck);
+}
+
 static void run_inactive(struct net_task *t, struct net_loop *l)
 {
     struct event *e = (struct event *)t;
@@ -92,7 +98,7 @@ static void run_inactive(struct net_task *t, struct net_loop *l)
     struct meta_consumer *c = s == NULL ? NULL : meta_consumer(s, name_of(e));
     (void)l;
     e->stream = names_get(&a->streams, stream_of(e));
-    if (c == NULL || c->created != e->created || e->stream == NULL) {
+    if (c == NULL || c->created != e->created || e->stream == NULL || refuses_clients(a->node)) {
         free(e);
         return;
     }

@@ -72,12 +72,12 @@ struct hosted_stream {
     struct names consumer_replica_names;   /* the same by name */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;
-    struct hosted_stream *prev, *next; /* in the shard's list */
-    struct account *account;           /* a counted reference */
-    char *dir;                         /* NULL unless it has had file storage */
-    struct stream *engine;             /* not NULL while it is PREPARED, OPEN or CLOSING */
-    enum hosted_stream_state state;
-    struct sub **subs; /* one for each subject */
+    struct hosted_stream *prev, *next;      /* in the shard's list */
+    struct account *account;                /* a counted reference */
+    char *dir;                              /* NULL unless it has had file storage */
+    struct stream *engine;                  /* not NULL while it is PREPARED, OPEN or CLOSING */
+    _Atomic enum hosted_stream_state state; /* [any loop] may read it */
+    struct sub **subs;                      /* one for each subject */
     size_t sub_count;
     struct sub *direct[2];
     struct net_task turn;

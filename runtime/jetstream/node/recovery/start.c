@@ -41,6 +41,14 @@ static void log_progress(void *ctx)
     net_arm(n->api_loop, &n->progress, n->api_loop->now + SECOND, log_progress, n);
 }
 
+static void log_absent(void *ctx, slice account, slice stream)
+{
+    const struct js_node *n = ctx;
+    log_limited_key(n->options.log, LOG_WRN, account,
+                    "JetStream does not run the stored streams of account '%.*s': %s", LOG_SLICE(account),
+                    stream.len == 0 ? "the account is missing" : "the account has no JetStream");
+}
+
 void js_start_begin(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
@@ -53,6 +61,8 @@ void js_start_check_ready(struct js_node *n)
     JS_ASSERT_API_LOOP(n);
     if (is_subscribing(n) || n->api_shard->stopped)
         return;
+    if (n->ready != NULL && n->clustered == NULL && (n->opening == 0 || n->opening_large > 0))
+        js_view_absent(n, log_absent, n);
     if (n->opening_large > 0)
         admit_clients(n);
     if (n->opening > 0)

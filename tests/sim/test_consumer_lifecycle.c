@@ -1,0 +1,118 @@
+/* What a restart, lame duck mode and the deletion of a stream do to consumers and their jobs. */
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#include <string.h>
+
+#define CREATE "$JS.API.CONSUMER.CREATE.S.C"
+#define NEXT   "$JS.API.CONSUMER.MSG.NEXT.S.C"
+#define INFO   "$JS.API.STREAM.INFO.S"
+#define CONSUMER(more) \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"" more "}}"
+
+static struct cluster_rig rig;
+
+static void open_with(const char *config)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", config, "did_create"));
+}
+
+static void finish_job(const char *body)
+{
+    char ack[128];
+    CU_ASSERT_FATAL(rig_await(&rig, 0, NEXT, "1", body));
+    const char *subject = strstr(rig.reply, "$JS.ACK.");
+    CU_ASSERT_FATAL(subject != NULL && sscanf(subject, "%127s", ack) == 1);
+    CU_ASSERT(rig_request(&rig, 0, false, ack, "", 5 * RIG_SECOND)[0] != 0);
+}
+
+static void restart_all(void)
+{
+    for (unsigned i = 0; i < 3; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(&rig, i);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "num_pending"));
+    rig_run(&rig, 10 * RIG_SECOND);
+}
+
+/* The consumer passes four jobs, because its filter lacks their subject or a reset skips them. */
+static void a_work_queue_keeps_jobs_that_its_consumer_has_passed(void)
+{
+    for (int i = 0; i < 4; i++) {
+        open_with(
+            i % 2 == 0
+                ? "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}"
+                : "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\",\"num_replicas\":3}");
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 5, 20));
+        if (i < 2) {
+            CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(",\"filter_subject\":\"s.0\""), "num_pending"));
+            finish_job("message-5-");
+            CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(",\"filter_subject\":\"s.*\""), "num_pending"));
+        } else {
+            CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(""), "num_pending"));
+            CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.RESET.S.C", "{\"seq\":5}", "\"leader\":\"s"));
+            finish_job("message-5-");
+        }
+        rig_run(&rig, RIG_SECOND);
+        restart_all();
+        CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":4,"));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.RESET.S.C", "{\"seq\":1}", "num_pending"));
+        finish_job("message-1-");
+        CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":3,"));
+        rig_close(&rig);
+    }
+}
+
+static void a_deleted_stream_sends_an_advisory_for_its_consumer(void)
+{
+    for (int replicated = 0; replicated < 2; replicated++) {
+        open_with(replicated ? "{\"name\":\"S\",\"num_replicas\":3}" : "{\"name\":\"S\"}");
+        CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(""), "num_pending"));
+        struct sim_client *watcher = rig_client(&rig, 1, false);
+        sim_client_send(watcher, "SUB $JS.EVENT.ADVISORY.CONSUMER.DELETED.> 2\r\n");
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        rig_run(&rig, 2 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(watcher, "CONSUMER.DELETED.S.C"), 1);
+        rig_close(&rig);
+    }
+}
+
+static void a_consumer_whose_server_is_away_is_refused_with_10023(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with("{\"name\":\"S\"}");
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    rig_kill(&rig, order[0]);
+    CU_ASSERT(rig_await(&rig, order[1], INFO, "", "\"err_code\":10118"));
+    CU_ASSERT(rig_await(&rig, order[1], CREATE, CONSUMER(""), "\"err_code\":10023"));
+    rig_close(&rig);
+}
+
+static void lame_duck_mode_expires_no_consumer(void)
+{
+    static const char config[] =
+        "listen: \"10.0.0.1:4222\"\njetstream { store_dir: \"/data\", max_file: 1G }\n"
+        "lame_duck_grace_period: \"20s\"\nlame_duck_duration: \"40s\"\n";
+    struct sim_server *s = sim_server_with_disk(1, 2, config);
+    struct sim_client *c = sim_client_new(s, true);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    CU_ASSERT(sim_client_ask(c, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "did_create", 5, RIG_SECOND) >=
+              0);
+    CU_ASSERT(sim_client_ask(c, CREATE, CONSUMER(",\"inactive_threshold\":3000000000"), "num_pending", 5,
+                             RIG_SECOND) >= 0);
+    server_lame_duck(sim_server_core(s));
+    sim_server_run(s, 10 * RIG_SECOND);
+    CU_ASSERT(sim_client_ask(c, "$JS.API.CONSUMER.NAMES.S", "", "[\"C\"]", 5, RIG_SECOND) >= 0);
+    sim_server_free(s);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
+    UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
+    UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
+    UNIT_TEST(lame_duck_mode_expires_no_consumer),
+};
+UNIT_MAIN("the lifecycle of consumers", tests)
