@@ -19,6 +19,7 @@
 #include "base/table.h"
 #include "delivery/internal_sub.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
+#include "jetstream/node/held_queue.h"
 #include "jetstream/node/node_state.h"
 
 struct js_task;
@@ -77,8 +78,8 @@ struct js_clustered {
     struct clustered_awaited *awaited; /* restores that wait for the deletion of an older stream */
 
     /* clustered_accounts.h */
-    struct names fetching;   /* accounts whose requests wait for the resolver */
-    size_t fetching_bytes;   /* the size of those requests */
+    struct names fetching; /* accounts whose requests wait for the resolver */
+    struct held_budget fetching_budget;
     struct names unresolved; /* accounts that have assignments and are not loaded */
     struct net_timer resolve;
 
@@ -86,7 +87,7 @@ struct js_clustered {
     struct names late_origins; /* the servers whose requests were checked, by peer ID */
     struct table late_queries; /* held requests, by the token of their query */
     uint64_t late_serial;      /* of the last query; it starts at random */
-    size_t late_bytes;         /* the size of the held requests */
+    struct held_budget late_budget;
 
     /* clustered_system.h */
     struct js_task *removal; /* the request that waits until server `removed` has left the meta group */

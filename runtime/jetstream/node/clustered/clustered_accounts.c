@@ -8,21 +8,13 @@
 
 #include <stdlib.h>
 
-#define HELD_BYTES_MAX    ((size_t)64 << 20) /* of waiting requests ... */
-#define HELD_ACCOUNT_MAX  ((size_t)8 << 20)  /* ... and of those of one account, beyond its first */
 #define HELD_ACCOUNTS_MAX 1024
-
-struct held_request {
-    struct held_request *next;
-    struct internal_msg *msg;
-};
 
 /* An account that is being fetched for requests. */
 struct awaited_account {
     struct account_load_request wish; /* first */
     struct js_clustered *clustered;
-    struct held_request *first, **last;
-    size_t bytes;
+    struct held_queue requests;
 };
 
 static const struct accounts_ref *accounts_of(const struct js_clustered *c)
@@ -46,13 +38,9 @@ static bool is_missing(const struct js_clustered *c, slice account)
 static void release(struct js_clustered *c, struct awaited_account *a, bool serve)
 {
     names_take(&c->fetching, slice_str(a->wish.account));
-    c->fetching_bytes -= a->bytes;
-    for (struct held_request *r = a->first, *next; r != NULL; r = next) {
-        next = r->next;
+    for (; a->requests.first != NULL; held_drop_first(&a->requests)) {
         if (serve)
-            js_clustered_request(c, r->msg, CLUSTERED_FETCHED);
-        free(r->msg);
-        free(r);
+            js_clustered_request(c, &a->requests.first->msg, CLUSTERED_FETCHED);
     }
     free(a);
 }
@@ -71,7 +59,6 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
         return NULL;
     memcpy(a->wish.account, account.ptr, account.len);
     a->clustered = c;
-    a->last = &a->first;
     if (!names_put(&c->fetching, slice_make(a->wish.account, account.len), a)) {
         free(a);
         return NULL;
@@ -82,25 +69,6 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
     return NULL;
 }
 
-static bool hold(struct js_clustered *c, struct awaited_account *a, const struct internal_msg *l)
-{
-    size_t size = sizeof(struct held_request) + js_clustered_request_size(l);
-    bool fits =
-        c->fetching_bytes + size <= HELD_BYTES_MAX && (a->bytes == 0 || a->bytes + size <= HELD_ACCOUNT_MAX);
-    struct held_request *r = fits ? malloc(sizeof *r) : NULL;
-    struct internal_msg *copy = r == NULL ? NULL : js_clustered_copy_request(l);
-    if (copy == NULL) {
-        free(r);
-        return false;
-    }
-    *r = (struct held_request){.msg = copy};
-    *a->last = r;
-    a->last = &r->next;
-    a->bytes += size;
-    c->fetching_bytes += size;
-    return true;
-}
-
 bool js_clustered_hold_request(struct js_clustered *c, slice account, const struct internal_msg *l)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -109,7 +77,8 @@ bool js_clustered_hold_request(struct js_clustered *c, slice account, const stru
         return false;
     if (a == NULL)
         a = fetch(c, account);
-    if (a == NULL || !hold(c, a, l))
+    if (a == NULL || held_add(&a->requests, &c->fetching_budget, HELD_FOR_ACCOUNTS,
+                              sizeof(struct held_request), l) == NULL)
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("held requests"),
                         "JetStream request of account %.*s dropped: too many requests wait for the resolver",
                         LOG_SLICE(account));

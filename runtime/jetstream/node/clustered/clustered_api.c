@@ -1,6 +1,5 @@
 #include "jetstream/node/clustered/clustered_api.h"
 
-#include "codec/bytes.h"
 #include "delivery/client_info.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
@@ -141,25 +140,6 @@ static bool has_leafs(const struct js_clustered *c, slice account)
 {
     const struct account *a = accounts_find(accounts_now(c->node->options.accounts), account);
     return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
-}
-
-size_t js_clustered_request_size(const struct internal_msg *m)
-{
-    return sizeof *m + m->subject.len + m->reply.len + m->hdr.len + m->data.len;
-}
-
-struct internal_msg *js_clustered_copy_request(const struct internal_msg *m)
-{
-    struct internal_msg *copy = malloc(js_clustered_request_size(m));
-    if (copy == NULL)
-        return NULL;
-    uint8_t *to = (uint8_t *)(copy + 1);
-    *copy = (struct internal_msg){.tag = m->tag, .from = m->from, .client = m->client, .came = m->came};
-    copy->subject = bytes_keep(&to, m->subject);
-    copy->reply = bytes_keep(&to, m->reply);
-    copy->hdr = bytes_keep(&to, m->hdr);
-    copy->data = bytes_keep(&to, m->data);
-    return copy;
 }
 
 void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, enum clustered_stage stage)

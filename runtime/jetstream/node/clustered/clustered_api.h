@@ -23,10 +23,6 @@ enum clustered_stage {
 };
 /* Serves an API request, or holds a copy until it has reached the next stage. */
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
-/* Returns a copy of the request for the caller to free, or NULL on allocation failure. */
-struct internal_msg *js_clustered_copy_request(const struct internal_msg *);
-/* Returns the size of that copy in bytes. */
-size_t js_clustered_request_size(const struct internal_msg *);
 /* Publishes a message in the system account. Does nothing after js_clustered_end. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
 

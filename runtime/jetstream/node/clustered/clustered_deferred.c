@@ -10,7 +10,6 @@
 #define TIMEOUT INT64_C(4000000000) /* after the election; clients usually wait five seconds */
 #define AGAIN   INT64_C(100000000)
 
-#define COMMIT_POLL    INT64_C(10000000)
 #define COMMIT_TIMEOUT INT64_C(4000000000)
 
 struct clustered_deferred {
@@ -19,7 +18,7 @@ struct clustered_deferred {
     struct js_task *task;
     struct net_timer timer;
     enum js_error outcome; /* of a delete: its reply after the commit */
-    int64_t deadline;      /* of a delete */
+    int64_t deadline;      /* of a delete; 0 for any other task */
 };
 
 /* Is there a server that has not yet told what room it has, or that only the configuration names? Whoever was
@@ -92,14 +91,14 @@ static void complete(const struct js_clustered *c, struct js_task *t, enum js_er
                 env_wall_ns(c->node->options.env));
 }
 
-static void poll_commit(void *ctx)
+static void check_commit(void *ctx)
 {
     struct clustered_deferred *e = ctx;
     struct js_clustered *c = e->clustered;
     struct net_loop *l = c->node->api_loop;
     bool committed = !has_target(c->table, e->task);
     if (!committed && !has_target(js_clustered_table(c), e->task) && l->now < e->deadline) {
-        net_arm(l, &e->timer, l->now + COMMIT_POLL, poll_commit, e);
+        net_arm(l, &e->timer, e->deadline, check_commit, e);
         return;
     }
     unlist(e);
@@ -119,7 +118,18 @@ void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enu
     }
     e->outcome = outcome;
     e->deadline = l->now + COMMIT_TIMEOUT;
-    net_arm(l, &e->timer, l->now + COMMIT_POLL, poll_commit, e);
+    net_arm(l, &e->timer, e->deadline, check_commit, e);
+}
+
+void js_clustered_wake_deletes(struct js_clustered *c)
+{
+    struct net_loop *l = c->node->api_loop;
+    for (struct clustered_deferred *e = c->deferred; e != NULL; e = e->next) {
+        if (e->deadline == 0)
+            continue;
+        net_disarm(l, &e->timer);
+        net_arm(l, &e->timer, l->now, check_commit, e);
+    }
 }
 
 void js_clustered_drop_deferred(struct js_clustered *c)

@@ -17,6 +17,9 @@ bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
 /* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */
 void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);
+/* Lets the held deletes check their outcome in the next turn. Call it when the table or its leader changes.
+ */
+void js_clustered_wake_deletes(struct js_clustered *);
 /* Drops the held tasks without completing them, when the API loop stops. */
 void js_clustered_drop_deferred(struct js_clustered *);
 

@@ -13,23 +13,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define AGAIN          INT64_C(250000000)
-#define TIMEOUT        INT64_C(4000000000) /* clients usually wait five seconds */
-#define HELD_BYTES_MAX ((size_t)64 << 20)
-#define TOKEN_PREFIX   "pending-" /* longer than the other tokens of the inbox */
+#define AGAIN        INT64_C(250000000)
+#define TIMEOUT      INT64_C(4000000000) /* clients usually wait five seconds */
+#define TOKEN_PREFIX "pending-"          /* longer than the other tokens of the inbox */
 
 enum { QUERIES_AT_ONCE = 1024 /* for one origin; well below what its queue of system requests takes */ };
 
 enum verdict { UNKNOWN, SERVE, DROP };
 
 struct late_request {
-    struct table_item item; /* first; in js_clustered.late_queries while its query has no reply */
-    struct late_request *next;
+    struct held_request held; /* first */
+    struct table_item item;   /* in js_clustered.late_queries while its query has no reply */
     struct late_origin *origin;
     enum verdict verdict;
     int64_t asked_at; /* when the first query was sent; 0: none was */
     char token[32];
-    struct internal_msg *msg;
 };
 
 struct late_origin {
@@ -38,12 +36,23 @@ struct late_origin {
     char name[9]; /* the id as text; the key in js_clustered.late_origins */
     /* Requests that have arrived since `fresh_from` were sent after `sent_after`. Both are monotonic. */
     int64_t fresh_from, sent_after;
-    struct late_request *first, **last, *unasked;
+    struct held_queue requests;
+    struct late_request *unasked;
     size_t asked;      /* requests before `unasked` */
     int64_t heard_at;  /* the last reply, or when the queue last was empty */
     int64_t statsz_at; /* when the servers were last asked for their STATSZ events */
     struct net_timer timer;
 };
+
+static struct late_request *first_of(const struct late_origin *o)
+{
+    return (struct late_request *)o->requests.first;
+}
+
+static struct late_request *next_of(const struct late_request *r)
+{
+    return (struct late_request *)r->held.next;
+}
 
 /* ---- queries ---- */
 
@@ -57,7 +66,7 @@ static void send_query(const struct late_request *r)
     snprintf(subject, sizeof subject, "$SYS.REQ.SERVER.%.*s." JS_PEER_PENDING_REQUEST,
              LOG_SLICE(p->server_id));
     snprintf(reply, sizeof reply, "$SYS._INBOX.%s.%s", c->self, r->token);
-    js_clustered_publish(c, slice_str(subject), slice_str(reply), import_reply_subject(r->msg->reply));
+    js_clustered_publish(c, slice_str(subject), slice_str(reply), import_reply_subject(r->held.msg.reply));
 }
 
 static bool is_fresh(const struct late_origin *o, const struct internal_msg *m, int64_t led_since)
@@ -68,7 +77,7 @@ static bool is_fresh(const struct late_origin *o, const struct internal_msg *m, 
 static void ask_more(struct late_origin *o)
 {
     struct js_clustered *c = o->clustered;
-    for (; o->unasked != NULL && o->asked < QUERIES_AT_ONCE; o->unasked = o->unasked->next, o->asked++) {
+    for (; o->unasked != NULL && o->asked < QUERIES_AT_ONCE; o->unasked = next_of(o->unasked), o->asked++) {
         struct late_request *r = o->unasked;
         if (r->verdict != UNKNOWN)
             continue;
@@ -92,30 +101,25 @@ static void decide(struct late_request *r, enum verdict verdict)
 static void release(struct late_origin *o)
 {
     struct js_clustered *c = o->clustered;
-    while (o->first != NULL && o->first->verdict != UNKNOWN) {
-        struct late_request *r = o->first;
-        o->first = r->next;
+    for (struct late_request *r; (r = first_of(o)) != NULL && r->verdict != UNKNOWN;) {
         if (o->unasked == r)
-            o->unasked = r->next;
+            o->unasked = next_of(r);
         else
             o->asked--;
         if (r->verdict == SERVE)
-            js_clustered_request(c, r->msg, CLUSTERED_CONFIRMED);
-        c->late_bytes -= sizeof *r + js_clustered_request_size(r->msg);
-        free(r->msg);
-        free(r);
+            js_clustered_request(c, &r->held.msg, CLUSTERED_CONFIRMED);
+        held_drop_first(&o->requests);
     }
     ask_more(o);
-    if (o->first != NULL)
+    if (first_of(o) != NULL)
         return;
     assert(o->asked == 0 && o->unasked == NULL);
-    o->last = &o->first;
     net_disarm(c->node->api_loop, &o->timer);
 }
 
 static void drop_all(struct late_origin *o)
 {
-    for (struct late_request *r = o->first; r != NULL; r = r->next)
+    for (struct late_request *r = first_of(o); r != NULL; r = next_of(r))
         decide(r, DROP);
     release(o);
 }
@@ -134,7 +138,7 @@ static void on_timer(void *ctx)
             js_clustered_publish(o->clustered, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY,
                                  SLICE_EMPTY);
         }
-        for (const struct late_request *r = o->first; r != o->unasked; r = r->next) {
+        for (const struct late_request *r = first_of(o); r != o->unasked; r = next_of(r)) {
             if (r->verdict == UNKNOWN && now - o->heard_at >= AGAIN)
                 send_query(r);
         }
@@ -154,21 +158,15 @@ static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum ve
 {
     struct js_clustered *c = o->clustered;
     struct net_loop *l = c->node->api_loop;
-    size_t size = sizeof(struct late_request) + js_clustered_request_size(m);
-    struct late_request *r = c->late_bytes + size <= HELD_BYTES_MAX ? malloc(sizeof *r) : NULL;
-    struct internal_msg *copy = r == NULL ? NULL : js_clustered_copy_request(m);
-    if (copy == NULL) {
-        free(r);
+    struct late_request *r = held_add(&o->requests, &c->late_budget, HELD_LATE, sizeof *r, m);
+    if (r == NULL)
         return false;
-    }
-    *r = (struct late_request){.origin = o, .verdict = verdict, .msg = copy};
-    c->late_bytes += size;
-    if (o->first == NULL) {
+    r->origin = o;
+    r->verdict = verdict;
+    if (r == first_of(o)) {
         o->heard_at = l->now;
         net_arm(l, &o->timer, l->now + AGAIN, on_timer, o);
     }
-    *o->last = r;
-    o->last = &r->next;
     if (o->unasked == NULL)
         o->unasked = r;
     ask_more(o);
@@ -188,7 +186,6 @@ static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
         return NULL;
     o->clustered = c;
     o->id = id;
-    o->last = &o->first;
     memcpy(o->name, name, sizeof name);
     if (names_put(&c->late_origins, slice_str(o->name), o))
         return o;
@@ -226,7 +223,7 @@ bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin,
         return false;
     struct late_origin *o = origin_of(c, p->id);
     bool fresh = o != NULL && is_fresh(o, m, since);
-    if (fresh && o->first == NULL)
+    if (fresh && first_of(o) == NULL)
         return false;
     if (o == NULL || !enqueue(o, m, fresh ? SERVE : UNKNOWN))
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("late requests"),
@@ -241,10 +238,11 @@ bool js_clustered_late_on_reply(struct js_clustered *c, const struct internal_ms
     slice token = slice_from(m->subject, sizeof "$SYS._INBOX." + strlen(c->self));
     if (!slice_starts(token, SLICE_LIT(TOKEN_PREFIX)))
         return false;
-    struct late_request *r = table_get(&c->late_queries, token);
+    struct table_item *item = table_get(&c->late_queries, token);
     bool pending = slice_eq_str(m->data, "true");
-    if (r == NULL || (!pending && !slice_eq_str(m->data, "false")))
+    if (item == NULL || (!pending && !slice_eq_str(m->data, "false")))
         return true;
+    struct late_request *r = CONTAINER_OF(item, struct late_request, item);
     struct late_origin *o = r->origin;
     o->heard_at = c->node->api_loop->now;
     if (r->asked_at > o->sent_after) {
@@ -265,5 +263,5 @@ void js_clustered_drop_late(struct js_clustered *c)
     }
     free(c->late_origins.items);
     c->late_origins = (struct names){0};
-    assert(c->late_bytes == 0 && c->late_queries.count == 0);
+    assert(c->late_budget.count == 0 && c->late_queries.count == 0);
 }

@@ -5,6 +5,7 @@
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/clustered/clustered_deferred.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -196,6 +197,7 @@ static void follow(struct js_clustered *c)
     meta_lead_free(c->lead);
     c->lead = NULL;
     js_clustered_rebuild_view(c, c->table);
+    js_clustered_wake_deletes(c);
 }
 
 /* ---- the group ---- */
@@ -249,6 +251,7 @@ static void fail(struct js_clustered *c, const struct js_failure *why)
 
 static void publish_index(struct js_clustered *c)
 {
+    js_clustered_wake_deletes(c);
     if (c->settled && !c->staging && !c->failed)
         atomic_store(&c->ordered_index, c->applied);
 }

@@ -4,21 +4,18 @@
  * a request whose reply subject has no interest, so such a request waits here until the interest arrives, for
  * two seconds at most. The Go server grants the same time. Requests from clients of this cluster never wait.
  *
- * Owner thread: the stream's loop. At most EARLY_PULLS_BYTES wait for one consumer; further ones go on at
- * once. */
+ * Owner thread: the stream's loop. Requests beyond the bound of HELD_EARLY_PULLS go on at once. */
 #ifndef JETSTREAM_NODE_EARLY_PULLS_H
 #define JETSTREAM_NODE_EARLY_PULLS_H
 
-#include "delivery/internal_sub.h"
-
-#define EARLY_PULLS_BYTES ((size_t)256 << 10)
+#include "jetstream/node/held_queue.h"
 
 struct hosted_consumer;
 
 /* Part of a hosted consumer; zeroed at first. */
 struct early_pulls {
-    struct early_pull *first, *last;
-    size_t bytes;
+    struct held_queue queue;
+    struct held_budget budget;
     struct net_timer timer;
 };
 

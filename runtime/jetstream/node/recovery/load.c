@@ -217,15 +217,16 @@ static void open_stream(void *ctx)
 static void run_open(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
-    struct hosted_stream *h = t->shard->stopped ? NULL : t->stream;
+    struct hosted_stream *h = t->stream;
+    bool stopped = t->shard->stopped;
     (void)l;
     t->begun = js_shard_now(t->shard);
     log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
             LOG_SLICE(t->account->account->name), t->name);
-    if (h != NULL && h->engine != NULL && hosted_stream_slow_open(h, &t->config, t->created, open_stream, t))
+    if (!stopped && h->engine != NULL && hosted_stream_slow_open(h, &t->config, t->created, open_stream, t))
         return;
     open_stream(t);
-    if (h != NULL)
+    if (!stopped)
         hosted_stream_resume(h);
 }
 

@@ -22,81 +22,55 @@ enum {
 /* ---- gets that wait ---- */
 
 struct held_get {
-    struct held_get *next;
+    struct held_request held; /* first */
     void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now);
     void (*confirmed)(void *ctx, bool current); /* in place of `answer` */
     void *ctx;
-    struct stream_message message; /* into the bytes */
-    size_t len;
-    uint8_t bytes[];
 };
 
-static slice keep(uint8_t **at, slice s)
+static struct stream_message message_of(const struct held_get *g)
 {
-    slice kept = slice_make(*at, s.len);
-    memcpy(*at, slice_ptr(s), s.len);
-    *at += s.len;
-    return kept;
+    const struct internal_msg *m = &g->held.msg;
+    return (struct stream_message){.subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
 }
 
-static void append(struct held_gets *list, struct held_get *g)
+static struct held_get *hold(struct replica_reads *r, const struct stream_message *m)
 {
-    g->next = NULL;
-    *(list->first == NULL ? &list->first : &list->last->next) = g;
-    list->last = g;
+    const struct internal_msg copy = {
+        .subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    return held_add(&r->later, &r->held, HELD_READS, sizeof(struct held_get), &copy);
 }
 
 bool reads_enqueue(struct replica_reads *r, const struct stream_message *m,
                    void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now))
 {
-    size_t len = m->subject.len + m->reply.len + m->hdr.len + m->data.len;
-    bool full = r->count >= READS_WAIT_MSGS || r->bytes + len > READS_WAIT_BYTES;
-    struct held_get *g = full && r->count > 0 ? NULL : malloc(sizeof *g + len);
-    if (g == NULL)
-        return false;
-    uint8_t *at = g->bytes;
-    g->len = len;
-    g->answer = answer;
-    g->confirmed = NULL;
-    g->message = (struct stream_message){.subject = keep(&at, m->subject),
-                                         .reply = keep(&at, m->reply),
-                                         .hdr = keep(&at, m->hdr),
-                                         .data = keep(&at, m->data)};
-    append(&r->later, g);
-    r->count++;
-    r->bytes += len;
-    return true;
+    struct held_get *g = hold(r, m);
+    if (g != NULL)
+        g->answer = answer;
+    return g != NULL;
 }
 
 bool reads_confirm(struct replica_reads *r, void (*then)(void *ctx, bool current), void *ctx)
 {
-    if (!reads_enqueue(r, &(struct stream_message){.subject = SLICE_EMPTY}, NULL))
+    struct held_get *g = hold(r, &(struct stream_message){.subject = SLICE_EMPTY});
+    if (g == NULL)
         return false;
-    r->later.last->confirmed = then;
-    r->later.last->ctx = ctx;
+    g->confirmed = then;
+    g->ctx = ctx;
     return true;
 }
 
-static void drop_first(struct replica_reads *r, struct held_gets *list)
+static void answer_some(struct replica_reads *r, struct held_queue *list, size_t count, int64_t now)
 {
-    struct held_get *g = list->first;
-    list->first = g->next;
-    r->count--;
-    r->bytes -= g->len;
-    free(g);
-}
-
-static void answer_some(struct replica_reads *r, struct held_gets *list, size_t count, int64_t now)
-{
-    while (list->first != NULL && count-- > 0) {
-        struct held_get *g = list->first;
+    for (; list->first != NULL && count-- > 0; held_drop_first(list)) {
+        const struct held_get *g = (const struct held_get *)list->first;
+        const struct stream_message m = message_of(g);
         if (g->confirmed != NULL)
             g->confirmed(g->ctx, !r->stale);
         else if (r->stale && g->answer == hosted_stream_get)
-            hosted_stream_get_as(r->stream, &g->message, GET_STALE, now);
+            hosted_stream_get_as(r->stream, &m, GET_STALE, now);
         else
-            g->answer(r->stream, &g->message, now);
-        drop_first(r, list);
+            g->answer(r->stream, &m, now);
     }
 }
 
@@ -232,38 +206,37 @@ static void step_back(struct replica_reads *r, bool on)
                 r->stream->name);
 }
 
-/* Hands the waiting direct gets to the other replicas. What only this one can answer stays, and so does a get
- * while no other replica listens. */
-static void pass_on_list(struct replica_reads *r, struct held_gets *list, bool refuse)
+/* Hands a direct get to the other replicas. Returns false if only this replica can serve the read, or no
+ * other one subscribes. */
+static bool pass_to_peer(void *ctx, struct held_request *held)
 {
-    struct held_gets rest = *list;
-    *list = (struct held_gets){NULL, NULL};
-    while (rest.first != NULL) {
-        struct held_get *g = rest.first;
-        const struct stream_message *m = &g->message;
-        const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
-        bool is_get = g->answer == hosted_stream_get;
-        if (refuse && g->confirmed != NULL) {
-            g->confirmed(g->ctx, false);
-            drop_first(r, &rest);
-            continue;
-        }
-        if (is_get && refuse)
-            hosted_stream_get_as(r->stream, m, GET_REFUSED, js_shard_now(r->stream->shard));
-        if (is_get && (refuse || js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES)) {
-            drop_first(r, &rest);
-            continue;
-        }
-        rest.first = g->next;
-        append(list, g);
-    }
+    const struct replica_reads *r = ctx;
+    const struct internal_msg *m = &held->msg;
+    const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    return ((struct held_get *)held)->answer == hosted_stream_get &&
+           js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES;
+}
+
+/* Refuses a get. Returns false for a consumer's request, which waits for a leader. */
+static bool refuse(void *ctx, struct held_request *held)
+{
+    const struct replica_reads *r = ctx;
+    const struct held_get *g = (const struct held_get *)held;
+    const struct stream_message m = message_of(g);
+    if (g->confirmed != NULL)
+        g->confirmed(g->ctx, false);
+    else if (g->answer == hosted_stream_get)
+        hosted_stream_get_as(r->stream, &m, GET_REFUSED, js_shard_now(r->stream->shard));
+    else
+        return false;
+    return true;
 }
 
 static void pass_on(struct replica_reads *r)
 {
     step_back(r, true);
-    pass_on_list(r, &r->asked, false);
-    pass_on_list(r, &r->later, false);
+    held_release(&r->asked, pass_to_peer, r);
+    held_release(&r->later, pass_to_peer, r);
     if (r->asked.first == NULL)
         read_index_cancel(&r->point);
 }
@@ -286,7 +259,7 @@ static bool may_answer(struct replica_reads *r, int64_t now)
     struct raft_status s;
     if (r->asked.first == NULL) {
         r->asked = r->later;
-        r->later = (struct held_gets){NULL, NULL};
+        r->later = (struct held_queue){0};
     }
     const struct read_view scene = look(r, &s);
     if (r->damaged) {
@@ -298,8 +271,8 @@ static bool may_answer(struct replica_reads *r, int64_t now)
         pass_on(r);
     r->stale = v == READ_STALE;
     if (r->stale && atomic_load(&r->stream->shard->node->no_stale_reads)) {
-        pass_on_list(r, &r->asked, true);
-        pass_on_list(r, &r->later, true);
+        held_release(&r->asked, refuse, r);
+        held_release(&r->later, refuse, r);
         return false;
     }
     return v == READ_NOW || r->stale;
@@ -307,7 +280,7 @@ static bool may_answer(struct replica_reads *r, int64_t now)
 
 void reads_turn(struct replica_reads *r, int64_t now)
 {
-    while (r->count > 0 && (r->due || may_answer(r, now))) {
+    while (r->held.count > 0 && (r->due || may_answer(r, now))) {
         answer_some(r, &r->asked, GETS_PER_TURN, now);
         r->due = r->asked.first != NULL;
         if (r->due) {
@@ -323,8 +296,8 @@ void reads_turn(struct replica_reads *r, int64_t now)
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->count > 0 && !r->damaged && !r->point.leaderless ? read_index_deadline(&r->point)
-                                                               : STORE_TIME_NONE;
+    return r->held.count > 0 && !r->damaged && !r->point.leaderless ? read_index_deadline(&r->point)
+                                                                    : STORE_TIME_NONE;
 }
 
 /* ---- lifecycle ---- */
@@ -350,10 +323,8 @@ void reads_close(struct replica_reads *r, bool answer)
         answer_some(r, &r->asked, SIZE_MAX, now);
         answer_some(r, &r->later, SIZE_MAX, now);
     }
-    while (r->asked.first != NULL)
-        drop_first(r, &r->asked);
-    while (r->later.first != NULL)
-        drop_first(r, &r->later);
+    held_drop_all(&r->asked);
+    held_drop_all(&r->later);
     reads_lead(r, false);
     term_probe_close(&r->terms);
     if (r->answers != NULL)

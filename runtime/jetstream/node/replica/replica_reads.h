@@ -19,20 +19,13 @@
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/replication/read_index.h"
 #include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/node/held_queue.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/replica/term_probe.h"
 
-/* The limits of the queue of reads. Further direct gets wait in the stream's own queue. */
-#define READS_WAIT_MSGS  100000
-#define READS_WAIT_BYTES ((size_t)64 << 20)
-#define READS_INBOX      64
+#define READS_INBOX 64
 /* The tags of its internal subscriptions begin with these. */
 enum { READS_TERM_TAG = 1, READS_TAG };
-
-struct held_get;
-struct held_gets {
-    struct held_get *first, *last;
-};
 
 /* Part of a replica, which zeroes it and fills in `terms` and the fields up to `name`. */
 struct replica_reads {
@@ -45,10 +38,10 @@ struct replica_reads {
     bool damaged; /* messages are missing here, so other replicas serve the gets */
     char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
 
-    struct held_gets asked, later; /* reads from before and after the ReadIndex request in flight */
-    bool due;                      /* those in `asked` can be served */
-    bool stale;                    /* no quorum has confirmed that this replica is current */
-    size_t count, bytes;
+    struct held_queue asked, later; /* reads from before and after the ReadIndex request in flight */
+    bool due;                       /* those in `asked` can be served */
+    bool stale;                     /* no quorum has confirmed that this replica is current */
+    struct held_budget held;        /* Direct gets beyond its bound wait in the stream's own queue. */
     struct read_index point;
     struct sub *leader_sub, *answers;
     struct term_probe terms;
