@@ -463,17 +463,26 @@ static void begin(struct app *app)
         die("listen", rc);
 }
 
-/* Leadership is handed over, and what says so has a moment to go out. Then connections first, so that nothing
- * new comes; then the groups, with their last syncs; then the threads. */
+static void join(struct net_loops *loops)
+{
+    net_loops_stop(loops);
+    net_loops_join(loops);
+}
+
+/* Transfers leadership, then stops the connections, the Raft groups and their threads. The loops post to each
+ * other, so none is freed before all are joined. */
 static void end(struct app *app)
 {
     post_to_shards(app, leave);
     wait_for_shards(app);
     nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
     mesh_stop(app->mesh);
-    net_loops_free(app->conns);
+    join(app->conns);
     post_to_shards(app, stop_shard);
     wait_for_shards(app);
+    join(app->shard_loops);
+    join(app->storage);
+    net_loops_free(app->conns);
     net_loops_free(app->shard_loops);
     net_loops_free(app->storage);
     for (unsigned i = 0; i < SHARDS; i++)
