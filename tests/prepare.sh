@@ -1,24 +1,25 @@
 #!/usr/bin/env bash
-# What the tests compare and talk with, beyond the packages of cmake/packages.txt:
+# Fetches the peers of the tests that cmake/packages.txt does not install. Their versions are pinned, so that a test
+# fails only because midge has changed.
 #
-#   build/peer/nats-server   the Go server, 2.15 or later, from the newest suite of the Debian archive that this machine is
-#                            configured for; downloaded and unpacked, never installed. The package file is kept:
-#                            when the suite moves on, a kept one still serves. NATS_SERVER names another program.
-#   build/peer/promtool      which judges metrics, from the Debian package prometheus: unpacked, too, since that one
-#                            would run a server
-#   build/npm/node_modules   the JavaScript clients
+#   build/peer/nats-server   the Go server, unpacked from Debian's package and never installed. The package comes from
+#                            the Debian archive that this machine is configured for, and stays in the user's cache.
+#                            NATS_SERVER names another program, of version 2.15 or later.
+#   build/peer/promtool      the checker of metrics, unpacked from the package prometheus, which would start a server
+#   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json
 #
-# Run by `./build.sh test`; does nothing when all is there. A part that cannot be had is reported and leaves a
-# non-zero exit code; the other part is still prepared.
+# `./build.sh test` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
+# says how to get it, prepares the others and exits with 1.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
 top=$PWD
-suite=sid
+go_version=2.15.1
 oldest=2.15
+suites=(sid testing)
 peer=build/peer
+packages=${XDG_CACHE_HOME:-$HOME/.cache}/midge/peers
 npm_dir=build/npm
-npm_packages=(@nats-io/transport-node@3 @nats-io/nats-core@3 @nats-io/jetstream@3 @nats-io/kv@3 @nats-io/obj@3 mqtt@5)
 
 say() { printf 'prepare: %s\n' "$*" >&2; }
 
@@ -72,28 +73,28 @@ write_sources() {
 }
 
 private_apt() {
-    local dir=$top/$peer
-    apt-get -q -o "Dir::Etc::sourcelist=$dir/none.list" -o "Dir::Etc::sourceparts=$dir/sources.list.d" \
+    local dir=$top/$peer program=$1
+    shift
+    "$program" -q -o "Dir::Etc::sourcelist=$dir/none.list" -o "Dir::Etc::sourceparts=$dir/sources.list.d" \
         -o "Dir::State::lists=$dir/lists" -o "Dir::Cache=$dir/cache" "$@"
 }
 
+# download_peer: looks for the pinned version in $suite, and puts its package into the cache.
 download_peer() {
-    command -v apt-get >/dev/null || { say "no apt-get here"; return 1; }
+    local version
     write_sources || return 1
-    mkdir -p "$peer/lists/partial" "$peer/cache/archives/partial"
+    mkdir -p "$peer/lists/partial" "$peer/cache/archives/partial" "$packages"
     : >"$peer/none.list"
-    private_apt update >&2 || { say "cannot read the package list of '$suite'"; return 1; }
-    (cd "$peer" && private_apt download nats-server >&2) || { say "cannot download nats-server"; return 1; }
+    private_apt apt-get update >&2 || { say "cannot read the package list of '$suite'"; return 1; }
+    version=$(private_apt apt-cache madison nats-server | awk -v pin="$go_version-" 'index($3, pin) == 1 { print $3; exit }')
+    [ -n "$version" ] || { say "'$suite' has no nats-server $go_version"; return 1; }
+    (cd "$peer" && private_apt apt-get download "nats-server=$version" >&2 && mv nats-server_*.deb "$packages/")
 }
 
 is_recent() { [ "$(printf '%s\n' "$oldest" "$1" | sort -V | head -n 1)" = "$oldest" ]; }
 
-# Prints the newest package file in $peer, if its version is recent enough.
-kept_package() {
-    local file
-    file=$(find "$peer/" -maxdepth 1 -name 'nats-server_*.deb' | sort -V | tail -n 1)
-    [ -n "$file" ] && is_recent "${file##*/nats-server_}" && echo "$file"
-}
+# Prints the cached package of the pinned version.
+kept_package() { find "$packages/" -name "nats-server_$go_version-*.deb" 2>/dev/null | sort -V | tail -n 1 | grep .; }
 
 # peer_works PROGRAM: it is a Go server that is recent enough. midge prints a second line and does not count.
 peer_works() {
@@ -112,14 +113,14 @@ prepare_peer() {
         peer_works "$NATS_SERVER"
         return
     fi
-    peer_works "$peer/nats-server" && return 0
+    [ "$("$peer/nats-server" --version 2>/dev/null)" != "nats-server: v$go_version" ] || return 0
+    command -v apt-get >/dev/null || return 1
     mkdir -p "$peer"
-    kept_package >/dev/null || { say "downloading the Go server from '$suite'"; download_peer || return 1; }
-    local package
-    package=$(kept_package) || {
-        say "'$suite' has no nats-server $oldest or later; put such a package into $peer, or set NATS_SERVER"
-        return 1
-    }
+    local package suite
+    for suite in "${suites[@]}"; do
+        kept_package >/dev/null || { say "downloading the Go server from '$suite'" && download_peer; }
+    done
+    package=$(kept_package) || return 1
     rm -rf "$peer/root" "$peer/nats-server"
     dpkg-deb -x "$package" "$peer/root" || return 1
     ln -s root/usr/sbin/nats-server "$peer/nats-server"
@@ -136,27 +137,22 @@ prepare_promtool() {
     rm "$peer"/prometheus_*.deb
 }
 
-npm_works() {
-    local p
-    for p in "${npm_packages[@]}"; do
-        [ -f "$npm_dir/node_modules/${p%@*}/package.json" ] || return 1
-    done
-}
-
 prepare_npm() {
-    npm_works && return 0
-    command -v npm >/dev/null || { say "no npm here"; return 1; }
-    say "installing ${npm_packages[*]}"
-    mkdir -p "$npm_dir"
-    npm install --silent --no-audit --no-fund --prefix "$npm_dir" "${npm_packages[@]}" >&2 || {
-        say "npm could not install the JavaScript clients"
-        return 1
-    }
-    npm_works
+    ! cmp -s tests/clients/package-lock.json "$npm_dir/installed.json" || return 0
+    command -v npm >/dev/null || return 1
+    say "installing the JavaScript clients"
+    mkdir -p "$npm_dir" && cp tests/clients/package{,-lock}.json "$npm_dir" &&
+        npm ci --silent --no-audit --no-fund --prefix "$npm_dir" >&2 &&
+        cp tests/clients/package-lock.json "$npm_dir/installed.json"
 }
 
 rc=0
-prepare_peer || { say "the Go server is missing"; rc=1; }
-prepare_promtool || { say "promtool is missing"; rc=1; }
-prepare_npm || { say "the JavaScript clients are missing"; rc=1; }
+missing() {
+    say "$*"
+    rc=1
+}
+prepare_peer || missing "the Go server $go_version is missing: get it from https://github.com/nats-io/nats-server/releases" \
+    "and set NATS_SERVER to its path"
+prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
+prepare_npm || missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
 exit $rc
