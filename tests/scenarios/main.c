@@ -1,7 +1,8 @@
 /* main.c: the scenario runner. README.md describes its flags.
  *
  * Each cell (a scenario in a topology) is played in a forked process with a directory, ports and servers of
- * its own, several at a time. The runner prints one line a cell, then "N passed, N failed, N skipped".
+ * its own. The runner plays as many cells at once as fit into its budget of server processes (--jobs). It
+ * prints one line a cell, then "N passed, N failed, N skipped".
  *
  * A failed scenario is played once more, alone, only if it has a `retry:` line, no server crashed, and this
  * is not a sanitizer build. The exit code is 0 if at least one cell passed and none failed, and 77 if there
@@ -9,6 +10,7 @@
 #include "matrix.h"
 #include "play.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,25 +25,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define MAX_JOBS        32u
+#define MAX_JOBS        64u
+#define JOBS_PER_CPU    8u /* most servers wait for timers */
 #define STEP_TIMEOUT_MS 20000u
 #define PLAY_TIMEOUT_MS 120000u
 #define TOPOLOGY_SCALE  2u /* of timeouts: starting a topology includes elections */
 #define EXIT_SKIPPED    77
 
-enum outcome {
-    OUTCOME_PASS,
-    OUTCOME_FAIL,
-    OUTCOME_SKIP,
-    OUTCOME_NOT_APPLICABLE,
-    OUTCOME_KNOWN,
-    OUTCOME_COUNT
-};
+enum outcome { OUTCOME_PASS, OUTCOME_FAIL, OUTCOME_SKIP, OUTCOME_NOT_APPLICABLE, OUTCOME_COUNT };
 
 struct job {
     pid_t pid; /* 0: free */
     int pipe;
     struct cell cell;
+    unsigned processes; /* its share of the budget */
     struct bytes report;
     uint64_t started_ms;
     char work_dir[PATH_MAX];
@@ -53,14 +50,14 @@ struct runner {
     char certs[PATH_MAX];
     char work_root[PATH_MAX];
     const char *only;
+    const char *places; /* SCENARIO_ONLY: the FILE:LINE of each scenario to play */
     const char *results_path;
     FILE *results;
     bool keep, list, retrying;
     unsigned topologies; /* a bit for each that is played */
     unsigned sample;     /* one cell in so many is played */
-    struct bytes known;  /* the list of known failures */
-    unsigned jobs;
-    unsigned scale; /* of all timeouts: SCENARIO_TIMEOUT_SCALE */
+    unsigned jobs;       /* the budget of server processes */
+    unsigned scale;      /* of all timeouts: SCENARIO_TIMEOUT_SCALE */
     struct script *scripts;
     size_t script_count;
     struct cell *retries;
@@ -82,7 +79,7 @@ static void print_cell(const char *word, struct cell cell)
 
 static void record(struct runner *r, struct cell cell, enum outcome outcome, const char *detail, uint64_t ms)
 {
-    static const char *const names[] = {"PASS", "FAIL", "SKIP", "N/A", "KNOWN"};
+    static const char *const names[] = {"PASS", "FAIL", "SKIP", "N/A"};
     const struct scenario *s = cell.scenario;
     r->counts[outcome]++;
     print_cell(names[outcome], cell);
@@ -117,17 +114,11 @@ static bool queue_retry(struct runner *r, struct cell cell, const char *report)
     return true;
 }
 
-/* A known failure that passes fails the run, so that the list shrinks. A crash is never a known failure. */
 static void conclude(struct runner *r, struct cell cell, enum play_result result, const char *report,
                      uint64_t ms)
 {
-    bool known = r->options.peer == PEER_MIDGE && matrix_lists(bytes_slice(&r->known), cell);
-    if (result == PLAY_PASSED && known)
-        record(r, cell, OUTCOME_FAIL, "  this cell passes: remove it from the list of known failures\n", ms);
-    else if (result == PLAY_PASSED)
+    if (result == PLAY_PASSED)
         record(r, cell, OUTCOME_PASS, "", ms);
-    else if (result == PLAY_FAILED && known)
-        record(r, cell, OUTCOME_KNOWN, "", ms);
     else if (result == PLAY_CRASHED || !queue_retry(r, cell, report))
         record(r, cell, OUTCOME_FAIL, report, ms);
 }
@@ -160,6 +151,13 @@ static void play_in_child(struct runner *r, struct job *job, int out)
     _exit(0);
 }
 
+/* A cell that needs more than the budget takes all of it, and so plays alone. */
+static unsigned share_of(const struct runner *r, struct cell cell)
+{
+    unsigned processes = cell_processes(cell);
+    return cell.scenario->serial || processes > r->jobs ? r->jobs : processes;
+}
+
 static bool start_job(struct runner *r, struct job *job, struct cell cell)
 {
     int ends[2];
@@ -167,6 +165,7 @@ static bool start_job(struct runner *r, struct job *job, struct cell cell)
     if (mkdtemp(job->work_dir) == NULL || pipe2(ends, O_CLOEXEC) != 0)
         return false;
     job->cell = cell;
+    job->processes = share_of(r, cell);
     job->started_ms = io_now_ms();
     fflush(NULL);
     job->pid = fork();
@@ -234,25 +233,40 @@ static void serve_jobs(struct runner *r)
     }
 }
 
-static struct job *free_job(struct runner *r, bool alone)
+/* Waits until that many processes fit into the budget, and returns a free job. */
+static struct job *free_job(struct runner *r, unsigned processes)
 {
+    assert(processes >= 1 && processes <= r->jobs);
     for (;;) {
         struct job *found = NULL;
-        unsigned busy = 0;
+        unsigned used = 0;
         for (unsigned i = 0; i < r->jobs; i++) {
             if (r->running[i].pid == 0)
                 found = &r->running[i];
             else
-                busy++;
+                used += r->running[i].processes;
         }
-        if (found != NULL && (!alone || busy == 0))
+        if (used + processes <= r->jobs)
             return found;
         serve_jobs(r);
     }
 }
 
+static bool is_at_listed_place(const char *places, const struct scenario *s)
+{
+    char place[PATH_MAX];
+    int len = snprintf(place, sizeof place, "%s:%u", s->file, s->line);
+    for (const char *at = strstr(places, place); at != NULL; at = strstr(at + 1, place)) {
+        if (at[len] == ' ' || at[len] == '\0')
+            return true;
+    }
+    return false;
+}
+
 static bool is_wanted(const struct runner *r, const struct scenario *s)
 {
+    if (r->places != NULL && !is_at_listed_place(r->places, s))
+        return false;
     if (r->only == NULL)
         return true;
     return memmem(s->title.ptr, s->title.len, r->only, strlen(r->only)) != NULL ||
@@ -281,12 +295,9 @@ static void run_one(struct runner *r, struct cell cell)
         record(r, cell, OUTCOME_NOT_APPLICABLE, reason, 0);
         return;
     }
-    struct job *job = free_job(r, s->serial);
+    struct job *job = free_job(r, share_of(r, cell));
     if (!start_job(r, job, cell))
         record(r, cell, OUTCOME_FAIL, "  cannot start a process\n", 0);
-    else if (s->serial)
-        while (job->pid != 0)
-            serve_jobs(r);
 }
 
 static void run_topologies(struct runner *r, const struct scenario *s)
@@ -311,7 +322,7 @@ static void run_all(struct runner *r)
             }
         }
     }
-    free_job(r, true); /* the last one is done */
+    free_job(r, r->jobs); /* the last one is done */
 }
 
 static void run_retries(struct runner *r)
@@ -319,7 +330,7 @@ static void run_retries(struct runner *r)
     r->retrying = true;
     for (size_t i = 0; i < r->retry_count; i++) {
         run_one(r, r->retries[i]);
-        free_job(r, true);
+        free_job(r, r->jobs);
     }
     free(r->retries);
 }
@@ -373,7 +384,7 @@ static bool add_path(struct runner *r, const char *path)
 static int usage(void)
 {
     fputs("usage: scenario --server PATH [--other PATH] [--kind midge|go] [--loops N] [--jobs N]\n"
-          "                [--certs DIRECTORY] [--topologies all|NAME,...] [--sample N] [--known FILE]\n"
+          "                [--certs DIRECTORY] [--topologies all|NAME,...] [--sample N]\n"
           "                [--only TEXT] [--results FILE] [--keep] [--list] FILE...\n",
           stderr);
     return 2;
@@ -382,14 +393,19 @@ static int usage(void)
 static bool parse_flags(struct runner *r, int argc, char **argv, const char **server, const char **other,
                         const char **kind)
 {
-    static const struct option flags[] = {
-        {"server", required_argument, NULL, 's'}, {"loops", required_argument, NULL, 'l'},
-        {"jobs", required_argument, NULL, 'j'},   {"certs", required_argument, NULL, 'c'},
-        {"only", required_argument, NULL, 'o'},   {"results", required_argument, NULL, 'r'},
-        {"kind", required_argument, NULL, 'k'},   {"keep", no_argument, NULL, 'K'},
-        {"list", no_argument, NULL, 'L'},         {"topologies", required_argument, NULL, 'T'},
-        {"sample", required_argument, NULL, 'S'}, {"known", required_argument, NULL, 'N'},
-        {"other", required_argument, NULL, 'O'},  {NULL, 0, NULL, 0}};
+    static const struct option flags[] = {{"server", required_argument, NULL, 's'},
+                                          {"loops", required_argument, NULL, 'l'},
+                                          {"jobs", required_argument, NULL, 'j'},
+                                          {"certs", required_argument, NULL, 'c'},
+                                          {"only", required_argument, NULL, 'o'},
+                                          {"results", required_argument, NULL, 'r'},
+                                          {"kind", required_argument, NULL, 'k'},
+                                          {"keep", no_argument, NULL, 'K'},
+                                          {"list", no_argument, NULL, 'L'},
+                                          {"topologies", required_argument, NULL, 'T'},
+                                          {"sample", required_argument, NULL, 'S'},
+                                          {"other", required_argument, NULL, 'O'},
+                                          {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", flags, NULL)) != -1;) {
         switch (c) {
         case 's':
@@ -428,10 +444,6 @@ static bool parse_flags(struct runner *r, int argc, char **argv, const char **se
             break;
         case 'S':
             r->sample = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'N':
-            if (!file_read(optarg, &r->known))
-                return false;
             break;
         default:
             return false;
@@ -509,7 +521,8 @@ int main(int argc, char **argv)
     r->scale = scale == NULL ? 1 : (unsigned)strtoul(scale, NULL, 10);
     if (r->scale == 0)
         r->scale = 1;
-    r->jobs = (cpus < 1 ? 1 : cpus > 8 ? 8 : (unsigned)cpus) * (r->scale > 1 ? 3 : 4); /* most of them wait */
+    r->jobs = (cpus < 1 ? 1 : cpus > 8 ? 8 : (unsigned)cpus) * JOBS_PER_CPU;
+    r->places = getenv("SCENARIO_ONLY");
     r->topologies = 1u << TOPOLOGY_SINGLE;
     if (!parse_flags(r, argc, argv, &server, &other, &kind))
         return free(r), usage();
@@ -528,11 +541,9 @@ int main(int argc, char **argv)
     free(r->scripts);
     if (r->results != NULL)
         fclose(r->results);
-    bytes_free(&r->known);
     if (ok && !r->list && r->topologies != 1u << TOPOLOGY_SINGLE)
-        printf("matrix: %lu cells played, %lu known failures, %lu not applicable\n",
-               r->counts[OUTCOME_PASS] + r->counts[OUTCOME_FAIL] + r->counts[OUTCOME_KNOWN],
-               r->counts[OUTCOME_KNOWN], r->counts[OUTCOME_NOT_APPLICABLE]);
+        printf("matrix: %lu cells played, %lu not applicable\n",
+               r->counts[OUTCOME_PASS] + r->counts[OUTCOME_FAIL], r->counts[OUTCOME_NOT_APPLICABLE]);
     if (ok && !r->list)
         printf("%lu passed, %lu failed, %lu skipped\n", r->counts[OUTCOME_PASS], r->counts[OUTCOME_FAIL],
                r->counts[OUTCOME_SKIP]);

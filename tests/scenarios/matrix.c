@@ -26,20 +26,24 @@ bool matrix_samples(struct cell cell, unsigned every)
     return every <= 1 || (sum % every == 0 && cell.scenario->retry.len == 0);
 }
 
-/* Returns the last two components of a path. */
-static const char *short_path(const char *path)
+static unsigned count_servers(const struct step *steps, size_t count)
 {
-    const char *at = path + strlen(path);
-    for (int slashes = 0; at > path && (slashes += at[-1] == '/') < 2;)
-        at--;
-    return at;
+    unsigned servers = 0;
+    for (size_t i = 0; i < count; i++) {
+        servers += steps[i].word_count > 0 && slice_eq(steps[i].words[0], SLICE_LIT("server"));
+        servers += count_servers(steps[i].body, steps[i].body_count);
+    }
+    return servers;
 }
 
-bool matrix_lists(slice list, struct cell cell)
+unsigned cell_processes(struct cell cell)
 {
-    char line[600];
-    const struct scenario *s = cell.scenario;
-    snprintf(line, sizeof line, "\n%s %s %.*s\n", topology_names[cell.topology], short_path(s->file),
-             (int)s->title.len, (const char *)s->title.ptr);
-    return list.len > 0 && memmem(list.ptr, list.len, line, strlen(line)) != NULL;
+    /* A topology has its servers and the proxy. */
+    static const unsigned per_server[TOPOLOGY_COUNT] = {[TOPOLOGY_SINGLE] = 1,
+                                                        [TOPOLOGY_CLUSTER] = 4,
+                                                        [TOPOLOGY_OPERATOR] = 4,
+                                                        [TOPOLOGY_LEAF] = 3,
+                                                        [TOPOLOGY_GATEWAY] = 5};
+    unsigned servers = count_servers(cell.scenario->steps, cell.scenario->step_count);
+    return servers == 0 ? 1 : servers * per_server[cell.topology];
 }

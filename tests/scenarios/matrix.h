@@ -1,4 +1,4 @@
-/* matrix.h: the cells of the topology matrix, and the list of those that are known to fail.
+/* matrix.h: the cells of the topology matrix.
  *
  * A cell is one scenario in one topology. On a single server the runner starts the server itself; in the
  * other topologies it starts topology/main.py in its place. README.md describes the topologies.
@@ -23,7 +23,7 @@ bool matrix_read_topologies(const char *list, unsigned *mask);
  * scenarios that ask for a retry: they depend on the clock, and a topology makes every step slower. */
 bool matrix_samples(struct cell cell, unsigned every);
 
-/* Returns true if `list` has the line "TOPOLOGY DIRECTORY/FILE TITLE" of this cell. */
-bool matrix_lists(slice list, struct cell cell);
+/* Returns the number of processes that the cell starts, at least 1. A step in a loop counts once. */
+unsigned cell_processes(struct cell cell);
 
 #endif

@@ -164,8 +164,9 @@ void play_publish(struct play *p); /* it goes on, whatever is waited for */
 /* The message or other line at the front of what was read, if it is all there. */
 slice conn_message(const struct io_conn *conn);
 
-/* verb_ask.c: NAME asks SUBJECT ~ REGEX */
+/* verb_ask.c: NAME asks SUBJECT ~ REGEX, NAME elects SERVER SUBJECT */
 bool conn_asks(struct play *p, struct io_conn *conn);
+bool conn_elects(struct play *p, struct io_conn *conn);
 
 /* verb_misc.c */
 bool verb_file(struct play *p);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # selftest.sh RUNNER SERVER CERTS SANITIZER: the runner must fail every scenario of must_fail.bad, and keep to its rules for
-# retries and known failures. SANITIZER is that of the build, or "none".
+# retries. SANITIZER is that of the build, or "none".
 set -uo pipefail
 runner=$1 server=$2 certs=$3 sanitizer=$4
 if [ ! -x "$server" ]; then
@@ -25,7 +25,7 @@ outcomes() {
     local expected=$1 title=$2 seen
     shift 2
     seen=$(SCENARIO_STEP_MS=20000 "$runner" --server "$server" --only "$title" "$@" "$here/retries.bad" |
-        grep -oE '^(RETRY|FAIL|PASS|KNOWN|N/A)' | xargs)
+        grep -oE '^(RETRY|FAIL|PASS|N/A)' | xargs)
     total=$((total + 1))
     if [ "$seen" = "$expected" ]; then good=$((good + 1)); else echo "FAIL $title: '$seen', expected '$expected'"; fi
 }
@@ -37,10 +37,7 @@ if [ "$sanitizer" = none ]; then
 else
     outcomes FAIL "asks for a retry"
 fi
-printf '#\nleaf scenarios/retries.bad %s\n' "fails once" passes crashes >"$STATE/known"
-rmdir "$STATE"/tried*
-outcomes KNOWN "fails once" --topologies leaf --known "$STATE/known"
-outcomes FAIL passes --topologies leaf --known "$STATE/known"
+SCENARIO_ONLY=$here/retries.bad:$(grep -n '^scenario passes' "$here/retries.bad" | cut -d : -f 1) outcomes PASS s
 outcomes N/A passes --topologies gateway
 echo "$good passed, $((total - good)) failed"
 [ "$good" = "$total" ]

@@ -698,6 +698,8 @@ static bool conn_word(struct play *p, struct io_conn *conn)
         return conn_reaches(p, conn);
     if (play_is(p, 1, "asks"))
         return conn_asks(p, conn);
+    if (play_is(p, 1, "elects"))
+        return conn_elects(p, conn);
     if (play_is(p, 1, "publishes"))
         return conn_publishes(p, conn);
     if (play_is(p, 1, "published"))
