@@ -11,8 +11,9 @@ Each command installs the packages that it needs (with apt-get, as root or by su
 
   run [midge flags]       build the server and its tools, and start the server in the foreground
   check [TYPE]            run the quick unit tests and a few scenarios; needs no network
-  test [TYPE] [PATTERN]   run every test, or those whose name matches PATTERN, and print the counts
-  soak [MINUTES]          run the long campaigns: fresh seeds, the whole topology matrix, real faults, fuzzers (60)
+  test [TYPE] [PATTERN]   run the tests of the gate, or any test whose name matches PATTERN, and print the counts
+  soak [MINUTES]          run all other tests and the long campaigns: fresh seeds, the topology matrix, real faults,
+                          fuzzers (60)
   lint                    check layout, layering, types and suspicious code of C, shell and Python
   build [TYPE] [TARGET...]
                           build everything, or these targets, in build/TYPE; the target "programs" is the server and
@@ -42,8 +43,8 @@ Each command installs the packages that it needs (with apt-get, as root or by su
 
 TYPE is release (the default), debug, asan or tsan.
 MIDGE_DECODE=OFF leaves out `midge decode` and `midge capture`, and so needs no libpcap.
-MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing Go server or client library an
-error instead of a reason to skip tests. CI sets both.
+MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing peer or tool an error instead
+of a reason to skip tests. CI sets both.
 TEXT
 }
 
@@ -129,7 +130,7 @@ cmd_check() {
     is_test_type "$type" || die "usage: ./build.sh check [release | debug | asan | tsan]"
     cmd_build "$type" quick-tests
     say "checking $type"
-    env -u NATS_SERVER tools/test.sh "build/$type" -C Quick -L quick
+    env -u NATS_SERVER tools/run_tests.py "build/$type" -C Quick -L quick
 }
 
 cmd_test() {
@@ -141,9 +142,10 @@ cmd_test() {
         say "a peer is missing: the tests that need it are skipped"
     fi
     export_peers
-    cmd_build "$type"
+    # The gate of a release build also compiles the benchmarks and the tests that only the soak run plays.
+    if [ $# -eq 0 ] && [[ $type == ?san ]]; then cmd_build "$type" gate-tests; else cmd_build "$type"; fi
     say "testing $type"
-    tools/test.sh "build/$type" -R "${1:-.}"
+    if [ $# -eq 0 ]; then tools/run_tests.py "build/$type" -LE soak; else tools/run_tests.py "build/$type" -R "$1"; fi
 }
 
 cmd_clean() {

@@ -100,6 +100,7 @@ function(midge_module name)
 endfunction()
 
 include(${CMAKE_CURRENT_LIST_DIR}/allocator.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/test_plan.cmake)
 
 # midge_program(NAME FOLDER DEPENDS targets...): FOLDER/*.c but main.c, and those of its parts, are a library
 # that tests link, too.
@@ -166,6 +167,8 @@ function(midge_tests)
     midge_warnings_for(${sources})
     add_custom_target(quick-tests)
     add_dependencies(quick-tests programs)
+    add_custom_target(gate-tests)
+    add_dependencies(gate-tests programs)
     foreach(src ${sources})
         get_filename_component(name ${src} NAME_WE)
         midge_test(${name} ${src})
@@ -189,12 +192,11 @@ function(midge_test name)
         target_link_libraries(${name} PRIVATE midge-unit)
     endif()
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(${name} PROPERTIES TIMEOUT 300)
+    midge_add_test(${name} ${name})
     # These tests run in one thread, where ThreadSanitizer has nothing to find.
     if(MIDGE_SANITIZE STREQUAL "thread" AND (CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/sim$" OR
         name MATCHES "^test_(codec_.*|js_config|meta_engine|meta_lead|store_crash|store_model|server_sim)$"))
         set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
-        set_tests_properties(${name} PROPERTIES DISABLED ON)
+        midge_test_properties(${name} DISABLED ON)
     endif()
 endfunction()

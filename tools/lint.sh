@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# lint.sh: everything that is judged without running it. Prints the findings; exit status 1 when there are any.
+# lint.sh: the checks that read the sources without running them. Prints the findings, and exits with 1 if there are any.
 #
-#   C        layout (clang-format), layers and private headers (layers.py), suspicious code (clang-tidy, cppcheck)
+#   C        layout (clang-format), layers and private headers (layers.py), suspicious code (clang-tidy)
 #   shell    shellcheck
 #   Python   flake8; mypy, strict outside tests
 #
-# What clang-tidy and cppcheck passed before and did not change since is left out: the results are in the user's cache,
-# which all checkouts share.
+# lint.sh cppcheck: runs only cppcheck, which is too slow for the gate and belongs to the soak run.
+#
+# clang-tidy and cppcheck leave out the files that passed before and have not changed. Their results are in the user's
+# cache, which all checkouts share.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 bad=()
@@ -19,19 +21,16 @@ check() {
     printf 'lint: %s, %d s\n' "$name" $((SECONDS - start)) >&2
 }
 
-# The list of the topology matrix's known failures may have no line that its first version lacked.
-known_failures_only_shrink() {
-    local list=tests/scenarios/known_failures.txt first
-    first=$(git log --format=%H --diff-filter=A -- "$list" | head -n 1)
-    git show "$first:$list" | awk 'NR == FNR { old[$0]; next }
-        !/^#/ && !($0 in old) { print "lint: a new known failure: " $0; bad = 1 } END { exit bad }' - "$list"
-}
-
 ./build.sh deps lint || exit
 ./build.sh gen || exit # the compile commands, and what sources include
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/midge
 mkdir -p build/lint "$cache/cppcheck"
-mapfile -t c_files < <(git ls-files 'runtime/*.c' 'server/*.c') # what runs at a user's; the rest has tests, or is one
+if [ "${1:-}" = cppcheck ]; then
+    exec cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
+        --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \
+        -I . -I runtime/include -I runtime runtime server
+fi
+mapfile -t c_files < <(git ls-files 'runtime/*.c' 'server/*.c')
 mapfile -t layout_files < <(git ls-files '*.c' '*.h')
 mapfile -t shell_files < <(git ls-files '*.sh' .ci/run)
 mapfile -t python_files < <(git ls-files '*.py')
@@ -43,12 +42,8 @@ check shellcheck shellcheck -x -e SC2317,SC2015,SC2016 "${shell_files[@]}"
 check flake8 flake8 --max-line-length 120 "${python_files[@]}"
 check mypy mypy --cache-dir build/lint/mypy "${python_files[@]}"
 check 'mypy, strict' mypy --cache-dir build/lint/mypy --strict "${typed_files[@]}"
-check 'known failures' known_failures_only_shrink
 check layers tools/layers.py
 check clang-format clang-format-14 --dry-run -Werror "${layout_files[@]}"
-check cppcheck cppcheck -q --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 \
-    --suppress=missingIncludeSystem --cppcheck-build-dir="$cache/cppcheck" -j "$(nproc)" \
-    -I . -I runtime/include -I runtime runtime server
 check clang-tidy tools/tidy.py build/release "${c_files[@]}"
 find "$cache/tidy" -type f -mtime +30 -delete
 

@@ -1,21 +1,25 @@
 #!/usr/bin/env bash
-# soak.sh [MINUTES]: the campaigns that are too long for CI (default: 60 minutes, after the builds).
+# soak.sh [MINUTES]: all tests that are not in the gate, and the campaigns that are too long for it (default: 60 minutes).
 #
-# The tests of the static binaries under qemu, of the image and of an installation ("platforms") come first, outside of MINUTES.
-# The whole topology matrix runs next, on midge and on the Go server, and then the tests of real processes with random
-# delays ("jitter"). Their time counts, but they always run to their end. What
-# remains, and at least a quarter of MINUTES, goes to simulations with fresh seeds (half), real processes under faults
-# (a quarter) and the fuzzers (a quarter). SOAK_PARTS selects some of "platforms matrix jitter simulations faults fuzzers".
-# SOAK_SEED sets the first seed. A failing seed is appended to tests/sim/failed_seeds.txt, where it is a test from then on.
-# The logs are in build/soak. The last line is "N passed, N failed", counted in campaigns.
+#   part          what it runs                                                                     its time
+#   tests         the tests with the label "soak", in the release, asan and tsan builds; cppcheck  outside of MINUTES
+#   platforms     the static binaries under qemu, musl, the image, an installation                 outside of MINUTES
+#   matrix        the whole topology matrix, on midge and on the Go server                         counts, runs to its end
+#   jitter        the tests of real processes, with random delays                                  counts, runs to its end
+#   simulations   every simulation, with fresh seeds                                               half of the rest
+#   faults        real processes under faults                                                      a quarter of the rest
+#   fuzzers       every fuzzer                                                                     a quarter of the rest
+#
+# The rest is at least a quarter of MINUTES. SOAK_PARTS selects parts, and SOAK_SEED sets the first seed. A failing seed is
+# appended to tests/sim/failed_seeds.txt. The logs are in build/soak. The last line is "N passed, N failed", in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-minutes=${1:-60} parts=" ${SOAK_PARTS:-platforms matrix jitter simulations faults fuzzers} "
+minutes=${1:-60} parts=" ${SOAK_PARTS:-tests platforms matrix jitter simulations faults fuzzers} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
 
-./build.sh deps test && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
+./build.sh deps test abi package static-armv7 cross image && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
 export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server} NODE_PATH=$PWD/build/npm/node_modules
 mkdir -p "$out"
 
@@ -27,9 +31,10 @@ campaign() {
     printf '%s %s (%d s): %s\n' "$result" "$name" $((SECONDS - start)) "$(tail -n 1 "$out/$name.log")"
 }
 
+outside_gate() { ./build.sh build "$1" && tools/run_tests.py "build/$1" -L soak; }
+
 matrix() {
-    "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all \
-        --known tests/scenarios/known_failures.txt tests/scenarios
+    "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all tests/scenarios
 }
 
 # simulate NAME SECONDS: runs one fresh seed after the other, and stops at the first that fails.
@@ -44,6 +49,10 @@ simulate() {
     return 1
 }
 
+if [[ $parts == *" tests "* ]]; then
+    for type in release asan tsan; do campaign "tests-$type" outside_gate "$type"; done
+    campaign cppcheck tools/lint.sh cppcheck
+fi
 if [[ $parts == *" platforms "* ]]; then
     campaign cross tools/cross.sh
     campaign musl tools/portable.sh musl
@@ -57,7 +66,7 @@ if [[ $parts == *" matrix "* ]]; then
 fi
 if [[ $parts == *" jitter "* ]]; then
     campaign jitter env LD_PRELOAD="$PWD/$build/tests/jitter.so" JITTER_MS=200 SCENARIO_TIMEOUT_SCALE=2 \
-        tools/test.sh "$build" -R '^(scenarios_|fabric_|client_)'
+        tools/run_tests.py "$build" -R '^(scenarios_|fabric_|mixed_|client_)'
 fi
 left=$((minutes * 60 - SECONDS))
 [ "$left" -ge $((minutes * 15)) ] || left=$((minutes * 15))

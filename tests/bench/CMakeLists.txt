@@ -17,12 +17,11 @@ file(GLOB codec_cases CONFIGURE_DEPENDS codec_*_cases.c)
 midge_warnings_for(${codec_cases})
 target_sources(bench_codec PRIVATE ${codec_cases})
 target_link_options(bench_codec PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
-add_test(NAME codec_allocations COMMAND bench_codec --check)
+midge_add_test(codec_allocations bench_codec --check)
 
 # A sanitizer keeps freed memory.
 if(NOT MIDGE_SANITIZE AND CMAKE_SYSTEM_NAME STREQUAL "Linux")
-    add_test(NAME memory_returns COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/growth.py --server $<TARGET_FILE:midge> --check-memory)
-    set_tests_properties(memory_returns PROPERTIES TIMEOUT 300)
+    midge_add_test(memory_returns ${CMAKE_CURRENT_SOURCE_DIR}/growth.py --server $<TARGET_FILE:midge> --check-memory)
 endif()
 
 # The load generators: nats_load*.c are one program, js_load*.c, mqtt_load.c, fabric_load.c, identity_load.c and cluster_load.c others with

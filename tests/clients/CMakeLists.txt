@@ -9,40 +9,27 @@ foreach(name test_libnats test_libnats_js test_libnats_keys)
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 endforeach()
 
-set(client_env SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge CERTS=${CMAKE_BINARY_DIR}/certs LOOPS=2)
-add_test(NAME client_libnats COMMAND test_libnats WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_libnats_js COMMAND test_libnats_js WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_libnats_keys COMMAND test_libnats_keys WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js COMMAND node tests/clients/client.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_backup COMMAND node tests/clients/backup.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_buckets COMMAND node tests/clients/buckets.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_origin COMMAND node tests/clients/origin.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_mqtt COMMAND node tests/clients/mqtt.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_faults COMMAND node tests/clients/faults.mjs 25 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_faults_large COMMAND node tests/clients/faults.mjs 12 1 16000 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_replace COMMAND node tests/clients/replace.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_mosquitto COMMAND node tests/clients/mosquitto.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_browser COMMAND node tests/clients/browser.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME client_js_sourcing COMMAND node tests/clients/sourcing.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(client_libnats client_libnats_js client_libnats_keys
-    client_js client_js_backup client_js_buckets client_js_origin
-    client_js_faults client_js_faults_large client_js_replace client_js_mqtt client_js_sourcing client_mosquitto client_browser
-    PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
-    FIXTURES_REQUIRED certs)
+# midge_client_test(NAME COMMAND...)
+function(midge_client_test name)
+    midge_add_test(client_${name} ${ARGN})
+    midge_test_properties(client_${name} FIXTURES_REQUIRED certs
+        ENVIRONMENT "SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge;CERTS=${CMAKE_BINARY_DIR}/certs;LOOPS=2")
+endfunction()
 
-# Operators, accounts and who lets their users in; features of streams on one server and on three.
-foreach(test callout accounts ocsp watching streams guards rolling keys keys_guards)
-    add_test(NAME client_js_${test} COMMAND node tests/clients/${test}.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(client_js_${test} PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
-        FIXTURES_REQUIRED certs)
+foreach(test libnats libnats_js libnats_keys)
+    midge_client_test(${test} test_${test})
 endforeach()
-
-# The cluster view, the password, the alert rules, and the dashboard in Chromium.
-foreach(test monitoring dashboard)
-    add_test(NAME client_js_${test} COMMAND node tests/clients/${test}.mjs WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(client_js_${test} PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 600 SKIP_RETURN_CODE 77
-        FIXTURES_REQUIRED certs)
+midge_client_test(js node tests/clients/client.mjs)
+midge_client_test(js_faults node tests/clients/faults.mjs 25)
+midge_client_test(js_faults_large node tests/clients/faults.mjs 12 1 16000)
+foreach(test mosquitto browser)
+    midge_client_test(${test} node tests/clients/${test}.mjs)
 endforeach()
+foreach(test accounts backup buckets callout dashboard guards keys keys_guards monitoring mqtt ocsp origin replace rolling
+             sourcing streams watching)
+    midge_client_test(js_${test} node tests/clients/${test}.mjs)
+endforeach()
+set_tests_properties(client_js_monitoring client_js_dashboard PROPERTIES TIMEOUT 600)
 
 # Eclipse Paho has no file for pkg-config.
 find_library(PAHO paho-mqtt3cs)
@@ -52,7 +39,5 @@ if(PAHO)
     target_include_directories(test_paho PRIVATE ${CMAKE_SOURCE_DIR}/tests/unit ${CMAKE_SOURCE_DIR}/runtime/include)
     target_link_libraries(test_paho PRIVATE ${PAHO} PkgConfig::CUNIT)
     set_target_properties(test_paho PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    add_test(NAME client_paho COMMAND test_paho WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(client_paho PROPERTIES ENVIRONMENT "${client_env}" TIMEOUT 300 SKIP_RETURN_CODE 77
-        FIXTURES_REQUIRED certs)
+    midge_client_test(paho test_paho)
 endif()

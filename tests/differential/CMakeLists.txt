@@ -6,16 +6,15 @@ foreach(name client_lines json_texts permissions)
         ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
     target_link_libraries(differential_${name} PRIVATE midge-account midge-codec)
     set_target_properties(differential_${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    add_test(NAME differential_${name} COMMAND differential_${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(differential_${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77)
+    midge_add_test(differential_${name} differential_${name})
 endforeach()
 
 # Lines and permissions are asked of midge, too, with two loops. COUNT is of lines, and of whole configurations.
 set(count_client_lines 10000)
 set(count_permissions 3)
 foreach(name client_lines permissions)
-    add_test(NAME differential_${name}_midge COMMAND differential_${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(differential_${name}_midge PROPERTIES TIMEOUT 300
+    midge_add_test(differential_${name}_midge differential_${name})
+    set_tests_properties(differential_${name}_midge PROPERTIES
         ENVIRONMENT "SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge;LOOPS=2;COUNT=${count_${name}}")
 endforeach()
 
@@ -24,6 +23,6 @@ midge_warnings_for(histories.c)
 add_executable(differential_histories histories.c)
 target_link_libraries(differential_histories PRIVATE midge-history)
 set_target_properties(differential_histories PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-add_test(NAME differential_histories_midge COMMAND differential_histories WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(differential_histories_midge PROPERTIES TIMEOUT 300
+midge_add_test(differential_histories_midge differential_histories)
+set_tests_properties(differential_histories_midge PROPERTIES
     ENVIRONMENT "SERVER_UNDER_TEST=${CMAKE_BINARY_DIR}/midge")

@@ -4,12 +4,11 @@ add_executable(test_embed test_embed.c)
 target_include_directories(test_embed PRIVATE ../unit)
 target_link_libraries(test_embed PRIVATE libmidge PkgConfig::CUNIT Threads::Threads)
 set_target_properties(test_embed PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-add_test(NAME test_embed COMMAND test_embed WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+midge_add_test(test_embed test_embed)
 set_tests_properties(test_embed PROPERTIES TIMEOUT 600)
 
 # A program without sanitizers cannot link a library that has them.
 if(NOT MIDGE_SANITIZE)
-    add_test(NAME embed_installed COMMAND tests/embed/test_installed.sh ${CMAKE_BINARY_DIR}
-        WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    midge_add_test(embed_installed tests/embed/test_installed.sh ${CMAKE_BINARY_DIR})
     set_tests_properties(embed_installed PROPERTIES TIMEOUT 600)
 endif()

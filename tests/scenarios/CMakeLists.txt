@@ -1,5 +1,5 @@
-# The scenario runner, and its scenarios played on midge with 1 and with 4 loops. It shares no code with the server
-# but the slice header: what judges must not be built from what is judged.
+# The scenario runner and its tests. The runner shares no code with the server but the slice header, so that a fault
+# in the server cannot hide in both.
 set(scenario_gen ${CMAKE_CURRENT_BINARY_DIR}/gen)
 file(MAKE_DIRECTORY ${scenario_gen})
 file(GLOB scenario_sources CONFIGURE_DEPENDS *.c)
@@ -36,56 +36,68 @@ if(NOT MIDGE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
     set_target_properties(jitter PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 endif()
 
-add_test(NAME certs COMMAND ${CMAKE_SOURCE_DIR}/tests/certs.sh ${CMAKE_BINARY_DIR}/certs)
+midge_add_test(certs tests/certs.sh ${CMAKE_BINARY_DIR}/certs)
 set_tests_properties(certs PROPERTIES FIXTURES_SETUP certs)
 
-# The sanitizers look at the one that has more threads.
-set(loop_counts 1 4)
-if(MIDGE_SANITIZE)
-    set(loop_counts 4)
-endif()
-foreach(loops ${loop_counts})
-    set(test scenarios_${loops}loop)
-    if(loops GREATER 1)
-        string(APPEND test s)
-    endif()
-    add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-        COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops ${loops} --certs ${CMAKE_BINARY_DIR}/certs
-            --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios)
-    set_tests_properties(${test} PROPERTIES TIMEOUT 1500 COST 300 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
+# midge_scenario_test(NAME PROCESSES COMMAND...): a test whose runner starts at most so many server processes at once.
+# A sanitized server costs twice as much, and gets longer timeouts.
+function(midge_scenario_test name processes)
+    set(jobs ${processes})
     if(MIDGE_SANITIZE)
-        set_tests_properties(${test} PROPERTIES ENVIRONMENT "SCENARIO_TIMEOUT_SCALE=4")
+        math(EXPR jobs "${processes} / 2")
     endif()
-endforeach()
+    midge_add_test(${name} ${ARGN} --jobs ${jobs} --certs ${CMAKE_BINARY_DIR}/certs)
+    set_tests_properties(${name} PROPERTIES PROCESSORS ${processes} TIMEOUT 1500 COST ${processes}00 FIXTURES_REQUIRED certs)
+    if(MIDGE_SANITIZE)
+        set_tests_properties(${name} PROPERTIES ENVIRONMENT SCENARIO_TIMEOUT_SCALE=4)
+    endif()
+endfunction()
 
-# A fixed sample of the topology matrix; `./build.sh soak` plays all of it.
-if(NOT MIDGE_SANITIZE)
-    add_test(NAME matrix_sample WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-        COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops 2 --topologies cluster,operator,leaf,gateway --sample 6
-            --known tests/scenarios/known_failures.txt tests/scenarios)
-    set_tests_properties(matrix_sample PROPERTIES TIMEOUT 900 COST 100)
+# Reads a list of scenario files, one a line, into a variable.
+function(midge_scenario_list file result)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+    file(STRINGS ${file} files REGEX "^[^#]")
+    list(TRANSFORM files PREPEND tests/scenarios/)
+    set(${result} ${files} PARENT_SCOPE)
+endfunction()
+
+# Every scenario once, with four loops. Those of the fabric take most of the time, and have a runner of their own.
+set(on_midge scenario --server ${CMAKE_BINARY_DIR}/midge)
+file(GLOB directories CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} */*.scn)
+list(TRANSFORM directories REPLACE "/[^/]*$" "")
+list(REMOVE_DUPLICATES directories)
+list(REMOVE_ITEM directories tests/scenarios/fabric)
+midge_scenario_test(scenarios_fabric 16 ${on_midge} --loops 4 tests/scenarios/fabric)
+midge_scenario_test(scenarios_4loops 8 ${on_midge} --loops 4 ${directories})
+
+if(MIDGE_SANITIZE)
+    midge_scenario_list(sanitized.txt files)
+    midge_scenario_test(scenarios_sanitized 16 ${on_midge} --loops 4 ${files})
+else()
+    midge_scenario_test(scenarios_1loop 16 ${on_midge} --loops 1 tests/scenarios)
+    # A fixed sample of the topology matrix. The soak run also plays all of it.
+    midge_scenario_test(matrix_sample 16 ${on_midge} --loops 2 --topologies cluster,operator,leaf,gateway --sample 6
+        tests/scenarios)
 endif()
 
-# A few quick files for `./build.sh check`. A full run has played them already.
+# A few quick files for `./build.sh check`. A full run plays them anyway.
 add_test(NAME scenarios_quick CONFIGURATIONS Quick WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/scenarios
-    COMMAND scenario --server ${CMAKE_BINARY_DIR}/midge --loops 2 client/delivery.scn client/permissions.scn
+    COMMAND ${on_midge} --loops 2 --jobs 8 client/delivery.scn client/permissions.scn
         accounts/streams.scn jetstream/publish.scn jetstream/gets.scn fabric/imports.scn)
+set_tests_properties(scenarios_quick PROPERTIES PROCESSORS 8)
 midge_quick(scenarios_quick scenario midge)
 
 # Servers of both kinds in one system, each in both places.
+midge_scenario_list(mixed.txt files)
 foreach(first midge go)
-    set(test fabric_${first}_first)
-    add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-        COMMAND tests/scenarios/peers.sh ${first} $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge
-            --certs ${CMAKE_BINARY_DIR}/certs --results ${CMAKE_BINARY_DIR}/${test}.tsv tests/scenarios/fabric)
-    set_tests_properties(${test} PROPERTIES TIMEOUT 900 COST 200 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
-    if(MIDGE_SANITIZE)
-        set_tests_properties(${test} PROPERTIES ENVIRONMENT "SCENARIO_TIMEOUT_SCALE=4")
+    set(on_both tests/scenarios/peers.sh ${first} $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge)
+    midge_scenario_test(fabric_${first}_first 16 ${on_both} tests/scenarios/fabric)
+    if(NOT MIDGE_SANITIZE)
+        midge_scenario_test(mixed_${first}_first 8 ${on_both} ${files})
     endif()
 endforeach()
 
 # The runner itself: what it must not let pass.
-add_test(NAME scenario_selftest WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-    COMMAND tests/scenarios/selftest.sh $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge ${CMAKE_BINARY_DIR}/certs
-        $<IF:$<BOOL:${MIDGE_SANITIZE}>,${MIDGE_SANITIZE},none>)
-set_tests_properties(scenario_selftest PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED certs)
+midge_add_test(scenario_selftest tests/scenarios/selftest.sh $<TARGET_FILE:scenario> ${CMAKE_BINARY_DIR}/midge
+    ${CMAKE_BINARY_DIR}/certs $<IF:$<BOOL:${MIDGE_SANITIZE}>,${MIDGE_SANITIZE},none>)
+set_tests_properties(scenario_selftest PROPERTIES FIXTURES_REQUIRED certs)

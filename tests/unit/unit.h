@@ -20,12 +20,19 @@ struct unit_test {
 #fn, fn       \
     }
 
+/* Names each test before it runs, so that the last line of a program that hangs or crashes shows where. */
+static inline void unit_announce(void)
+{
+    printf("RUN %s\n", CU_get_current_test()->pName);
+    fflush(stdout);
+}
+
 static inline int unit_run(const char *suite, const struct unit_test *tests, size_t count, int argc,
                            char **argv)
 {
     if (CU_initialize_registry() != CUE_SUCCESS)
         return 2;
-    CU_pSuite s = CU_add_suite(suite, NULL, NULL);
+    CU_pSuite s = CU_add_suite_with_setup_and_teardown(suite, NULL, NULL, unit_announce, NULL);
     for (size_t i = 0; i < count; i++) {
         if (argc < 2 || strcmp(argv[1], tests[i].name) == 0)
             CU_add_test(s, tests[i].name, tests[i].run);

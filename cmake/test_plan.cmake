@@ -1,0 +1,93 @@
+# Which test runs where, and how much of the machine it takes. docs/internals/testing.md gives the reasons.
+#
+# Each list holds regular expressions for whole test names. A test that is in no list belongs to the gate, runs without
+# the Go server, and takes one processor. In each type of build, the tests outside the gate get the label "soak".
+
+# Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.
+set(MIDGE_SOAK_TESTS
+    "scenarios_1loop" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*"
+    "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)"
+    "differential_(client_lines|json_texts|permissions)"
+    "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard)" "client_browser"
+    "deb" "dist" "image" "install_from_git" "portable" "codec_alone")
+
+# Tests of the gate that get the pinned Go server.
+set(MIDGE_TESTS_WITH_GO "mixed_(midge|go)_first" "test_store_(interop|interop_backup|kill|directory|tool)")
+
+# Tests that also compare with the Go server when they get one. The soak run plays each of them as with_go_NAME.
+set(MIDGE_TESTS_ALSO_WITH_GO
+    "test_stream_.*" "test_(catchup|source_engine|js_api|program|read_index|store_upgrade)"
+    "client_js_(backup|keys_guards)" "capture")
+
+# The gate under AddressSanitizer and UndefinedBehaviorSanitizer: unit tests, simulations and the fuzzers' seeds.
+set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "certs" "scenarios_sanitized")
+
+# The gate under ThreadSanitizer: the tests that cross threads.
+set(MIDGE_TSAN_TESTS
+    "test_(auth|blocking|delivery|embed|epoch|http_client|mailbox|node_checks|profile|program|raft_shard|sublist)"
+    "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_storage)"
+    "client_libnats(_js)?" "certs" "scenarios_sanitized")
+
+# The budget of a run is so many server processes for each processor. A server mostly waits for timers, whereas a
+# test that computes takes a whole processor's share. tools/run_tests.py passes the same number to CTest.
+set(MIDGE_PROCESSES_PER_CPU 16)
+
+# Tests that mostly wait for up to three servers, and their share of the budget.
+set(MIDGE_WAITING_TESTS
+    "(with_go_)?client_.*" "differential_.*" "(with_go_)?capture" "start" "identity"
+    "(with_go_)?test_(consumer_go|raft_interop|raft_process|store_interop.*|store_upgrade|stalled_disk|embed)")
+set(MIDGE_WAITING_SHARE 6)
+
+# midge_is_listed(NAME LIST RESULT): sets RESULT to whether an expression of the list matches the test's name.
+function(midge_is_listed name list result)
+    set(${result} OFF PARENT_SCOPE)
+    foreach(pattern ${${list}})
+        if(name MATCHES "^(${pattern})$")
+            set(${result} ON PARENT_SCOPE)
+        endif()
+    endforeach()
+endfunction()
+
+# midge_add_test(NAME COMMAND...): adds a test that runs at the top of the source tree, and applies the plan to it. If
+# the command names a target, the target `gate-tests` builds it. The caller may set further properties, and appends to
+# ENVIRONMENT_MODIFICATION and LABELS instead of replacing them.
+function(midge_add_test name program)
+    add_test(NAME ${name} COMMAND ${program} ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    midge_is_listed(${name} MIDGE_SOAK_TESTS in_soak)
+    midge_is_listed(${name} MIDGE_TESTS_WITH_GO with_go)
+    midge_is_listed(${name} MIDGE_WAITING_TESTS waits)
+    set(in_gate ON)
+    if(MIDGE_SANITIZE STREQUAL "address")
+        midge_is_listed(${name} MIDGE_ASAN_TESTS in_gate)
+    elseif(MIDGE_SANITIZE STREQUAL "thread")
+        midge_is_listed(${name} MIDGE_TSAN_TESTS in_gate)
+    endif()
+    if(in_soak OR NOT in_gate)
+        set_property(TEST ${name} APPEND PROPERTY LABELS soak)
+    elseif(TARGET ${program})
+        add_dependencies(gate-tests ${program})
+    endif()
+    if(NOT in_soak AND NOT with_go)
+        set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT_MODIFICATION NATS_SERVER=unset:)
+    endif()
+    if(waits)
+        set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_WAITING_SHARE})
+    else()
+        set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_PROCESSES_PER_CPU})
+    endif()
+    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+    midge_is_listed(${name} MIDGE_TESTS_ALSO_WITH_GO also_with_go)
+    if(also_with_go)
+        midge_add_test(with_go_${name} ${program} ${ARGN})
+    endif()
+endfunction()
+
+# midge_test_properties(NAME PROPERTY VALUE...): sets properties of a test, and of its twin with the Go server.
+function(midge_test_properties name)
+    cmake_parse_arguments(PARSE_ARGV 1 M "" "" "")
+    foreach(test ${name} with_go_${name})
+        if(TEST ${test})
+            set_tests_properties(${test} PROPERTIES ${M_UNPARSED_ARGUMENTS})
+        endif()
+    endforeach()
+endfunction()
