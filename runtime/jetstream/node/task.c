@@ -3,7 +3,6 @@
 #include "base/container_of.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/account.h"
-#include "jetstream/node/backup/refill.h"
 #include "jetstream/node/backup/restore.h"
 #include "jetstream/node/backup/snapshot.h"
 #include "jetstream/node/checks.h"
@@ -19,11 +18,11 @@
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/stream_goal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +40,7 @@ struct work {
     bool elsewhere; /* the leader replies, or the server that applies the log entry */
     struct codec_out state, mirror, sources, object, cluster;
     uint64_t count;
+    struct stream_goal goal; /* of a JS_STREAM_CREATE */
     struct consumer_waiter counted;
     struct leader_waiter checked;
     bool stale;                 /* no quorum has confirmed that the info is current */
@@ -256,73 +256,35 @@ static void stream_made(void *ctx)
     finish_as(w, true);
 }
 
-static void open_created(void *ctx)
+static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
 {
-    struct work *w = ctx;
+    struct work *w = CONTAINER_OF(g, struct work, goal);
     struct hosted_stream *h = w->stream;
-    bool ok = hosted_stream_open(h, &w->task->stream_config, w->task->created, &w->failure);
-    if (ok) {
-        js_load_open_consumers(h, w->consumers);
+    if (result == STREAM_GOAL_STOPPED) {
+        give_up(w);
+    } else if (result == STREAM_GOAL_FAILED) {
+        w->failure = g->failure;
+        finish_as(w, false);
+    } else {
+        enlist(w);
         hosted_group_set(&h->group, w->task->group);
         h->just_created = true;
         hosted_stream_run(h);
-    } else {
-        strike(w); /* it does not end with the stream */
-        hosted_stream_close(h, true);
-    }
-    h->restored = NULL;
-    if (ok)
         hosted_source_when_settled(h, stream_made, w);
-    else
-        finish_as(w, false);
-}
-
-static void open_found(void *ctx)
-{
-    struct work *w = ctx;
-    if (w->shard->stopped) {
-        give_up(w);
-        return;
-    }
-    enlist(w);
-    open_created(w);
-}
-
-/* In a cluster it may be one that lies there, and has much to look through: then the task does not end with
- * the stream. */
-static void open_file(struct work *w)
-{
-    struct hosted_stream *h = w->stream;
-    const struct stream_config *c = &w->task->stream_config;
-    strike(w);
-    if (!hosted_stream_prepare(h, c, w->task->created, &w->failure)) {
-        hosted_stream_close(h, true);
-        finish_as(w, false);
-    } else if (!hosted_stream_slow_open(h, c, w->task->created, open_found, w)) {
-        open_found(w);
     }
 }
 
-/* A backup that is to lie in memory comes there first. */
 static void create_stream(struct work *w)
 {
-    struct hosted_stream *h = w->stream;
-    const struct stream_config *c = &w->task->stream_config;
-    h->restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL;
-    if (c->storage == STORE_FILE) {
-        open_file(w);
-        return;
-    }
-    if (h->restored == NULL) {
-        open_created(w);
-        return;
-    }
-    if (hosted_stream_prepare(h, c, w->task->created, &w->failure) &&
-        js_refill_begin(h, c, open_created, w, &w->failure))
-        return;
-    strike(w);
-    hosted_stream_close(h, true);
-    finish_as(w, false);
+    strike(w); /* The goal reports it if the stream closes. */
+    w->goal = (struct stream_goal){.stream = w->stream,
+                                   .shard = w->shard,
+                                   .config = &w->task->stream_config,
+                                   .created = w->task->created,
+                                   .consumers = w->consumers,
+                                   .restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL,
+                                   .done = stream_opened};
+    stream_goal_reach(&w->goal);
 }
 
 static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)

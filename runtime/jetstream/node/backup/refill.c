@@ -163,6 +163,8 @@ void js_refill_end(struct hosted_stream *h)
     struct js_refill *f = h->refill;
     if (f == NULL)
         return;
+    if (f->from != NULL && f->fn != NULL) /* Only the stop of its shard interrupts a copy. */
+        f->fn(f->ctx);
     close_source(h);
     if (f->to != NULL)
         store_close(f->to, js_shard_now(h->shard));

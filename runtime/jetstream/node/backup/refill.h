@@ -11,8 +11,8 @@
 
 struct consumer_store;
 
-/* Starts the copy, and pauses the stream's tasks. `fn` is called when it has finished or failed, unless the
- * shard stops first, and then calls hosted_stream_open. Returns false with the failure if nothing was
+/* Starts the copy, and pauses the stream's tasks. `fn` is called once: when the copy has finished or failed,
+ * or when the shard stops. Returns false with the failure if nothing was
  * started. */
 bool js_refill_begin(struct hosted_stream *, const struct stream_config *, void (*fn)(void *ctx), void *ctx,
                      struct js_failure *);

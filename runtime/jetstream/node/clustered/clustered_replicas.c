@@ -14,10 +14,10 @@
 #include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/recovery/slow_open.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/stream_goal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +45,8 @@ struct order {
     uint64_t meta_index; /* of the meta group's log, when it was given; 0: during a catch-up */
     struct replica_config replica;
     struct js_waiter *asked;    /* NULL: nobody waits */
-    struct js_preload *preload; /* of what it creates; or NULL */
-    bool prepared;              /* MAKE has made the engine, and waits for the preload */
+    struct js_preload *preload; /* of the consumer that it creates; or NULL */
+    struct stream_goal goal;    /* of a MAKE that opens the stream */
     struct arena *arena;
 };
 
@@ -83,63 +83,39 @@ static void complain(const struct order *o, const char *what, const struct js_fa
 
 static void finish(struct order *o);
 
-static void not_made(struct order *o, const struct js_failure *why)
+static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
 {
-    complain(o, "make", why);
-    reply_to_client(o, why);
-    hosted_stream_close(o->stream, false);
-    if (o->replicated)
-        js_replicas_reopen(o->stream);
-    finish(o);
-}
-
-static void open_stream(void *ctx)
-{
-    struct order *o = ctx;
+    struct order *o = CONTAINER_OF(g, struct order, goal);
     struct hosted_stream *h = o->stream;
-    struct js_failure why = {0};
-    if (o->shard->stopped) {
+    o->asked = o->replica.waiter;
+    if (result == STREAM_GOAL_STOPPED) {
         free_order(o);
         return;
     }
-    js_preload_offer(o->preload);
-    if (!hosted_stream_open(h, &o->config, o->created, &why) ||
-        (o->replicated && !replica_open(h) && !js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES))) {
-        not_made(o, &why);
-        return;
+    if (result == STREAM_GOAL_REACHED) {
+        hosted_stream_run(h);
+        reply_to_client(o, NULL);
+        hosted_stream_wake(h);
+    } else {
+        complain(o, "make", &g->failure);
+        reply_to_client(o, &g->failure);
+        if (o->replicated)
+            js_replicas_reopen(h);
     }
-    hosted_stream_run(h);
-    reply_to_client(o, NULL);
-    hosted_stream_wake(h);
     finish(o);
 }
 
-/* Opens the store when the group's files are ready. It finishes the order. */
-static void open_files(struct order *o)
-{
-    if (!js_preload_await(o->preload, &o->post) &&
-        !hosted_stream_slow_open(o->stream, &o->config, o->created, open_stream, o))
-        open_stream(o);
-}
-
-/* It finishes the order. */
+/* Opens the stream, and then finishes the order. */
 static void make_stream(struct order *o)
 {
-    struct hosted_stream *h = o->stream;
-    struct js_failure why = {0};
-    if (o->replicated) {
-        o->replica.waiter = o->asked;
-        h->replica = replica_new(h, &o->replica);
-        o->asked = h->replica != NULL ? NULL : o->asked;
-    }
-    if ((o->replicated && h->replica == NULL && !js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES)) ||
-        !hosted_stream_prepare(h, &o->config, o->created, &why)) {
-        not_made(o, &why);
-        return;
-    }
-    o->prepared = true;
-    o->preload = o->replicated ? js_preload_group(h, &o->replica) : NULL;
-    open_files(o);
+    o->replica.waiter = o->asked;
+    o->goal = (struct stream_goal){.stream = o->stream,
+                                   .shard = o->shard,
+                                   .config = &o->config,
+                                   .created = o->created,
+                                   .replica = o->replicated ? &o->replica : NULL,
+                                   .done = stream_opened};
+    stream_goal_reach(&o->goal);
 }
 
 /* [stream's loop] The API loop has dropped the stream's name. */
@@ -383,7 +359,7 @@ static bool must_wait(struct order *o)
 {
     struct hosted_stream *h = o->stream;
     return hosted_stream_defer(h, &o->post) ||
-           (o->kind == MAKE && o->reset && !o->prepared && hosted_stream_await_groups(h, &o->post)) ||
+           (o->kind == MAKE && o->reset && hosted_stream_await_groups(h, &o->post)) ||
            (o->kind == MAKE_CONSUMER && js_preload_await(consumer_preload(o), &o->post)) ||
            ((o->kind == MAKE_CONSUMER || o->kind == END_CONSUMER) && hosted_stream_throttle(h, &o->post));
 }
@@ -400,10 +376,6 @@ static void run_order(struct net_task *task, struct net_loop *l)
     if (must_wait(o)) {
         if (o->kind == MAKE_CONSUMER && !o->replicated)
             hosted_consumer_prepare(h, o->consumer_name, &o->consumer);
-        return;
-    }
-    if (o->prepared) {
-        open_files(o);
         return;
     }
     if ((o->kind == MAKE || o->kind == ALONE) && hosted_stream_is_open(h) && !regroup(o)) {

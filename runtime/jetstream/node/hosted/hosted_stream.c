@@ -573,8 +573,6 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
 {
     JS_ASSERT_OWNER(h->shard);
     struct store *store = NULL;
-    if (h->engine == NULL && !hosted_stream_prepare(h, c, created, why))
-        return false;
     enum store_rc rc =
         c->storage == STORE_FILE ? open_files(h, c, created, &store) : open_memory(h, c, &store);
     if (rc != STORE_OK)

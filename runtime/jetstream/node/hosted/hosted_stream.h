@@ -136,11 +136,12 @@ static inline bool hosted_stream_is_open(const struct hosted_stream *h)
 /* [API loop] Returns a NEW stream for the shard, or NULL on allocation failure. The caller ends it with
  * hosted_stream_release. */
 struct hosted_stream *hosted_stream_new(struct js_shard *, struct js_account *, slice name);
+/* Only stream_goal.c calls the next two functions. */
 /* Creates the engine of a NEW or CLOSED stream and subscribes to its subjects. Returns false with the
  * failure; the caller must then close the stream. */
 bool hosted_stream_prepare(struct hosted_stream *, const struct stream_config *, int64_t created,
                            struct js_failure *);
-/* Creates the store or recovers it from its directory, after preparing the stream if necessary. The engine
+/* Creates the store of a PREPARED stream, or recovers it from its directory. The engine
  * scans the messages in later turns. Returns false with the failure; the caller must then close the stream.
  */
 bool hosted_stream_open(struct hosted_stream *, const struct stream_config *, int64_t created,

@@ -15,6 +15,7 @@
 #include "jetstream/node/view.h"
 #include "store/files.h"
 #include "jetstream/node/hosted/task_queue.h"
+#include "jetstream/node/hosted/stream_goal.h"
 
 #include <midge/duration.h>
 #include <stdio.h>
@@ -41,12 +42,9 @@ struct js_unrecovered {
 struct recovery {
     struct net_task post; /* first */
     struct js_node *node;
-    struct js_shard *shard;
     struct js_account *account;
-    struct hosted_stream *stream;
+    struct stream_goal goal; /* it owns the consumers */
     struct stream_config config;
-    int64_t created;
-    struct found_consumer *consumers;
     char name[JS_NAME_MAX + 1];
     bool complete; /* these are all */
     bool large;    /* see hosted_stream_is_large_recovery */
@@ -165,11 +163,11 @@ static void log_restored(const struct recovery *t)
     size_t count = 0;
     struct log *log = t->node->options.log;
     slice account = t->account->account->name;
-    store_state(stream_store(t->stream->engine), &st);
-    codec_duration_text((js_shard_now(t->shard) - t->begun) / 1000 * 1000, span);
+    store_state(stream_store(t->goal.stream->engine), &st);
+    codec_duration_text((js_shard_now(t->goal.shard) - t->begun) / 1000 * 1000, span);
     log_inf(log, "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
             LOG_SLICE(account), t->name, span);
-    for (const struct found_consumer *c = t->consumers; c != NULL; c = c->next)
+    for (const struct found_consumer *c = t->goal.consumers; c != NULL; c = c->next)
         count++;
     if (count > 0)
         log_inf(log, "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account),
@@ -191,25 +189,18 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-static void open_stream(void *ctx)
+static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
 {
-    struct recovery *t = ctx;
-    struct hosted_stream *h = t->stream;
-    struct js_failure why = {0};
-    if (t->shard->stopped) {
-        /* the end has closed it */
-    } else if (h->engine != NULL && hosted_stream_open(h, &t->config, t->created, &why)) {
+    struct recovery *t = CONTAINER_OF(g, struct recovery, goal);
+    t->failed = result == STREAM_GOAL_FAILED;
+    if (t->failed)
+        warn(g->stream, SLICE_EMPTY, g->failure.text);
+    if (result == STREAM_GOAL_REACHED)
         log_restored(t);
-        js_load_open_consumers(h, t->consumers);
-        if (t->complete) /* else somebody may still need what nobody seems to */
-            stream_check_interest(h->engine);
-    } else {
-        warn(h, SLICE_EMPTY, why.text);
-        hosted_stream_close(h, false);
-        t->failed = true;
-    }
+    if (result == STREAM_GOAL_REACHED && t->complete) /* An unreadable consumer may need any message. */
+        stream_check_interest(g->stream->engine);
     stream_config_free(&t->config);
-    js_load_free_consumers(t->consumers);
+    js_load_free_consumers(g->consumers);
     t->post.fn = run_recovered;
     net_post(t->node->api_loop, &t->post);
 }
@@ -217,16 +208,13 @@ static void open_stream(void *ctx)
 static void run_open(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
-    struct hosted_stream *h = t->stream;
-    bool stopped = t->shard->stopped;
+    struct hosted_stream *h = t->goal.stream; /* The API loop may free `t` before the goal returns. */
+    const struct js_shard *shard = t->goal.shard;
     (void)l;
-    t->begun = js_shard_now(t->shard);
+    t->begun = js_shard_now(shard);
     log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
             LOG_SLICE(t->account->account->name), t->name);
-    if (!stopped && h->engine != NULL && hosted_stream_slow_open(h, &t->config, t->created, open_stream, t))
-        return;
-    open_stream(t);
-    if (!stopped)
+    if (!stream_goal_reach(&t->goal) && !shard->stopped)
         hosted_stream_resume(h);
 }
 
@@ -239,30 +227,19 @@ static void run_subscribed(struct net_task *task, struct net_loop *l)
     t->node->opening_large += t->large;
     js_start_check_ready(t->node);
     t->post.fn = run_open;
-    net_post(t->shard->loop, &t->post);
+    net_post(t->goal.shard->loop, &t->post);
 }
 
 /* Subscribes for the stream and its consumers. The stream's tasks wait until it is open. */
-static void subscribe(struct recovery *t)
-{
-    struct hosted_stream *h = t->stream;
-    struct js_failure why = {0};
-    hosted_stream_pause(h);
-    if (!hosted_stream_prepare(h, &t->config, t->created, &why)) {
-        hosted_stream_close(h, false);
-        return;
-    }
-    for (const struct found_consumer *c = t->consumers; c != NULL; c = c->next)
-        hosted_consumer_prepare(h, c->name, &c->config);
-    t->large = hosted_stream_is_large_recovery(h);
-}
-
 static void run_prepare(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
     (void)l;
-    if (!t->shard->stopped)
-        subscribe(t);
+    if (!t->goal.shard->stopped) {
+        hosted_stream_pause(t->goal.stream);
+        stream_goal_subscribe(&t->goal);
+        t->large = hosted_stream_is_large_recovery(t->goal.stream);
+    }
     t->post.fn = run_subscribed;
     net_post(t->node->api_loop, &t->post);
 }
@@ -371,12 +348,14 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     }
     t->post.fn = run_prepare;
     t->node = l->node;
-    t->shard = h->shard;
     t->account = l->account;
-    t->stream = h;
+    t->goal = (struct stream_goal){.stream = h,
+                                   .shard = h->shard,
+                                   .config = &t->config,
+                                   .created = m->created,
+                                   .consumers = consumers,
+                                   .done = stream_opened};
     snprintf(t->name, sizeof t->name, "%s", h->name);
-    t->created = m->created;
-    t->consumers = consumers;
     t->complete = !l->incomplete;
     l->node->opening++;
     l->node->subscribing++;

@@ -1,0 +1,101 @@
+#include "jetstream/node/hosted/stream_goal.h"
+
+#include "jetstream/node/backup/refill.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/replica/replica.h"
+
+#include <assert.h>
+
+static void end(struct stream_goal *g, enum stream_goal_result result)
+{
+    js_preload_end(&g->group);
+    if (result == STREAM_GOAL_FAILED)
+        hosted_stream_close(g->stream, false);
+    if (result != STREAM_GOAL_STOPPED)
+        g->stream->restored = NULL;
+    g->done(g, result);
+}
+
+static bool subscribe(struct stream_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
+    if (g->replica != NULL) {
+        h->replica = replica_new(h, g->replica);
+        if (h->replica == NULL)
+            return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+        g->replica->waiter = NULL;
+    }
+    h->restored = g->restored;
+    if (!hosted_stream_prepare(h, g->config, g->created, &g->failure))
+        return false;
+    for (const struct found_consumer *c = g->consumers; c != NULL; c = js_load_next(c)) {
+        const struct found_consumer_info info = js_load_describe(c);
+        hosted_consumer_prepare(h, info.name, info.config);
+    }
+    g->step = STREAM_GOAL_GROUP;
+    return true;
+}
+
+void stream_goal_subscribe(struct stream_goal *g)
+{
+    JS_ASSERT_OWNER(g->shard);
+    if (!subscribe(g))
+        hosted_stream_close(g->stream, false);
+}
+
+static void on_store(void *goal)
+{
+    stream_goal_reach(goal);
+}
+
+static void on_group(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    stream_goal_reach(CONTAINER_OF(task, struct stream_goal, resume));
+}
+
+static bool open_all(struct stream_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    assert(g->step == STREAM_GOAL_OPEN && h->state == HOSTED_STREAM_PREPARED);
+    js_preload_offer(g->group);
+    if (!hosted_stream_open(h, g->config, g->created, &g->failure))
+        return false;
+    if (g->replica != NULL && !replica_open(h))
+        return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    js_load_open_consumers(h, g->consumers);
+    return true;
+}
+
+bool stream_goal_reach(struct stream_goal *g)
+{
+    JS_ASSERT_OWNER(g->shard);
+    struct hosted_stream *h = g->stream;
+    if (g->shard->stopped) {
+        end(g, STREAM_GOAL_STOPPED);
+        return false;
+    }
+    bool ok = g->step != STREAM_GOAL_SUBSCRIBE || subscribe(g);
+    if (ok && g->step == STREAM_GOAL_GROUP) {
+        g->step = STREAM_GOAL_STORE;
+        g->group = g->replica != NULL ? js_preload_group(h, g->replica) : NULL;
+        g->resume.fn = on_group;
+        if (js_preload_await(g->group, &g->resume))
+            return true;
+    }
+    if (ok && g->step == STREAM_GOAL_STORE) {
+        bool refills = g->restored != NULL && g->config->storage != STORE_FILE;
+        g->step = STREAM_GOAL_OPEN;
+        if (refills ? js_refill_begin(h, g->config, on_store, g, &g->failure)
+                    : hosted_stream_slow_open(h, g->config, g->created, on_store, g))
+            return true;
+        ok = !refills; /* Any other store that needs no job is opened by the next step. */
+    }
+    end(g, ok && open_all(g) ? STREAM_GOAL_REACHED : STREAM_GOAL_FAILED);
+    return false;
+}
