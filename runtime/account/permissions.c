@@ -1,5 +1,6 @@
 /* Permissions: compiled lists, and the cache of a connection. Responses stand in replies.c. */
 #include "account/permissions_private.h"
+#include "account/reply_prefix.h"
 
 #include "base/hash.h"
 #include <midge/json.h>
@@ -256,13 +257,23 @@ bool permissions_needs_filter(const struct permissions *p, slice subject, slice 
 {
     if (p == NULL || p->subscribe.deny == NULL || (queue.len == 0 && !codec_subject_has_wildcard(subject)))
         return false;
-    return subject_set_overlaps(p->subscribe.deny, subject, queue);
+    /* Any denied subject can stand behind a gateway's prefix. */
+    return subject_set_overlaps(p->subscribe.deny, subject, queue) ||
+           codec_subject_collide(subject, SLICE_LIT("_GR_.>")) ||
+           codec_subject_collide(subject, SLICE_LIT("$GR.>"));
+}
+
+static bool denies_delivery(const struct permissions *p, slice subject, slice queue)
+{
+    struct subject_set_hit hit = subject_set_ask(p->subscribe.deny, subject, queue);
+    return hit.plain || (queue.len > 0 && hit.queue_match);
 }
 
 bool permissions_deliver(const struct permissions *p, slice subject, slice queue)
 {
     if (p == NULL || p->subscribe.deny == NULL)
         return true;
-    struct subject_set_hit hit = subject_set_ask(p->subscribe.deny, subject, queue);
-    return !hit.plain && !(queue.len > 0 && hit.queue_match);
+    slice behind = reply_prefix_strip(subject);
+    return !denies_delivery(p, subject, queue) &&
+           (behind.len == subject.len || !denies_delivery(p, behind, queue));
 }

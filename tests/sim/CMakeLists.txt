@@ -136,6 +136,8 @@ midge_warnings_for(main_fabric_sim.c test_fabric_sim.c test_fabric_sim_bugs.c te
 midge_test(test_fabric_times test_fabric_times.c)
 midge_warnings_for(test_leaf_isolation.c)
 midge_test(test_leaf_isolation test_leaf_isolation.c)
+midge_warnings_for(test_prefixes.c)
+midge_test(test_prefixes test_prefixes.c)
 midge_warnings_for(test_dial_names.c)
 midge_test(test_dial_names test_dial_names.c)
 add_executable(fabric-sim main_fabric_sim.c)

@@ -14,6 +14,8 @@ static void init(struct link *l)
     l->peer.name = f->name;
     env_random(l->params->env, &f->subs.seed, sizeof f->subs.seed);
     env_random(l->params->env, &f->adverts.table.seed, sizeof f->adverts.table.seed);
+    env_random(l->params->env, &f->may_send.table.seed, sizeof f->may_send.table.seed);
+    f->may_get.table.seed = f->may_send.table.seed;
     codec_leaf_init(&l->parser);
     f->shadows.peer = &l->peer;
     leaf_introduce(f);
@@ -97,6 +99,8 @@ static void destroy(struct link *l)
     if (l->dial == NULL)
         leaf_inbound_state_drop(leaf_inbound_state_of(f));
     leaf_rules_free(atomic_load(&f->rules));
+    leaf_grants_free(&f->may_send);
+    leaf_grants_free(&f->may_get);
     cert_identity_free(f->cert);
     free(f->jwt);
     free(f->issuer);

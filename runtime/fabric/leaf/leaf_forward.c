@@ -7,16 +7,6 @@
 
 /* ---- to the peer ---- */
 
-/* It may answer this one, if its user is allowed to answer. */
-static void note_reply(struct leaf *f, const struct leaf_rules *rules, slice reply, int64_t now)
-{
-    if (reply.len == 0 || !permissions_tracks_replies(leaf_rules_user(rules)))
-        return;
-    outbox_lock(&f->link.conn.out);
-    principal_note_reply(&f->principal, reply, now);
-    outbox_unlock(&f->link.conn.out);
-}
-
 /* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does. */
 static bool wants_literally(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
@@ -38,7 +28,10 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     const struct leaf_rules *rules = leaf_rules_of(f);
     slice topic = leaf_rules_topic(m);
-    return leaf_rules_to_peer(rules, m->subject, to->group_count > 0 ? to->groups[0] : SLICE_EMPTY, topic) ||
+    if (leaf_withholds_mqtt_state(f, m->subject, topic))
+        return false;
+    slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
+    return leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
            (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
             leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject));
 }
@@ -47,7 +40,6 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
                          const struct delivery_frame *to, struct message *whole)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
-    const struct leaf_rules *rules = leaf_rules_of(f);
     if (!may_get(d, a, to, whole))
         return false;
     message_share(whole);
@@ -58,7 +50,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     bool known = leaf_rename_requestor(f, m, &hdr);
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
     struct frame_texts texts;
-    note_reply(f, rules, m->reply, d->loop->now);
+    leaf_note_sent(f, m, d->loop->now);
     bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
                 link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
@@ -70,30 +62,12 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
 {
-    (void)d;
-    return leaf_rules_to_peer(leaf_rules_of(leaf_of(link_of_peer(to))), subject, queue, SLICE_EMPTY);
+    return leaf_may_get(leaf_of(link_of_peer(to)), subject, queue, SLICE_EMPTY, d->loop->now);
 }
 
 const struct delivery_ops leaf_delivery_ops = {.send = send_message, .accepts = accepts};
 
 /* ---- from the peer ---- */
-
-static bool is_allowed(struct leaf *f, const struct message *m)
-{
-    struct link *l = &f->link;
-    enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), m->subject, leaf_rules_topic(m));
-    if (v == LEAF_BAD_TOPIC)
-        log_limited_key(
-            l->params->log, LOG_WRN, slice_str(l->label),
-            "%s - Publish Violation: an MQTT message was dropped, its user may not publish to the topic",
-            l->label);
-    if (v != LEAF_VIOLATION)
-        return v == LEAF_ALLOW;
-    if (principal_may_respond(&f->principal, &l->conn.out, m->subject, l->conn.loop->now, true))
-        return true;
-    leaf_permission_violation(f, true, m->subject);
-    return false;
-}
 
 /* Returns whether the mark names this server or another one of its cluster (frame.h). */
 static bool is_from_own_cluster(const struct leaf *f, slice via)
@@ -111,7 +85,7 @@ static bool is_from_own_cluster(const struct leaf *f, slice via)
 
 static bool allows(void *leaf, slice subject)
 {
-    return leaf_rules_from_peer(leaf_rules_of(leaf), subject, SLICE_EMPTY) == LEAF_ALLOW;
+    return leaf_peer_may_publish(&((struct leaf *)leaf)->link, subject);
 }
 
 static void publish(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
@@ -134,10 +108,11 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     struct traced t;
     if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
         return;
-    if (!is_allowed(f, &m.message)) {
+    if (!leaf_may_send(f, &m.message)) {
         frame_read_free(&m, &from);
         return;
     }
+    leaf_note_received(f, &m.message);
     slice via = frame_via(&from);
     from.requeued = via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
@@ -158,9 +133,4 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
 slice leaf_via(struct link *l)
 {
     return slice_str(leaf_of(l)->via);
-}
-
-bool leaf_peer_may_publish(struct link *l, slice subject)
-{
-    return leaf_rules_from_peer(leaf_rules_of(leaf_of(l)), subject, SLICE_EMPTY) == LEAF_ALLOW;
 }

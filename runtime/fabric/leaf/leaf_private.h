@@ -14,6 +14,8 @@
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_rules.c        decides which messages and interest may cross
+ *     leaf_grants.c       the reply subjects that crossing messages have opened
+ *     leaf_guard.c        authorizes each message by the rules and the grants
  *     leaf_permissions.c  applies permissions to a connection
  *     leaf_migration.c    gives up leadership while the hub is unreachable
  *     leaf_view.c         monitoring and system events */
@@ -24,6 +26,7 @@
 #include "base/container_of.h"
 #include "delivery/import_stream.h"
 #include "fabric/leaf/leaf_auth_private.h"
+#include "fabric/leaf/leaf_grants_private.h"
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/leaf/leaf_rules_private.h"
 #include "net/http_head.h"
@@ -54,6 +57,8 @@ struct leaf {
     struct cert_identity *cert; /* of a certificate that names the user */
     /* Set before registration, replaced after a hub's later INFO, and read under an epoch. */
     _Atomic(struct leaf_rules *) rules;
+    /* What the peer may send and get beyond the rules; under the outbox lock. */
+    struct leaf_grants may_send, may_get;
     bool greeted;       /* INFO has been sent to an accepted peer */
     bool secured;       /* the TLS handshake has completed */
     bool received_info; /* the first INFO has arrived; CONNECT replies to it */
@@ -276,6 +281,19 @@ const char *leaf_sign(const struct leaf *f, struct leaf_signature *s);
  * `info` or a spoke in `c` (either may be NULL). Returns false on allocation failure or a bad subject. */
 bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct codec_leaf_connect *c,
                     slice domain);
+
+/* ---- leaf_guard.c ---- */
+
+/* Returns whether the peer may publish the message. A violation may close the connection. */
+bool leaf_may_send(struct leaf *f, const struct message *m);
+/* [any, online] Returns whether the peer may get a message. The arguments are those of leaf_rules_to_peer. */
+bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now);
+/* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
+bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
+/* [any, online] Lets the peer reply to a message that is about to be sent to it. */
+void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
+/* Lets the peer get the replies to an authorized message of its own. */
+void leaf_note_received(struct leaf *f, const struct message *m);
 
 /* ---- leaf_interest.c ---- */
 

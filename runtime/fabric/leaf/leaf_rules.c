@@ -1,5 +1,6 @@
 #include "fabric/leaf/leaf_rules_private.h"
 
+#include "account/reply_prefix.h"
 #include "base/arena.h"
 #include "base/container_of.h"
 
@@ -31,6 +32,7 @@ struct leaf_rules {
         *asks;            /* `subscribe` is what our hub lets us subscribe to; NULL: we have no such list */
     struct rights rights; /* of the user */
     struct codec_permission sends; /* what is observed, as lists */
+    bool same_domain;
 };
 
 /* ---- making them ---- */
@@ -110,6 +112,7 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
         free(r);
         return NULL;
     }
+    r->same_domain = c->same_domain;
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
     if ((r->user == NULL || read_rights(r, permissions_json(r->user))) && compile(r, c))
         return r;
@@ -141,7 +144,8 @@ void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r)
 
 /* ---- asking them ---- */
 
-static bool is_internal(slice subject)
+/* Servers exchange this interest whatever the lists say. It opens nothing, as each message is checked. */
+static bool is_server_interest(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
            slice_starts(subject, SLICE_LIT("$GR.")) || slice_starts(subject, SLICE_LIT("_R_."));
@@ -157,7 +161,9 @@ static bool is_mqtt(slice subject)
 slice leaf_rules_topic(const struct message *m)
 {
     const slice stored = SLICE_LIT("$MQTT.msgs."), retained = SLICE_LIT("$MQTT.rmsgs.");
-    slice subject = is_mqtt(m->subject) ? m->subject : SLICE_EMPTY, topic;
+    slice subject = reply_prefix_strip(m->subject), topic;
+    if (!is_mqtt(subject))
+        return SLICE_EMPTY;
     if (slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY))) /* a consumer's delivery */
         subject = message_shown(m);
     if (slice_starts(subject, stored))
@@ -196,8 +202,6 @@ static bool may_get_topic(const struct permissions *p, slice subject, slice topi
 
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
 {
-    if (is_internal(subject) || slice_starts(subject, SLICE_LIT("$JS.ACK.")))
-        return LEAF_ALLOW;
     bool delivery = slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY)); /* our hub has judged its topic */
     if (!may_send(r->quiet, subject) || (!delivery && !may_send_topic(r->quiet, subject, topic)))
         return LEAF_IGNORE;
@@ -208,7 +212,7 @@ enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject
 
 enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice subject, slice queue)
 {
-    if (is_internal(subject) || codec_subject_has_wildcard(subject))
+    if (is_server_interest(subject) || codec_subject_has_wildcard(subject))
         return LEAF_ALLOW; /* what it may not have is held back message by message */
     /* Servers that know nothing of queue permissions advertise such interest in good faith. */
     if (!may_get(r->user, subject, queue))
@@ -218,9 +222,8 @@ enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice sub
 
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic)
 {
-    return is_internal(subject) ||
-           (may_get(r->user, subject, queue) && may_get(r->quiet, subject, queue) &&
-            may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic));
+    return may_get(r->user, subject, queue) && may_get(r->quiet, subject, queue) &&
+           may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic);
 }
 
 bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic)
@@ -244,9 +247,35 @@ static bool leaves_some(const struct codec_permission *p, slice subject)
     return some;
 }
 
+/* A server that serves MQTT from the other side's JetStream looks the sessions' stream up or creates it. */
+static bool allows_mqtt_api(const struct codec_permission *p)
+{
+    static const char *const calls[] = {"$JS.API.STREAM.INFO.$MQTT_sess", "$JS.API.STREAM.CREATE.$MQTT_sess",
+                                        "$JS.*.API.STREAM.INFO.$MQTT_sess",
+                                        "$JS.*.API.STREAM.CREATE.$MQTT_sess"};
+    bool some = false;
+    for (size_t i = 0; !some && i < sizeof calls / sizeof calls[0]; i++)
+        some = leaves_some(p, slice_str(calls[i]));
+    return some;
+}
+
+bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer)
+{
+    if (!is_mqtt(subject) || (from_peer ? permissions_publish(r->user, NULL, subject)
+                                        : permissions_subscribe(r->user, subject, SLICE_EMPTY)))
+        return false;
+    /* The subscribe list counts because this server may be the one that uses the other's JetStream. */
+    return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);
+}
+
+bool leaf_rules_same_domain(const struct leaf_rules *r)
+{
+    return r->same_domain;
+}
+
 bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue)
 {
-    if (is_internal(subject))
+    if (is_server_interest(subject))
         return true;
     if (r->asks != NULL && !codec_subject_has_wildcard(subject) && !may_get(r->asks, subject, queue))
         return false; /* the hub would take it for a breach */

@@ -6,7 +6,8 @@
  * of those permissions, configured deny lists, and JetStream's own subjects.
  *
  * "The peer" is always the other side. Rules are immutable, so any thread may query them. The state of
- * allow_responses is kept by the connection. See docs/spec/fabric.md 5.6 and 5.12. */
+ * allow_responses is kept by the connection. The subject of a message is passed without its gateway prefix
+ * (account/reply_prefix.h). See docs/spec/fabric.md 5.6 and 5.12. */
 #ifndef FABRIC_LEAF_RULES_PRIVATE_H
 #define FABRIC_LEAF_RULES_PRIVATE_H
 
@@ -22,6 +23,7 @@ struct leaf_rules_config {
     /* This server accepted the connection: `deny_sends` then filters only interest, so the peer may send
      * JetStream requests. */
     bool accepted;
+    bool same_domain; /* the peer has named this server's JetStream domain */
     /* Subject patterns that the peer may not send, and may not receive. */
     const slice *deny_sends, *deny_gets;
     size_t deny_sends_count, deny_gets_count;
@@ -63,6 +65,11 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
  * the topic: it may if it can create such consumers, which read the stream anyway, and no entry denies the
  * topic. */
 bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic);
+/* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
+ * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
+bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
+/* Returns `same_domain` of the configuration. */
+bool leaf_rules_same_domain(const struct leaf_rules *r);
 /* Returns whether the peer could send anything for this interest of ours. If not, it is not advertised. */
 bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue);
 

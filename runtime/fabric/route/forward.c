@@ -3,6 +3,7 @@
 #include "fabric/gateway/gateway_hooks.h"
 #include "fabric/traced.h"
 
+#include "account/reply_prefix.h"
 #include "delivery/peers.h"
 
 #include <stdio.h>
@@ -38,6 +39,13 @@ static void pace(struct origin *from, size_t waits, const struct message *m)
         from->stall = ORIGIN_PACING_NS;
 }
 
+static bool is_exported(const struct route *r, slice subject)
+{
+    const struct codec_permission *export = route_permissions_of(fabric_of(r))->export;
+    return export == NULL ||
+           (!route_denies(export, subject) && !route_denies(export, reply_prefix_strip(subject)));
+}
+
 /* `mark` goes before the queue groups; it may be empty. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *whole)
@@ -45,7 +53,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct route *r = route_of(link_of_peer(to->peer));
     if (from->after != NULL)
         r = beside(r, from->after);
-    if (route_denies(route_permissions_of(fabric_of(r))->export, whole->subject))
+    if (!is_exported(r, whole->subject))
         return false;
     message_share(whole); /* once for all peers */
     struct message bare, *m = whole;
@@ -133,7 +141,7 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
 {
     (void)d;
     (void)queue;
-    return !route_denies(route_permissions_of(fabric_of(route_of(link_of_peer(to))))->export, subject);
+    return is_exported(route_of(link_of_peer(to)), subject);
 }
 
 const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts = accepts};

@@ -1,0 +1,144 @@
+/* Authorizes the messages of a leaf connection in both directions, by its rules (leaf_rules_private.h) and by
+ * the grants that earlier messages have created. docs/internals/prefixes.md lists the cases. */
+#include "account/reply_prefix.h"
+#include "fabric/leaf/leaf_private.h"
+
+static bool is_import_reply(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("_R_."));
+}
+
+static bool is_ack(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$JS.ACK."));
+}
+
+static bool rules_allow_from_peer(const struct leaf *f, slice subject)
+{
+    return leaf_rules_from_peer(leaf_rules_of(f), subject, SLICE_EMPTY) == LEAF_ALLOW;
+}
+
+static bool rules_allow_to_peer(const struct leaf *f, slice subject)
+{
+    return leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+/* ---- grants ---- */
+
+static bool is_granted(struct leaf *f, struct leaf_grants *grants, slice subject, int64_t now)
+{
+    outbox_lock(&f->link.conn.out);
+    bool granted = leaf_grants_use(grants, subject, now);
+    outbox_unlock(&f->link.conn.out);
+    return granted;
+}
+
+void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now)
+{
+    slice reply = reply_prefix_strip(m->reply);
+    /* An import's reply is also recorded if the peer may only publish there: leaf_note_received needs it. */
+    bool grants = is_import_reply(reply) ? !rules_allow_from_peer(f, reply) || !rules_allow_to_peer(f, reply)
+                                         : is_ack(reply) && !rules_allow_from_peer(f, reply);
+    if (reply.len == 0 || (!grants && !permissions_tracks_replies(leaf_rules_user(leaf_rules_of(f)))))
+        return;
+    outbox_lock(&f->link.conn.out);
+    principal_note_reply(&f->principal, reply, now);
+    if (grants)
+        leaf_grants_add(&f->may_send, reply, now);
+    outbox_unlock(&f->link.conn.out);
+}
+
+void leaf_note_received(struct leaf *f, const struct message *m)
+{
+    slice reply = reply_prefix_strip(m->reply);
+    int64_t now = f->link.conn.loop->now;
+    if (!is_import_reply(reply) || rules_allow_to_peer(f, reply))
+        return;
+    outbox_lock(&f->link.conn.out);
+    /* A peer that was sent a request cannot claim its reply subject to read the other responders' replies. */
+    if (!leaf_grants_use(&f->may_send, reply, now))
+        leaf_grants_add(&f->may_get, reply, now);
+    outbox_unlock(&f->link.conn.out);
+}
+
+/* ---- MQTT's sessions ---- */
+
+/* Returns whether the peer may be a part of this side's JetStream. It then calls the API through the system
+ * account, and needs no permission for it in this one. */
+static bool may_extend_jetstream(const struct leaf *f)
+{
+    const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
+    return leaf_rules_same_domain(leaf_rules_of(f)) && system != NULL &&
+           ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
+}
+
+static bool hides_mqtt_state(const struct leaf *f, slice subject, slice topic, bool from_peer)
+{
+    return topic.len == 0 && leaf_rules_hides_mqtt_state(leaf_rules_of(f), subject, from_peer) &&
+           !may_extend_jetstream(f);
+}
+
+/* ---- to the peer ---- */
+
+bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now)
+{
+    subject = reply_prefix_strip(subject);
+    return leaf_rules_to_peer(leaf_rules_of(f), subject, queue, topic) ||
+           (is_import_reply(subject) && is_granted(f, &f->may_get, subject, now));
+}
+
+bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic)
+{
+    return hides_mqtt_state(f, reply_prefix_strip(subject), topic, false);
+}
+
+/* ---- from the peer ---- */
+
+bool leaf_peer_may_publish(struct link *l, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return rules_allow_from_peer(leaf_of(l), subject) &&
+           !hides_mqtt_state(leaf_of(l), subject, SLICE_EMPTY, true);
+}
+
+/* A delivery lets the peer settle that message. It does not let it pull the next one. */
+static bool has_grant(struct leaf *f, slice subject, slice payload)
+{
+    return (is_import_reply(subject) || (is_ack(subject) && !slice_starts(payload, SLICE_LIT("+NXT")))) &&
+           is_granted(f, &f->may_send, subject, f->link.conn.loop->now);
+}
+
+static void log_dropped(const struct link *l, const char *why)
+{
+    log_limited_key(l->params->log, LOG_WRN, slice_str(l->label), "%s - Publish Violation: %s", l->label,
+                    why);
+}
+
+bool leaf_may_send(struct leaf *f, const struct message *m)
+{
+    struct link *l = &f->link;
+    slice subject = reply_prefix_strip(m->subject), topic = leaf_rules_topic(m);
+    bool prefixed = subject.len != m->subject.len;
+    /* The other cluster would take it for a request that has been screened (jetstream/api/screen.h). */
+    if (prefixed && slice_starts(subject, SLICE_LIT("$JS.API.")))
+        return false;
+    enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject, topic);
+    if (v == LEAF_ALLOW && hides_mqtt_state(f, subject, topic, true)) {
+        log_dropped(l, "an MQTT session message was dropped, its user may use neither JetStream nor $MQTT.>");
+        return false;
+    }
+    if (v == LEAF_ALLOW || has_grant(f, subject, m->data))
+        return true;
+    if (v == LEAF_BAD_TOPIC)
+        log_dropped(l, "an MQTT message was dropped, its user may not publish to the topic");
+    if (v != LEAF_VIOLATION)
+        return false;
+    if (principal_may_respond(&f->principal, &l->conn.out, subject, l->conn.loop->now, true))
+        return true;
+    /* A correct peer sends these too: after a reconnect, or if it is midge 0.2.0. The connection stays. */
+    if (prefixed || is_import_reply(subject) || is_ack(subject) || slice_starts(subject, SLICE_LIT("$LDS.")))
+        log_dropped(l, "a reply or ack was dropped, its user may not publish to the subject");
+    else
+        leaf_permission_violation(f, true, subject);
+    return false;
+}

@@ -1,0 +1,309 @@
+/* No prefix exempts a message from permissions. Each row of a table is a short exchange with a scripted peer
+ * on a new connection, and is played behind every form of gateway prefix. docs/internals/prefixes.md names
+ * the checks.
+ * covers: FB-215 */
+#include "fabric/leaf/leaf_grants_private.h"
+#include "sim/sim_server.h"
+#include "unit.h"
+
+#define SECOND   INT64_C(1000000000)
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+
+#define REPLY     "_R_.AAAAAA.first1"
+#define REPLY_2   "_R_.AAAAAA.second"
+#define ACK       "$JS.ACK.S.C.1.1.1.0.0"
+#define ACK_2     "$JS.ACK.S.C.1.2.2.0.0"
+#define GATEWAY   "_GR_.cccccc.ssssss."
+#define SESSION   "$MQTT.sess.abc"
+#define SITE_ONLY "{allow: [\"site.>\"]}"
+
+static const char *const prefixes[] = {"", GATEWAY, "$GR.cccc.", GATEWAY GATEWAY, GATEWAY "$GR.cccc."};
+
+/* Clients may not use the servers' subjects, so this side's messages come from an unrestricted leaf node. */
+static const char hub_config[] =
+    "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\", compression: off }\n"
+    "system_account: SYS\naccounts { SYS { users: [{user: sys, password: p}] }, A { users: [\n"
+    "{user: open, password: p}\n"
+    "{user: allow, password: p, permissions: {publish: " SITE_ONLY ", subscribe: " SITE_ONLY "}}\n"
+    "{user: deny, password: p, permissions: {publish: {deny: \"admin.>\"}, subscribe: {deny: \"admin.>\"}}}\n"
+    "{user: talks, password: p, permissions: {publish: [\"site.>\", \"_R_.>\"], subscribe: " SITE_ONLY "}}\n"
+    "{user: responds, password: p, permissions: {publish: " SITE_ONLY ", allow_responses: true}}\n"
+    "{user: js, password: p, permissions: {publish: \"$JS.hub.API.>\", subscribe: " SITE_ONLY "}}\n"
+    "{user: store, password: p, permissions: {publish: " SITE_ONLY ", subscribe: \"$JS.site.API.>\"}}\n"
+    "{user: mqtt, password: p, permissions: {publish: \"$MQTT.>\", subscribe: \"$MQTT.>\"}}\n"
+    "]}}\n";
+
+enum direction { NONE, FROM_PEER, TO_PEER };
+
+struct row {
+    const char *user;
+    enum direction before; /* an allowed message that crosses first ... */
+    enum direction direction;
+    const char *reply; /* ... with this reply subject */
+    const char *subject, *payload;
+    bool passes;
+};
+
+static const struct row rows[] = {
+    /* The lists decide about the subject behind a prefix. */
+    {"allow", NONE, FROM_PEER, "", "site.a", "x", true},
+    {"allow", NONE, TO_PEER, "", "site.a", "x", true},
+    {"allow", NONE, FROM_PEER, "", "admin.a", "x", false},
+    {"allow", NONE, TO_PEER, "", "admin.a", "x", false},
+    {"deny", NONE, FROM_PEER, "", "admin.a", "x", false},
+    {"deny", NONE, TO_PEER, "", "admin.a", "x", false},
+    {"deny", NONE, FROM_PEER, "", REPLY, "x", true},
+    {"deny", NONE, TO_PEER, "", REPLY, "x", true},
+    {"deny", NONE, FROM_PEER, "", ACK, "+NXT", true},
+    /* The servers' own subjects are not exempt. */
+    {"allow", NONE, FROM_PEER, "", REPLY, "x", false},
+    {"allow", NONE, TO_PEER, "", REPLY, "x", false},
+    {"allow", NONE, FROM_PEER, "", ACK, "+ACK", false},
+    {"allow", NONE, TO_PEER, "", ACK, "+ACK", false},
+    {"allow", NONE, FROM_PEER, "", "$JS.FC.S.C.x", "x", false},
+    {"allow", NONE, TO_PEER, "", "$JS.FC.S.C.x", "x", false},
+    {"allow", NONE, FROM_PEER, "", "$LDS.x", "x", false},
+    {"allow", NONE, TO_PEER, "", "$LDS.x", "x", false},
+    {"allow", NONE, FROM_PEER, "", "_GR_.x", "x", false},
+    {"allow", NONE, TO_PEER, "", "_GR_.x", "x", false},
+    {"allow", NONE, FROM_PEER, "", "$GR.x", "x", false},
+    {"allow", NONE, TO_PEER, "", "$GR.x", "x", false},
+    {"deny", NONE, FROM_PEER, "", GATEWAY "$JS.API.CONSUMER.CREATE.S", "x", false},
+    /* A request opens its own reply subject, in the opposite direction. */
+    {"allow", TO_PEER, FROM_PEER, REPLY, REPLY, "x", true},
+    {"allow", TO_PEER, FROM_PEER, REPLY, REPLY_2, "x", false},
+    {"allow", TO_PEER, TO_PEER, REPLY, REPLY, "x", false},
+    {"allow", FROM_PEER, TO_PEER, REPLY, REPLY, "x", true},
+    {"allow", FROM_PEER, TO_PEER, REPLY, REPLY_2, "x", false},
+    {"allow", FROM_PEER, FROM_PEER, REPLY, REPLY, "x", false},
+    {"allow", TO_PEER, FROM_PEER, "in", "in", "x", false},
+    {"allow", FROM_PEER, TO_PEER, "in", "in", "x", false},
+    {"responds", TO_PEER, FROM_PEER, "in", "in", "x", true},
+    {"responds", TO_PEER, FROM_PEER, "in", "admin.a", "x", false},
+    /* A delivery lets the peer settle that message alone. */
+    {"allow", TO_PEER, FROM_PEER, ACK "@jobs", ACK, "+ACK", true},
+    {"allow", TO_PEER, FROM_PEER, ACK "@jobs", ACK, "+NXT", false},
+    {"allow", TO_PEER, FROM_PEER, ACK "@jobs", ACK_2, "+ACK", false},
+    {"allow", FROM_PEER, FROM_PEER, ACK "@jobs", ACK, "+ACK", false},
+    {"allow", FROM_PEER, TO_PEER, ACK "@jobs", ACK, "+ACK", false},
+    /* MQTT's messages are checked by their topic, and its sessions need a right to their stream. */
+    {"allow", NONE, FROM_PEER, "", "$MQTT.msgs.site.a", "x", true},
+    {"allow", NONE, TO_PEER, "", "$MQTT.msgs.site.a", "x", true},
+    {"js", NONE, FROM_PEER, "", "$MQTT.msgs.admin.a", "x", false},
+    {"js", NONE, TO_PEER, "", "$MQTT.rmsgs.admin.a", "x", false},
+    {"allow", NONE, FROM_PEER, "", SESSION, "x", false},
+    {"allow", NONE, TO_PEER, "", SESSION, "x", false},
+    {"js", NONE, FROM_PEER, "", SESSION, "x", true},
+    {"js", NONE, TO_PEER, "", "$MQTT.JSA.a.SP.b", "x", true},
+    {"store", NONE, TO_PEER, "", SESSION, "x", true},
+    {"mqtt", NONE, FROM_PEER, "", SESSION, "x", true},
+    {"mqtt", NONE, TO_PEER, "", SESSION, "x", true},
+};
+
+static struct sim_client *join(struct sim_server *hub, const char *user)
+{
+    static unsigned id;
+    struct sim_client *leaf = sim_peer_new(hub, 7422);
+    sim_client_expect(leaf, "\r\n");
+    id++;
+    sim_client_send(leaf,
+                    "CONNECT {\"user\":\"%s\",\"pass\":\"p\",\"name\":\"l%u\",\"cluster\":\"l%u\","
+                    "\"headers\":true}\r\n",
+                    user, id, id);
+    sim_client_expect(leaf, "LS+ $LDS.");
+    sim_client_send(leaf, "LS+ >\r\n");
+    sim_client_sync(leaf);
+    return leaf;
+}
+
+/* Sends a message and returns whether it arrives. A violation may close the sender. */
+static bool crosses(struct sim_client *from, struct sim_client *to, const char *prefix, const char *subject,
+                    const char *reply, const char *payload)
+{
+    const char *text;
+    char line[200];
+    sim_client_send(from, "LMSG %s%s %s %zu\r\n%s\r\n", prefix, subject, reply, strlen(payload), payload);
+    sim_client_settle(from, &text);
+    snprintf(line, sizeof line, "MSG %s%s ", prefix, subject);
+    return strstr(sim_client_sync(to), line) != NULL;
+}
+
+static void play(struct sim_server *hub, const struct row *r, const char *prefix)
+{
+    char reply[200];
+    struct sim_client *peer = join(hub, r->user), *own = join(hub, "open");
+    /* An ack subject gets one prefix at most: only then is its suffix recognised. */
+    bool plain = strchr(r->reply, '@') != NULL && strcmp(prefix, GATEWAY) != 0;
+    snprintf(reply, sizeof reply, "%s%s", plain ? "" : prefix, r->reply);
+    if (r->before != NONE)
+        CU_ASSERT_TRUE(r->before == FROM_PEER ? crosses(peer, own, "", "site.q", reply, "?")
+                                              : crosses(own, peer, "", "site.q", reply, "?"));
+    bool passed = r->direction == FROM_PEER ? crosses(peer, own, prefix, r->subject, "", r->payload)
+                                            : crosses(own, peer, prefix, r->subject, "", r->payload);
+    if (passed != r->passes)
+        fprintf(stderr, "row %td: %s%s %s\n", r - rows, prefix, r->subject,
+                passed ? "passed" : "was dropped");
+    CU_ASSERT_EQUAL(passed, r->passes);
+    sim_client_close(peer);
+    sim_client_close(own);
+}
+
+static void test_every_row_behind_every_prefix(void)
+{
+    for (size_t k = 0; k < COUNT(prefixes); k++) {
+        for (size_t i = 0; i < COUNT(rows); i++) {
+            struct sim_server *hub = sim_server_new(1 + i, 1 + k % 2, hub_config);
+            play(hub, &rows[i], prefixes[k]);
+            sim_server_free(hub);
+        }
+    }
+}
+
+static void test_a_responder_cannot_claim_the_reply_subject(void)
+{
+    struct sim_server *hub = sim_server_new(1, 2, hub_config);
+    struct sim_client *peer = join(hub, "talks"), *own = join(hub, "open");
+    CU_ASSERT_TRUE(crosses(own, peer, "", "site.q", REPLY, "?"));
+    CU_ASSERT_TRUE(crosses(peer, own, "", "site.q", REPLY, "?"));
+    CU_ASSERT_FALSE(crosses(own, peer, "", REPLY, "", "secret"));
+    sim_server_free(hub);
+}
+
+static void test_a_refused_reply_keeps_the_connection_and_opens_nothing(void)
+{
+    static const char *const subjects[] = {REPLY_2, ACK, "$LDS.x", (GATEWAY "admin.a")};
+    struct sim_server *hub = sim_server_new(1, 2, hub_config);
+    struct sim_client *peer = join(hub, "allow"), *own = join(hub, "open");
+    for (size_t i = 0; i < COUNT(subjects); i++)
+        CU_ASSERT_FALSE(crosses(peer, own, "", subjects[i], REPLY, "x"));
+    CU_ASSERT_FALSE_FATAL(sim_client_closed(peer));
+    CU_ASSERT_FALSE(crosses(own, peer, "", REPLY, "", "x"));
+    sim_server_free(hub);
+}
+
+static void test_a_trace_destination_is_checked_like_a_subject(void)
+{
+    static const char *const destinations[] = {"site.t", REPLY, ACK, "$LDS.x", SESSION};
+    struct sim_server *hub = sim_server_new(1, 2, hub_config);
+    struct sim_client *peer = join(hub, "allow"), *own = join(hub, "open");
+    for (size_t i = 0; i < COUNT(destinations); i++) {
+        char hdr[100];
+        int n = snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Trace-Dest: %s\r\n\r\n", destinations[i]);
+        sim_client_send(peer, "HMSG site.a %d %d\r\n%s\r\n", n, n, hdr);
+        sim_server_run(hub, SECOND);
+        snprintf(hdr, sizeof hdr, "MSG %s ", destinations[i]);
+        CU_ASSERT_EQUAL(strstr(sim_client_sync(own), hdr) != NULL, i == 0);
+    }
+    sim_server_free(hub);
+}
+
+static void test_an_extension_of_jetstream_shares_mqtt_sessions(void)
+{
+    struct sim_server *hub = sim_server_new(1, 2, hub_config);
+    struct sim_client *peer = join(hub, "allow"), *own = join(hub, "open");
+    CU_ASSERT_FALSE(crosses(peer, own, "", SESSION, "", "x"));
+    join(hub, "sys");
+    CU_ASSERT_TRUE(crosses(peer, own, "", SESSION, "", "x"));
+    sim_server_free(hub);
+}
+
+static void test_a_client_gets_no_denied_subject_behind_a_prefix(void)
+{
+    static const char *const subscriptions[] = {">", "_GR_.>", "$GR.>"};
+    for (size_t i = 0; i < COUNT(subscriptions); i++) {
+        const char *prefix = subscriptions[i][0] == '$' ? "$GR.cccc." : GATEWAY;
+        struct sim_server *hub = sim_server_new(1, 2, hub_config);
+        struct sim_client *client = sim_client_new(hub, false), *own = join(hub, "open");
+        sim_client_send(client, "CONNECT {\"user\":\"deny\",\"pass\":\"p\"}\r\nSUB %s 1\r\n",
+                        subscriptions[i]);
+        sim_client_sync(client);
+        CU_ASSERT_TRUE(crosses(own, client, prefix, "site.a", "", "x"));
+        CU_ASSERT_FALSE(crosses(own, client, prefix, "admin.a", "", "x"));
+        sim_server_free(hub);
+    }
+}
+
+static void test_a_route_exports_no_denied_subject_behind_a_prefix(void)
+{
+    struct sim_server *hub = sim_server_new(
+        1, 2,
+        "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\", compression: off }\n"
+        "cluster { name: c, listen: \"10.0.0.1:6222\", permissions { export { deny: \"admin.>\" } } }\n");
+    struct sim_server *other = sim_server_beside(
+        hub, 1,
+        "listen: \"10.0.0.2:4222\"\n"
+        "cluster { name: c, listen: \"10.0.0.2:6222\", routes: [\"nats://10.0.0.1:6222\"] }\n");
+    struct sim_client *client = sim_client_new(other, true), *own = join(hub, "open");
+    sim_client_send(client, "SUB > 1\r\n");
+    sim_server_run(hub, 3 * SECOND);
+    sim_client_send(own, "LMSG " GATEWAY "admin.a 1\r\nx\r\nLMSG " GATEWAY "site.a 1\r\nx\r\n");
+    CU_ASSERT_PTR_NULL(strstr(sim_client_expect(client, "site.a"), "admin.a"));
+    sim_server_free(hub);
+}
+
+/* Both ends are servers. Each imports a service of the other, and the site denies all else. */
+static void test_imported_services_work_through_restricted_links(void)
+{
+#define ACCOUNTS(user, export)                                                                             \
+    "no_auth_user: b\naccounts { A { users: [{user: a, password: p}" user                                  \
+    "], exports: [{service: " export "}] }\n"                                                              \
+                                     "B { users: [{user: b, password: p}], imports: [{service: {account: " \
+                                     "A, subject: " export "}}] } }\n"
+    struct sim_server *servers[2];
+    servers[0] = sim_server_new(
+        1, 2,
+        "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\" }\n" ACCOUNTS(
+            ", {user: l, password: p, permissions: {publish: " SITE_ONLY ", subscribe: " SITE_ONLY "}}",
+            "site.0"));
+    servers[1] = sim_server_beside(
+        servers[0], 2,
+        "listen: \"10.0.0.2:4222\"\n"
+        "leafnodes { remotes: [{url: \"nats://l:p@10.0.0.1:7422\", account: A}] }\n" ACCOUNTS("", "site.1"));
+    for (int i = 0; i < 2; i++) {
+        struct sim_client *requester = sim_client_new(servers[i], true);
+        struct sim_client *service = sim_client_new(servers[1 - i], false);
+        char reply[64];
+        sim_client_send(service,
+                        "CONNECT {\"user\":\"a\",\"pass\":\"p\",\"verbose\":false}\r\nSUB site.%d 1\r\n", i);
+        sim_server_run(servers[0], 3 * SECOND);
+        sim_client_send(requester, "SUB in 1\r\nPUB site.%d in 1\r\n?\r\n", i);
+        sim_client_expect(service, " 1 _R_.");
+        snprintf(reply, sizeof reply, "_R_.%s", sim_client_expect(service, " "));
+        sim_client_send(service, "PUB %s 6\r\nanswer\r\n", reply);
+        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_expect(requester, "answer"), "MSG in "));
+    }
+    sim_server_free(servers[0]);
+}
+
+static void test_grants_are_bounded_and_keep_what_is_in_use(void)
+{
+    struct leaf_grants g = {.table.seed = 1};
+    const slice busy = SLICE_LIT("busy"), idle = SLICE_LIT("idle");
+    leaf_grants_add(&g, idle, 0);
+    leaf_grants_add(&g, busy, 2 * LEAF_GRANTS_IDLE_NS);
+    CU_ASSERT_TRUE(leaf_grants_use(&g, idle, 2 * LEAF_GRANTS_IDLE_NS)); /* few grants never expire */
+    for (uint32_t i = 0; i < 200000; i++) {
+        leaf_grants_add(&g, slice_make(&i, sizeof i), 2 * LEAF_GRANTS_IDLE_NS);
+        if (i % 1000 == 0)
+            CU_ASSERT_TRUE(leaf_grants_use(&g, busy, 2 * LEAF_GRANTS_IDLE_NS));
+    }
+    CU_ASSERT(g.bytes <= LEAF_GRANTS_BYTES);
+    CU_ASSERT_FALSE(leaf_grants_use(&g, idle, 2 * LEAF_GRANTS_IDLE_NS));
+    leaf_grants_add(&g, idle, 4 * LEAF_GRANTS_IDLE_NS);
+    CU_ASSERT(g.bytes <= LEAF_GRANTS_IDLE_BYTES);
+    leaf_grants_free(&g);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_every_row_behind_every_prefix),
+    UNIT_TEST(test_a_responder_cannot_claim_the_reply_subject),
+    UNIT_TEST(test_a_refused_reply_keeps_the_connection_and_opens_nothing),
+    UNIT_TEST(test_a_trace_destination_is_checked_like_a_subject),
+    UNIT_TEST(test_an_extension_of_jetstream_shares_mqtt_sessions),
+    UNIT_TEST(test_a_client_gets_no_denied_subject_behind_a_prefix),
+    UNIT_TEST(test_a_route_exports_no_denied_subject_behind_a_prefix),
+    UNIT_TEST(test_imported_services_work_through_restricted_links),
+    UNIT_TEST(test_grants_are_bounded_and_keep_what_is_in_use),
+};
+
+UNIT_MAIN("prefixes", tests)
