@@ -26,9 +26,10 @@ static void renew_ports_file(struct server *s)
     server_write_ports_file(s);
 }
 
-static void nobody_waits(void *ctx)
+static void jetstream_started(void *ctx, const char *failure)
 {
-    (void)ctx;
+    if (failure != NULL)
+        log_err(server_log(ctx), "Can't start JetStream: %s", failure);
 }
 
 /* What cannot start now is told, and the server goes on without it. */
@@ -43,7 +44,7 @@ static void follow_jetstream(struct server *s)
                 "JetStream starts after the next restart, because it may have to join the hub's cluster");
     } else if (on) {
         if (server_open_jetstream(s, err))
-            js_node_start(s->jetstream, nobody_waits, NULL);
+            js_node_start(s->jetstream, jetstream_started, s);
         else
             log_wrn(server_log(s), "%s", err);
     }

@@ -248,10 +248,20 @@ static void run_start(struct net_task *task, struct net_loop *l)
         s->config.ready(s->config.ctx);
 }
 
-static void let_clients_in(void *ctx)
+static void run_failure(struct net_task *task, struct net_loop *l)
+{
+    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
+    if (!l->stopping && !atomic_load(&s->failed))
+        cannot_start(s);
+}
+
+static void let_clients_in(void *ctx, const char *failure)
 {
     struct server *s = ctx;
-    s->start_task = (struct control_task){.task = {.fn = run_start}, .server = s};
+    if (failure != NULL)
+        log_ftl(server_log(s), "Can't start JetStream: %s", failure);
+    s->start_task =
+        (struct control_task){.task = {.fn = failure != NULL ? run_failure : run_start}, .server = s};
     net_post(&s->host.loops->loops[0], &s->start_task.task);
 }
 
@@ -262,5 +272,5 @@ void server_start(struct server *s)
     if (s->jetstream != NULL)
         js_node_start(s->jetstream, let_clients_in, s);
     else
-        let_clients_in(s);
+        let_clients_in(s, NULL);
 }

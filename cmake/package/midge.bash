@@ -22,7 +22,7 @@ _midge() {
     elif [ "$COMP_CWORD" = 1 ]; then
         mapfile -t COMPREPLY < <(compgen -W 'decode capture store creds' -- "$word")
     elif [ "$COMP_CWORD" = 2 ] && [ "$before" = store ]; then
-        mapfile -t COMPREPLY < <(compgen -W 'ls info dump verify repair bench' -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W 'ls info dump verify repair bench owner set-aside rename system-account move-account make-single restore discard' -- "$word")
     else
         compopt -o filenames
         mapfile -t COMPREPLY < <(compgen -f -- "$word")

@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: "At the rate of the last hour, the disk of {{ $labels.instance }} is full within 4 hours."
 
+      - alert: MidgeDataSetAside
+        expr: gnatsd_varz_midge_set_aside_items > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has set aside streams or consumers: {{ $value }}."
+
       - alert: MidgeStorageNearLimit
         expr: gnatsd_varz_jetstream_stats_storage / (gnatsd_varz_jetstream_config_max_storage > 0) > 0.9
         for: 1m

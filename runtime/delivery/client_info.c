@@ -30,6 +30,7 @@ static const struct codec_json_field fields[] = {
     TEXT(nonce, "nonce"),
     TEXT(reply, "reply"),
     TEXT(checked, "midge_checked"),
+    ROW(joining, "midge_joining", CODEC_JSON_T_BOOL),
 };
 
 const struct codec_json_table client_info_table =

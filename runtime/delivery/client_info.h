@@ -24,6 +24,7 @@ struct client_info {
     struct codec_json_strings tags;
     slice kind, client_type, client_id, nonce, reply;
     slice checked;     /* CLIENT_INFO_CHECKED of a JetStream request, as it entered this server */
+    bool joining;      /* the JetStream request entered a server whose streams the cluster has yet to adopt */
     slice permissions; /* the client's permissions as JSON, or empty; not serialized */
     int64_t stays;     /* ns until the login expires, 0: never; not serialized */
     char start_text[TIME_TEXT_MAX]; /* optional storage for `start` */

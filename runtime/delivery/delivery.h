@@ -200,6 +200,8 @@ struct delivery_host {
     const struct delivery_ops
         *traced_clients;     /* of DELIVERY_CLIENT, for messages that are traced (msg_trace.h) */
     struct imports *imports; /* import.h */
+    /* Set while this server brings streams into its cluster. It marks JetStream requests (client_info.h). */
+    atomic_bool js_joining;
     /* [any loop] Sees what clients and leaf nodes publish under "$JS.", after mappings. Returns true when it
      * has published the message itself, with more headers (jetstream/api/screen.h). May be NULL. */
     bool (*screen)(struct delivery *d, struct origin *from, struct account *a, const struct message *m,

@@ -60,6 +60,7 @@ static void gather(const struct delivery *d, const struct origin *from, const st
             info->reply = m->reply; /* batches that are acknowledged on the way need it */
     }
     info->checked = im->exporter->account->system ? import_checked(from, m) : SLICE_EMPTY;
+    info->joining = im->exporter->account->system && atomic_load(&d->host->js_joining);
     if (before != NULL)
         info->service = im->importer->name;
     if (!shared && (im->exporter->account->system || (known && im->share))) {

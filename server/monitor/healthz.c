@@ -288,6 +288,8 @@ static void search(struct net_task *task, struct net_loop *l)
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
     s->trouble = js_view_member_error(s->ask->monitor->jetstream);
+    if (s->trouble == NULL)
+        s->trouble = js_view_adoption(s->ask->monitor->jetstream);
     if (!o->js_meta_only || c == NULL) {
         js_view_unrecovered(s->ask->monitor->jetstream, note_lost, s);
         js_view_absent(s->ask->monitor->jetstream, note_absent, s);

@@ -58,6 +58,8 @@ static const char *const number_help[][2] = {
     {"varz_max_control_line", "Bytes that a protocol line may have."},
     {"varz_midge_store_free_bytes", "Bytes that are free on the file system of the store."},
     {"varz_midge_store_size_bytes", "Size of the file system of the store in bytes."},
+    {"varz_midge_set_aside_items", "Streams and consumers that are set aside in the store."},
+    {"varz_midge_set_aside_bytes", "Bytes on disk that are set aside in the store."},
     {"varz_jetstream_stats_memory", "Bytes of memory that streams use."},
     {"varz_jetstream_stats_storage", "Bytes on disk that streams use."},
     {"varz_jetstream_config_max_memory", "Bytes of memory that streams may use."},

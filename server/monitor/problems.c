@@ -101,6 +101,11 @@ static void check_server(struct reporter *r, const struct survey_server *v)
                 "the disk that holds its store");
     check_limit(r, v, "connections", n[SURVEY_CONNECTIONS], n[SURVEY_MAX_CONNECTIONS],
                 "its limit for connections");
+    if (n[SURVEY_SET_ASIDE_ITEMS] > 0)
+        report(r, (struct problem){WARNING, .kind = "set_aside", .server = v},
+               "Server %.*s has set aside %.0f item%s with %.1f MiB. `midge store set-aside` lists them.",
+               NAME(i->name), n[SURVEY_SET_ASIDE_ITEMS], n[SURVEY_SET_ASIDE_ITEMS] == 1 ? "" : "s",
+               n[SURVEY_SET_ASIDE_BYTES] / (1 << 20));
     if (n[SURVEY_CERT_SECONDS] <= 0)
         report(r, (struct problem){ERROR, .kind = "certificate", .server = v},
                "A certificate of server %.*s has expired.", NAME(i->name));

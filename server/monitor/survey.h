@@ -57,6 +57,8 @@ enum survey_state {
     X(OUT_MSGS, "out_msgs") \
     X(MEM, "mem") \
     X(CPU, "cpu") \
+    X(SET_ASIDE_ITEMS, "set_aside_items") \
+    X(SET_ASIDE_BYTES, "set_aside_bytes") \
     X(DISK_FREE, "disk_free") \
     X(DISK_SIZE, "disk_size") \
     X(CERT_SECONDS, "cert_seconds_left") \

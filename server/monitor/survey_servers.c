@@ -39,7 +39,7 @@ struct jetstream_row {
 struct varz_row {
     slice now, version, midge_version, uptime, expiry;
     double connections, max_connections, subscriptions, leafnodes, slow_consumers, in_msgs, out_msgs, mem,
-        cpu, disk_free, disk_size;
+        cpu, disk_free, disk_size, set_aside_items, set_aside_bytes;
     struct listener_row cluster, gateway, leaf, mqtt, websocket;
     struct jetstream_row jetstream;
     bool has_cluster, has_gateway, has_leaf, has_mqtt, has_websocket, has_jetstream;
@@ -71,6 +71,8 @@ ROW_TABLE(varz, ROW_STRING(varz_row, now, "now"), ROW_STRING(varz_row, version, 
           ROW_NUMBER(varz_row, out_msgs, "out_msgs"), ROW_NUMBER(varz_row, mem, "mem"),
           ROW_NUMBER(varz_row, cpu, "cpu"), ROW_NUMBER(varz_row, disk_free, "midge_store_free_bytes"),
           ROW_NUMBER(varz_row, disk_size, "midge_store_size_bytes"),
+          ROW_NUMBER(varz_row, set_aside_items, "midge_set_aside_items"),
+          ROW_NUMBER(varz_row, set_aside_bytes, "midge_set_aside_bytes"),
           ROW_OBJECT(varz_row, cluster, "cluster", listener_table),
           ROW_OBJECT(varz_row, gateway, "gateway", listener_table),
           ROW_OBJECT(varz_row, leaf, "leaf", listener_table),
@@ -130,6 +132,10 @@ static void take_varz(struct survey *s, struct survey_server *server, const stru
     if (v->disk_size > 0) {
         n[SURVEY_DISK_FREE] = v->disk_free;
         n[SURVEY_DISK_SIZE] = v->disk_size;
+    }
+    if (v->set_aside_items > 0) {
+        n[SURVEY_SET_ASIDE_ITEMS] = v->set_aside_items;
+        n[SURVEY_SET_ASIDE_BYTES] = v->set_aside_bytes;
     }
     if (v->jetstream.has_config) {
         n[SURVEY_MEMORY] = v->jetstream.stats.memory;

@@ -1,4 +1,5 @@
 #include "identity/trust_count.h"
+#include "jetstream/node/view.h"
 #include "server/monitor/varz.h"
 
 #include "client/urls.h"
@@ -112,6 +113,12 @@ static void put_identity(struct view_request *a, const struct options *o)
     if (store_size > 0) {
         codec_json_put_uint(w, "midge_store_free_bytes", atomic_load(&a->monitor->store_free));
         codec_json_put_uint(w, "midge_store_size_bytes", store_size);
+    }
+    const struct js_node *jetstream = a->monitor->jetstream;
+    if (jetstream != NULL) {
+        const struct js_set_aside_totals aside = js_view_set_aside(jetstream);
+        codec_json_put_uint(w, "midge_set_aside_items", aside.items);
+        codec_json_put_uint(w, "midge_set_aside_bytes", aside.bytes);
     }
     codec_json_put_string(w, "host", o->host);
     codec_json_put_int(w, "port", atomic_load(a->monitor->config.port));

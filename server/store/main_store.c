@@ -1,4 +1,4 @@
-/* midge-store: a look into store directories, midge's and the Go server's. */
+/* midge-store: inspects and changes store directories, midge's and the Go server's. */
 #include "server/store/tool.h"
 
 #include <errno.h>
@@ -9,13 +9,24 @@
 static const char usage[] =
     "usage: midge store COMMAND [options] STORE_DIR\n\n"
     "Inspects a store directory (the `store_dir` of a configuration, which holds `jetstream/`) of midge or\n"
-    "of the Go server. It is never changed: the recovery of a server's start is done in memory.\n\n"
+    "of the Go server. These commands never change it: the recovery of a server's start is done in "
+    "memory.\n\n"
     "  ls       accounts and streams with their size on disk\n"
     "  info     the state of each stream and of its consumers\n"
     "  dump     every message\n"
     "  verify   read everything and report what is damaged\n"
     "  repair   copy what is intact to a new directory\n"
-    "  bench    measure how fast a store is on this disk\n\n"
+    "  bench    measure how fast a store is on this disk\n"
+    "  owner    whose store it is\n"
+    "  set-aside  what the server has set aside instead of deleting it\n\n"
+    "These change it. All but `discard` need a stopped server, and all can be run again after an "
+    "interruption.\n\n"
+    "  rename          give a member another server name, cluster name or domain\n"
+    "  system-account  give a member another system account\n"
+    "  move-account    move streams to another account\n"
+    "  make-single     make a member's store a single server's\n"
+    "  restore         bring back what is set aside\n"
+    "  discard         delete what is set aside\n\n"
     "`midge store COMMAND --help` has more.\n\n"
     "Exit code: 0; 2 when something is damaged or cannot be read (the rest was processed); 1 for other "
     "errors.\n";
@@ -34,6 +45,12 @@ static const char common_options[] =
     "  -h, --help           this text\n\n"
     "Exit code: 0; 2 when something is damaged or cannot be read (the rest was processed); 1 for other "
     "errors.\n";
+
+static const char key_options[] =
+    "\n"
+    "      --key K          the server's encryption key (`key` of the configuration)\n"
+    "      --prev-key K     the key before it\n"
+    "  -h, --help           this text\n";
 
 struct command {
     const char *name;
@@ -70,15 +87,52 @@ static const struct command commands[] = {
      "usage: midge store repair [options] STORE_DIR NEW_DIR\n\n"
      "Salvages every intact message and consumer into NEW_DIR, which a server can start on. Sequences and "
      "times stay;\n"
-     "what is lost becomes deleted. STORE_DIR is not changed. Raft groups are not copied: a cluster's "
-     "servers catch up\n"
-     "from one another.\n\n"},
+     "what is lost becomes deleted. STORE_DIR is not changed. Raft groups are not copied: a member "
+     "catches up\n"
+     "from the others, so repair one member at a time.\n\n"},
     {"bench", tool_bench, 1,
      "usage: midge store bench [options] DIR\n\n"
      "Times a store in a new directory under DIR, which is removed again.\n\n"
      "  -f, --format NAME    text (default), json, msgpack\n"
      "      --count N        messages (200000)\n"
      "      --size N         bytes of each (128)\n"},
+    {"owner", tool_owner, 1,
+     "usage: midge store owner [options] STORE_DIR\n\n"
+     "Shows whether the store is a single server's or a member's, and its names.\n\n"
+     "  -f, --format NAME    text (default), json, msgpack\n"},
+    {"set-aside", tool_set_aside, 1,
+     "usage: midge store set-aside [options] STORE_DIR\n\n"
+     "Lists what is set aside: ID, size, reason and name. STORE_DIR/jetstream/ACCOUNT/set-aside/ID is a "
+     "store\n"
+     "directory, which the other commands can read.\n\n"
+     "  -f, --format NAME    text (default), json (an object a line), msgpack\n"},
+    {"rename", tool_rename, 1,
+     "usage: midge store rename [options] STORE_DIR\n\n"
+     "Gives a member of a cluster other names. Change the server name of one member at a time.\n\n"
+     "      --name NAME      its new server_name\n"
+     "      --old-name NAME  the one before, if the store does not record it\n"
+     "      --cluster NAME   its new cluster name\n"
+     "      --domain NAME    its new JetStream domain; '' for none\n"},
+    {"system-account", tool_system_account, 2,
+     "usage: midge store system-account [options] STORE_DIR ACCOUNT\n\n"
+     "Moves a member's Raft groups to another system account. Stop all members, and run it on each.\n"},
+    {"move-account", tool_move_account, 3,
+     "usage: midge store move-account [options] STORE_DIR FROM TO\n\n"
+     "Moves the streams of account FROM, with their consumers, to account TO. A stream with several replicas "
+     "is\n"
+     "only moved if --stream names it, and this copy becomes its only one.\n"},
+    {"make-single", tool_make_single, 1,
+     "usage: midge store make-single [options] STORE_DIR\n\n"
+     "Makes a member's store a single server's. Each replica becomes the only copy of its stream, and the "
+     "Raft\n"
+     "groups are set aside.\n"},
+    {"restore", tool_restore, 2,
+     "usage: midge store restore [options] STORE_DIR ID\n\n"
+     "Brings back a stream or consumer that is set aside. Its name must be free. A stream gets one "
+     "replica.\n"},
+    {"discard", tool_discard, 2,
+     "usage: midge store discard [options] STORE_DIR ID\n\n"
+     "Deletes an item that is set aside. The server may be running.\n"},
 };
 
 enum {
@@ -95,6 +149,10 @@ enum {
     UNTIL,
     COUNT,
     SIZE,
+    NAME,
+    OLD_NAME,
+    CLUSTER,
+    DOMAIN,
     QUIET
 };
 
@@ -112,6 +170,10 @@ static const struct option long_options[] = {
     {"until", required_argument, NULL, UNTIL},
     {"count", required_argument, NULL, COUNT},
     {"size", required_argument, NULL, SIZE},
+    {"name", required_argument, NULL, NAME},
+    {"old-name", required_argument, NULL, OLD_NAME},
+    {"cluster", required_argument, NULL, CLUSTER},
+    {"domain", required_argument, NULL, DOMAIN},
     {"format", required_argument, NULL, 'f'},
     {"no-progress", no_argument, NULL, QUIET},
     {"help", no_argument, NULL, 'h'},
@@ -196,10 +258,38 @@ static bool take_option(struct tool *t, int option, const char *value)
         return read_number(value, &t->count) && t->count > 0;
     case SIZE:
         return read_number(value, &t->size) && t->size <= 1u << 20;
+    case NAME:
+        t->names.server = value;
+        return value[0] != '\0';
+    case OLD_NAME:
+        t->names.old_server = value;
+        return value[0] != '\0';
+    case CLUSTER:
+        t->names.cluster = value;
+        return value[0] != '\0';
+    case DOMAIN:
+        t->names.domain = value;
+        return true;
     default:
         t->progress = false;
         return true;
     }
+}
+
+static bool changes_store(const struct command *c)
+{
+    return c->run == tool_rename || (c->operands > 1 && c->run != tool_repair) || c->run == tool_make_single;
+}
+
+/* A command that changes the store must not ignore an option that would narrow or redirect the change. */
+static bool applies(const struct command *c, int option)
+{
+    if (option >= NAME && option <= DOMAIN)
+        return c->run == tool_rename;
+    if (option == STREAM && c->run == tool_move_account)
+        return true;
+    return !changes_store(c) || option == KEY || option == PREV_KEY || option == CIPHER || option == QUIET ||
+           option == 'f';
 }
 
 /* -1: go on; else the exit code. */
@@ -208,13 +298,18 @@ static int read_arguments(struct tool *t, const struct command *c, int argc, cha
     int option, at = 0;
     while ((option = getopt_long(argc, argv, "f:h", long_options, &at)) != -1) {
         if (option == 'h') {
-            printf("%s%s", c->help, c->run == tool_bench ? "" : common_options);
+            printf("%s%s", c->help,
+                   c->run == tool_bench ? ""
+                   : changes_store(c)   ? key_options
+                                        : common_options);
             return TOOL_OK;
         }
         if (option == '?') {
             fputs(c->help, stderr);
             return TOOL_TROUBLE;
         }
+        if (!applies(c, option))
+            return complain("the command does not take the option", long_options[at].name);
         if (!take_option(t, option, optarg))
             return complain("invalid value:", optarg);
     }
@@ -223,6 +318,7 @@ static int read_arguments(struct tool *t, const struct command *c, int argc, cha
         return TOOL_TROUBLE;
     }
     t->tree.dir = argv[optind];
+    t->operands = argv + optind + 1;
     t->out_dir = c->operands > 1 ? argv[optind + 1] : NULL;
     if (c->run == tool_dump && t->format == TOOL_TEXT) {
         if (t->format_given)

@@ -1,6 +1,7 @@
 /* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
 #include "server/store/tool.h"
 #include "base/time_text.h"
+#include "jetstream/directory/adopt_list.h"
 #include "store/consumer_store.h"
 #include "store/dir_lock.h"
 #include "store/format/record.h"
@@ -347,6 +348,34 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     return r->host.port != NULL && r->host.cache != NULL;
 }
 
+/* Without its Raft groups a member's store would pass for a single server's, and the member would offer the
+ * cluster what was deleted while it was down. So the owner is recorded first, with what awaits adoption. */
+static bool copy_owner(struct salvage_run *r)
+{
+    const struct tool *t = r->tool;
+    char from[DISK_PATH_MAX], to[DISK_PATH_MAX], err[OWNER_ERROR_MAX];
+    const struct store_root source = {
+        .disk = r->tree->disk, .dir = from, .keys = {.key = t->tree.key, .prev_key = t->tree.prev_key}};
+    const struct store_root target = {.disk = r->disk, .dir = to};
+    struct owner_survey found = {.recorded = false};
+    struct byte_buf list = {0};
+    if (!files_path(from, t->tree.dir, "jetstream") || !files_path(to, t->out_dir, "jetstream"))
+        return check(-ENAMETOOLONG, t->out_dir);
+    bool known = owner_survey(&source, SLICE_EMPTY, &found, err);
+    if (!known) { /* The safe assumption; `make-single` undoes it. */
+        fprintf(stderr, "midge-store: %s; the copy is recorded as a member's\n", err);
+        r->tool->damage = true;
+    }
+    found.owner.member |= !known;
+    enum store_rc rc = found.owner.member ? owner_write(&target, &found.owner) : STORE_OK;
+    if (rc == STORE_OK && found.owner.member && adopt_list_read(source.disk, from, &list) == STORE_OK &&
+        list.len > 0)
+        rc = adopt_list_write(r->disk, to, buf_view(&list));
+    buf_free(&list);
+    owner_survey_free(&found);
+    return check(files_errno(rc), t->out_dir);
+}
+
 static int repair_all(struct salvage_run *r)
 {
     struct tool *t = r->tool;
@@ -358,7 +387,8 @@ static int repair_all(struct salvage_run *r)
         return TOOL_TROUBLE;
     }
     tool_progress(t, &r->progress, tree_bytes(tree), true);
-    for (size_t i = 0; i < tree->count; i++)
+    t->write_failed |= !copy_owner(r);
+    for (size_t i = 0; !t->write_failed && i < tree->count; i++)
         repair_stream(r, &tree->streams[i]);
     progress_end(&r->progress, true);
     storage_port_free(r->host.port);

@@ -2,6 +2,7 @@
 #ifndef STORE_TOOL_TOOL_H
 #define STORE_TOOL_TOOL_H
 
+#include "jetstream/directory/changes.h"
 #include "server/decode/progress.h"
 #include "server/store/tree.h"
 
@@ -26,8 +27,10 @@ struct tool {
     uint64_t to;
     int64_t since; /* times, inclusive; INT64_MIN and INT64_MAX: no bound */
     int64_t until;
-    const char *out_dir; /* of repair */
-    uint64_t count;      /* of bench */
+    const char *out_dir;      /* of repair */
+    char *const *operands;    /* those after STORE_DIR */
+    struct store_names names; /* of rename */
+    uint64_t count;           /* of bench */
     uint64_t size;
     FILE *out;
     struct codec_out buffer;
@@ -42,6 +45,14 @@ int tool_dump(struct tool *);
 int tool_verify(struct tool *);
 int tool_repair(struct tool *);
 int tool_bench(struct tool *);
+int tool_owner(struct tool *);
+int tool_rename(struct tool *);
+int tool_system_account(struct tool *);
+int tool_make_single(struct tool *);
+int tool_move_account(struct tool *);
+int tool_set_aside(struct tool *);
+int tool_restore(struct tool *);
+int tool_discard(struct tool *);
 
 /* Open the directory; false: it was told why. */
 bool tool_open(struct tool *, struct tree *);

@@ -8,7 +8,7 @@
 
 /* ---- the directory ---- */
 
-static void fill_random(void *ctx, void *buf, size_t len)
+void tree_random(void *ctx, void *buf, size_t len)
 {
     (void)ctx;
     if (getrandom(buf, len, 0) != (ssize_t)len)
@@ -97,7 +97,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
     t->host = (struct store_host){.disk = t->disk,
                                   .port = storage_port_new(t->storage, NULL, NULL),
                                   .cache = store_cache_new(TREE_CACHE),
-                                  .random = fill_random};
+                                  .random = tree_random};
     if (t->count > 0)
         qsort(t->streams, t->count, sizeof t->streams[0], by_place);
     snprintf(why, 256, "out of memory");

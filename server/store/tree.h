@@ -81,6 +81,9 @@ struct tree_consumer {
 bool tree_consumers(struct opened *, struct tree_consumer **out, size_t *count);
 void tree_free_consumers(struct tree_consumer *, size_t count);
 
+/* A random_fn that reads the kernel's generator. */
+void tree_random(void *ctx, void *buf, size_t len);
+
 /* Parses a time in UTC such as "2026-11-23T06:52:11.876521513Z". Returns false if the text is no such time.
  */
 bool time_read(const char *text, int64_t *ns);

@@ -210,7 +210,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .connected = connected,
                        .ctx = ctx},
     };
-    char why[256];
+    char why[JS_NODE_ERROR_MAX];
     log_inf(h->log, "Starting JetStream");
     struct js_node *n = can_have_key(js, why) ? js_node_new(&no, why) : NULL;
     if (n == NULL)

@@ -9,7 +9,7 @@
 #include "jetstream/node/node.h"
 #include "server/config/options.h"
 
-enum { JETSTREAM_ERROR_MAX = 512 };
+enum { JETSTREAM_ERROR_MAX = JS_NODE_ERROR_MAX + 64 };
 
 /* Creates JetStream on the worker loops of the host; the caller starts and frees it. The strings of the
  * options must outlive it. `connected` must return whether another server is connected. Blocks on the disk.

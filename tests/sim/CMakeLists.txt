@@ -235,3 +235,15 @@ set_target_properties(resize-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BIN
 midge_test(test_resize_sim test_resize_sim.c)
 target_link_options(test_resize_sim PRIVATE -Wl,--wrap=converge_next -Wl,--wrap=consumer_state_decode)
 target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})
+
+# An operator changes names, accounts, cluster blocks and volumes between starts.
+midge_warnings_for(main_operator_sim.c test_operator_sim.c test_store_owner.c)
+add_executable(operator-sim main_operator_sim.c)
+target_link_libraries(operator-sim PRIVATE midge-sim)
+set_target_properties(operator-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_store_owner test_store_owner.c)
+midge_test(test_operator_sim test_operator_sim.c)
+target_compile_definitions(test_operator_sim PRIVATE OPERATOR_SIM_SEEDS=${share})
+foreach(function owner_admits set_aside js_adopt_is_announced)
+    target_link_options(test_operator_sim PRIVATE -Wl,--wrap=${function})
+endforeach()

@@ -22,7 +22,8 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
     if (r->routes == 1)
         return text;
     at += snprintf(text + at, CONFIG_MAX - (size_t)at,
-                   "cluster { name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: [", n);
+                   "cluster { %s name: c, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: [",
+                   r->cluster != NULL ? r->cluster : "", n);
     for (unsigned i = 1; i <= r->routes; i++)
         at += snprintf(text + at, CONFIG_MAX - (size_t)at, "\"nats://10.0.0.%u:6222\"\n", i);
     snprintf(text + at, CONFIG_MAX - (size_t)at, "] }\n");
@@ -38,11 +39,17 @@ void rig_grow(struct cluster_rig *r)
 
 void rig_open(struct cluster_rig *r, uint64_t seed, unsigned count, const char *jetstream)
 {
+    rig_open_with(r, seed, count, jetstream, "");
+}
+
+void rig_open_with(struct cluster_rig *r, uint64_t seed, unsigned count, const char *jetstream,
+                   const char *cluster)
+{
     char text[CONFIG_MAX];
     const char *offset = getenv("RIG_SEED");
     if (offset != NULL)
         seed += strtoull(offset, NULL, 10);
-    *r = (struct cluster_rig){.count = 1, .routes = count, .jetstream = jetstream};
+    *r = (struct cluster_rig){.count = 1, .routes = count, .jetstream = jetstream, .cluster = cluster};
     r->servers[0] = sim_server_with_disk(seed, 1, config_of(r, 0, text));
     if (getenv("LOG") != NULL)
         sim_server_log(r->servers[0], stdout);

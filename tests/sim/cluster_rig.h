@@ -21,6 +21,7 @@ struct cluster_rig {
     unsigned requests;
     unsigned routes;       /* the configurations name the first so many servers */
     const char *jetstream; /* more keys for the jetstream block */
+    const char *cluster;   /* more keys for the cluster block */
     char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
 };
 
@@ -28,6 +29,9 @@ struct cluster_rig {
  * With LOG in the environment the logs are printed. RIG_SEED=N adds N to the seed, to show that a scripted
  * test does not depend on it. */
 void rig_open(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream);
+/* Does the same with more keys for the cluster block. */
+void rig_open_with(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream,
+                   const char *cluster);
 /* Frees the servers and their clients. */
 void rig_close(struct cluster_rig *);
 /* Advances virtual time by `ns`. */

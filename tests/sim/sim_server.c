@@ -84,7 +84,9 @@ static void take_log(void *ctx, enum log_level level, int64_t wall_ns, slice tex
     if (s->deployment->log != NULL)
         fprintf(s->deployment->log, "%11.6f %u %.*s\n", (double)sched_now(s->deployment->sched) / 1e9,
                 s->number + 1, LOG_SLICE(text));
-    if (level == LOG_FTL)
+    if (level == LOG_FTL && s->refusal != NULL)
+        snprintf(s->refusal, SIM_REFUSAL_MAX, "%.*s", LOG_SLICE(text));
+    else if (level == LOG_FTL)
         sim_die("server: %.*s", LOG_SLICE(text));
 }
 
@@ -120,21 +122,23 @@ static void start(struct sim_server *s, const char *config)
                                .open_log = on_log_options,
                                .ctx = s};
     s->server = server_new(&sc, err);
-    if (s->server == NULL)
+    if (s->server != NULL)
+        server_start(s->server);
+    else if (s->refusal == NULL)
         sim_die("server: %s", err);
-    server_start(s->server);
 }
 
 static void end(struct sim_server *s)
 {
-    server_free(s->server);
+    if (s->server != NULL)
+        server_free(s->server);
     log_free(s->log);
     s->server = NULL;
 }
 
 static void wait_for_port(struct sim_server *s)
 {
-    while (server_port(s->server) == 0)
+    while (s->server != NULL && server_port(s->server) == 0 && (s->refusal == NULL || s->refusal[0] == '\0'))
         sim_run(s->deployment->world, MS);
 }
 
@@ -189,6 +193,25 @@ void sim_server_again(struct sim_server *s, const char *config)
     sim_host_power(s->host, true);
     start(s, config);
     wait_for_port(s);
+}
+
+bool sim_server_try(struct sim_server *s, const char *config, char refusal[SIM_REFUSAL_MAX])
+{
+    refusal[0] = '\0';
+    s->refusal = refusal;
+    sim_server_again(s, config);
+    bool started = s->server != NULL && refusal[0] == '\0';
+    if (!started)
+        sim_server_end(s, SIM_END_STOP);
+    s->refusal = NULL;
+    return started;
+}
+
+void sim_server_swap_disks(struct sim_server *a, struct sim_server *b)
+{
+    struct sim_disk *disk = a->disk;
+    a->disk = b->disk;
+    b->disk = disk;
 }
 
 /* ---- a world with servers ---- */

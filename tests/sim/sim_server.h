@@ -53,6 +53,12 @@ void sim_server_end(struct sim_server *s, enum sim_end how);
 void sim_server_end_at(struct sim_server *s, enum sim_end how, uint64_t n);
 /* It starts again, on the same disk. */
 void sim_server_again(struct sim_server *s, const char *config);
+/* Does the same with a start that may fail. Returns false with the fatal log line; the server is then down.
+ */
+enum { SIM_REFUSAL_MAX = 2048 };
+bool sim_server_try(struct sim_server *s, const char *config, char refusal[SIM_REFUSAL_MAX]);
+/* Exchanges the disks of two servers that are down. */
+void sim_server_swap_disks(struct sim_server *a, struct sim_server *b);
 
 /* Has that end come? */
 bool sim_server_is_cut_off(const struct sim_server *s);

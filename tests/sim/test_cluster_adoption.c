@@ -1,6 +1,6 @@
 /* A server brings its own streams into its first cluster, and nothing that the cluster has deleted since
  * (clustered_adopt.h). All times are virtual. */
-#include "jetstream/node/clustered/adopt_list.h"
+#include "jetstream/directory/adopt_list.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
 #include "unit.h"
@@ -133,14 +133,15 @@ static void a_server_that_lost_its_disk_brings_back_nothing(void)
     rig_close(&rig);
 }
 
-/* T is never adopted, because the cluster has a stream with its subject. */
-static void an_unfinished_adoption_brings_back_nothing(void)
+/* T is set aside, because the cluster has a stream with its subject. */
+static void a_refused_adoption_brings_back_nothing(void)
 {
     open_apart();
     create_stream(FIRST, "U", "t", 1);
     rig_start(&rig, LATE);
     await_adoption_of_s();
-    CU_ASSERT(list_is(SLICE_LIT("A/T\0")));
+    CU_ASSERT(list_is(SLICE_EMPTY));
+    CU_ASSERT(rig_await_monitor(&rig, LATE, "VARZ", "\"midge_set_aside_items\":1,"));
     create_stream(FIRST, "V", "v", 3);
     create_consumer(FIRST, "e");
     rig_stop(&rig, LATE);
@@ -152,9 +153,9 @@ static void an_unfinished_adoption_brings_back_nothing(void)
     demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "[\"d\"]");
 
     delete_asset("$JS.API.STREAM.DELETE.U");
-    demand(FIRST, NAMES, "", "[\"S\",\"T\"]");
     rig_run(&rig, 3 * RIG_SECOND);
-    CU_ASSERT(list_is(SLICE_EMPTY));
+    demand(FIRST, NAMES, "", "[\"S\"]");
+    CU_ASSERT(rig_await_monitor(&rig, LATE, "VARZ", "\"midge_set_aside_items\":1,"));
     rig_close(&rig);
 }
 
@@ -189,7 +190,7 @@ static void the_empty_file_of_an_earlier_release_lists_everything(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(an_empty_server_brings_back_nothing),
     UNIT_TEST(a_server_that_lost_its_disk_brings_back_nothing),
-    UNIT_TEST(an_unfinished_adoption_brings_back_nothing),
+    UNIT_TEST(a_refused_adoption_brings_back_nothing),
     UNIT_TEST(an_adoption_survives_power_cuts),
     UNIT_TEST(the_empty_file_of_an_earlier_release_lists_everything),
 };

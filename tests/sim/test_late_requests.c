@@ -42,7 +42,8 @@ static void lead_meta(unsigned server)
 /* With `stream`, OLD leads S, which has the messages 1 to 3. */
 static void open_cluster(bool stream)
 {
-    rig_open(&rig, 1, SERVERS, "");
+    rig_open_with(&rig, 1, SERVERS, "",
+                  "ping_max: 5,"); /* A stalled route outlives the four-second timeout. */
     lead_meta(OLD);
     if (!stream)
         return;
@@ -192,6 +193,7 @@ static void a_burst_after_an_election_keeps_its_order(void)
         sim_client_send(c, "PUB " PURGE " _A.1 12\r\n{\"seq\":%4u}\r\n", n + 1);
     for (unsigned n = 1; n <= PURGES; n++)
         sim_client_expect(c, "\"purged\":1}");
+    rig_run(&rig, RIG_SECOND); /* OLD's client gets copies of those replies. */
     request(OLD, INFO, "", "\"messages\":0");
     rig_close(&rig);
 }

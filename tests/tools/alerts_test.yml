@@ -119,6 +119,19 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "At the rate of the last hour, the disk of a is full within 4 hours."}
 
+  - name: MidgeDataSetAside
+    interval: 1m
+    input_series:
+      - {series: 'gnatsd_varz_midge_set_aside_items{instance="a"}', values: '2x10'}
+      - {series: 'gnatsd_varz_midge_set_aside_items{instance="b"}', values: '1 0x9'}
+    alert_rule_test:
+      - {alertname: MidgeDataSetAside, eval_time: 4m}
+      - alertname: MidgeDataSetAside
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a has set aside streams or consumers: 2."}
+
   - name: MidgeStorageNearLimit
     interval: 1m
     input_series:

@@ -50,6 +50,29 @@ check 'a stream of 75 % of the free disk is created' answers "\$JS.API.STREAM.CR
 check 'a publish is acknowledged' answers s x '"seq":1'
 stop_all
 
+# shellcheck disable=SC2317 # called through check
+fails_with() { # fails_with TEXT COMMAND...
+    local text=$1
+    shift
+    timeout 20 "$@" >"$work/out" 2>&1
+    { [ $? = 1 ] && grep -qF -- "$text" "$work/out"; } || { cat "$work/out" && false; }
+}
+store=$work/EINVAL
+echo '{"member":true,"server":"n1","cluster":"east"}' >"$store/jetstream/.snap-staging/midge.owner"
+check "a single server refuses a member's store" \
+    fails_with "midge store make-single" "$build/midge" -a 127.0.0.1 -p -1 -js -sd "$store"
+check 'a change refuses an option that it would ignore' \
+    fails_with 'does not take' "$build/midge" store make-single --stream S "$store"
+check 'an unknown ID is an error' fails_with 'nothing is set aside' "$build/midge" store discard "$store" ../streams
+check 'make-single takes the store out of its cluster' "$build/midge" store make-single "$store"
+start_on_odd_disk EINVAL
+check 'the single server starts afterwards' grep -q 'Restored 1 messages' "$work/log"
+check 'a change refuses the store of a running server' \
+    fails_with 'in use' "$build/midge" store move-account "$store" "\$G" APP
+stop_all
+check 'move-account moves the streams' "$build/midge" store move-account "$store" "\$G" APP
+check 'they are intact in the new account' "$build/midge" store verify --account APP --stream S "$store"
+
 start_on_odd_disk EIO
 check 'EIO from the fsync of a directory stops the start' grep -qi 'FTL.*input/output error' "$work/log"
 finish

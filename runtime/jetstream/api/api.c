@@ -133,6 +133,16 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
         route->start(call);
 }
 
+void js_api_refuse(struct js_api *api, const struct js_api_request *r, enum js_error error, int64_t now)
+{
+    const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
+    struct js_call *call = route != NULL ? call_new(api, route, r, now) : NULL;
+    if (call == NULL)
+        return;
+    js_fail(&call->failure, error);
+    call_refuse(call);
+}
+
 /* ---------------------------------------------------------------------------------- among other servers */
 
 bool call_is_ours(struct js_call *call, enum js_request_scope asked)

@@ -243,6 +243,8 @@ bool js_api_is_change(slice subject, bool of_system, slice *stream);
 /* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
  * allocation fails. */
 void js_api_request(struct js_api *, const struct js_api_request *, int64_t now);
+/* Replies to a request with an error instead. It ignores and drops the same requests. */
+void js_api_refuse(struct js_api *, const struct js_api_request *, enum js_error, int64_t now);
 /* Replies to a request that the meta leader has decided and this server has carried out. The reply is
  * built from the given result or, if that is NULL, from a new info task. `consumer` names the consumer if
  * there is one, because the subject may not. */

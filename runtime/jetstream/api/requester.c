@@ -50,6 +50,7 @@ void js_requester_write_public(struct codec_json_writer *w, slice description)
         return;
     }
     info.jwt = info.checked = SLICE_EMPTY;
+    info.joining = false;
     info.alternates = (struct codec_json_strings){0};
     codec_json_write(w, &client_info_table, &info);
     free(memory);

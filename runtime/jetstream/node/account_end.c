@@ -6,9 +6,8 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/hosted/task_queue.h"
-#include "store/files.h"
+#include "jetstream/node/removal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 struct closing {
@@ -20,23 +19,13 @@ struct closing {
     enum store_rc rc;
 };
 
-/* The directory with what no stream knows of. */
-static enum store_rc remove_account_dir(const struct js_node *n, slice account)
-{
-    char dir[DISK_PATH_MAX];
-    if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s", n->dir, LOG_SLICE(account)) >= sizeof dir)
-        return STORE_OK; /* then there is none */
-    enum store_rc rc = files_remove_tree(n->options.env->disk, dir);
-    return rc == STORE_OK ? files_rc(disk_sync_dir(n->options.env->disk, n->dir)) : rc;
-}
-
 static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc rc)
 {
     struct js_failure why = {0};
     struct js_task_result answer = {.failure = NULL};
     if (rc == STORE_OK)
-        rc = remove_account_dir(n, task->account);
-    if (rc != STORE_OK) {
+        rc = js_remove(n, &(struct js_removal){.why = JS_REMOVAL_REQUESTED, .name.account = task->account});
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
         answer.failure = &why;
     }
@@ -76,7 +65,8 @@ static void run_close(struct net_task *t, struct net_loop *l)
     if (!c->shard->stopped && hosted_stream_defer(c->stream, t))
         return;
     if (!c->shard->stopped) { /* which has closed them all */
-        c->rc = hosted_stream_close(c->stream, c->destroy);
+        c->rc = c->destroy ? js_remove_hosted(c->stream, JS_REMOVAL_REQUESTED)
+                           : hosted_stream_close(c->stream, false);
         hosted_stream_release(c->stream);
     }
     c->post.fn = run_closed;

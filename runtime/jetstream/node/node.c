@@ -18,6 +18,7 @@
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/start.h"
 #include "jetstream/node/recovery/store_dir.h"
+#include "jetstream/node/set_aside_watch.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/node/task.h"
 
@@ -98,11 +99,17 @@ static void api_log(void *ctx, int level, const char *line)
 static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct js_node *n = CONTAINER_OF(task, struct js_node, start);
+    char err[JS_NODE_ERROR_MAX];
     (void)l;
     js_start_begin(n);
     js_accounts_apply_config(n);
-    if (n->cluster != NULL)
-        js_clustered_start(n);
+    if (n->cluster != NULL && !js_clustered_start(n, err)) {
+        n->off = true;
+        js_accounts_apply_config(n);
+        js_start_fail(n, err);
+        return;
+    }
+    js_set_aside_start(n);
     js_start_check_ready(n);
 }
 
@@ -198,10 +205,11 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->no_stale_reads, l->no_stale_reads);
 }
 
-struct js_node *js_node_new(const struct js_node_options *o, char err[256])
+struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ERROR_MAX])
 {
     struct js_node *n = calloc(1, sizeof *n);
-    snprintf(err, 256, "out of memory");
+    struct owner_survey found = {.recorded = false};
+    snprintf(err, JS_NODE_ERROR_MAX, "out of memory");
     if (n == NULL)
         return NULL;
     n->start.fn = run_start;
@@ -212,9 +220,12 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[256])
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .no_stale_reads = o->clustering.no_stale_reads});
-    if (!keep_options(n, o) || !make_dir_name(n) || !js_store_dir_open(n, err) ||
-        !js_writer_open(&n->writer, o, n->dir, err) || !make_shards(n) || !make_engines(n) ||
-        !js_clustered_open(n, err)) {
+    bool ok = keep_options(n, o) && make_dir_name(n) && js_store_dir_open(n, &found, err) &&
+              js_writer_open(&n->writer, o, n->dir, err) && make_shards(n) &&
+              js_store_dir_claim(n, &found, err) && js_set_aside_open(n) && make_engines(n) &&
+              js_clustered_open(n);
+    owner_survey_free(&found);
+    if (!ok) {
         js_node_free(n);
         return NULL;
     }
@@ -239,14 +250,12 @@ static void all_begun(void *ctx)
     net_post(n->api_loop, &n->start);
 }
 
-void js_node_start(struct js_node *n, void (*ready)(void *ctx), void *ctx)
+void js_node_start(struct js_node *n, js_ready_fn ready, void *ctx)
 {
     n->ready = ready;
     n->ready_ctx = ctx;
-    if (net_gather(n->options.loops, begin_shard, all_begun, n) == 0)
-        return;
-    log_err(n->options.log, "out of memory for JetStream");
-    ready(ctx);
+    if (net_gather(n->options.loops, begin_shard, all_begun, n) != 0)
+        ready(ctx, "out of memory");
 }
 
 static void hand_over(struct net_loop *l, void *ctx)
@@ -331,6 +340,7 @@ void js_node_loop_stop(struct js_node *n, struct net_loop *l)
         return;
     js_restores_stop(n);
     js_start_end(n);
+    js_set_aside_stop(n);
     for (struct js_account *a = n->accounts; a != NULL; a = a->next)
         js_account_close(a, l);
 }
@@ -350,6 +360,7 @@ void js_node_free(struct js_node *n)
     if (n->cluster != NULL)
         js_cluster_free(n->cluster);
     js_clustered_free(n);
+    js_set_aside_free(n);
     for (unsigned i = 0; n->shards != NULL && i < n->shard_count; i++)
         js_shard_close(&n->shards[i]);
     js_writer_close(&n->writer);

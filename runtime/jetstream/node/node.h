@@ -67,12 +67,18 @@ struct js_node_options {
     struct js_node_clustering clustering;
 };
 
-/* Creates and locks the store directory, and starts the storage threads. Returns NULL with a message in
- * `err`. It waits for the disk, so a connection loop must not call it. */
-struct js_node *js_node_new(const struct js_node_options *, char err[256]);
+enum { JS_NODE_ERROR_MAX = 1536 };
+
+/* Creates and locks the store directory, checks that it is this server's (owner.h), and starts the storage
+ * threads. Returns NULL with a message in `err`. It waits for the disk, so a connection loop must not call
+ * it. */
+struct js_node *js_node_new(const struct js_node_options *, char err[JS_NODE_ERROR_MAX]);
+/* `failure` is NULL, or says why JetStream could not start. It is valid during the call. */
+typedef void (*js_ready_fn)(void *ctx, const char *failure);
 /* [any] Recovers the streams in the store directory and begins to serve the API, for the accounts of the
- * current table. `ready` is called once, on any thread, when the server may accept clients. */
-void js_node_start(struct js_node *, void (*ready)(void *ctx), void *ctx);
+ * current table. `ready` is called once, on any thread, when the server may accept clients or the start has
+ * failed. After a failure JetStream stays off. */
+void js_node_start(struct js_node *, js_ready_fn ready, void *ctx);
 
 /* The options that a reload may change. */
 struct js_node_limits {

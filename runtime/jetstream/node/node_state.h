@@ -7,13 +7,17 @@
 #ifndef JETSTREAM_NODE_NODE_STATE_H
 #define JETSTREAM_NODE_NODE_STATE_H
 
+#include "jetstream/directory/root.h"
 #include "jetstream/node/shard.h"
 #include "raft/log.h"
 
 struct js_node {
     struct js_node_options options; /* its strings are copies in `arena` */
     struct arena *arena;
-    char *dir; /* <store directory>/jetstream */
+    char *dir;                      /* <store directory>/jetstream */
+    struct store_root root;         /* the same directory, for what is not open */
+    slice former_server;            /* its name before a rename that was unfinished at the start; or empty */
+    struct js_set_aside *set_aside; /* set_aside_watch.h */
     struct js_writer writer;
     struct js_shard *shards;
     unsigned shard_count;
@@ -46,7 +50,7 @@ struct js_node {
     struct js_restore *restores; /* the restores in progress; restore.h */
 
     /* The progress of the start; start.h. */
-    void (*ready)(void *ctx); /* NULL after it was called */
+    js_ready_fn ready; /* NULL after it was called */
     void *ready_ctx;
     struct net_timer progress;
     int64_t began;

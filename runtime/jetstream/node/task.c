@@ -18,6 +18,7 @@
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/removal.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica.h"
@@ -322,7 +323,7 @@ static void delete_stream(struct work *w)
     if (!w->task->unanswered) /* Otherwise the stream moves, or the deletion is an old one. */
         hosted_consumers_advise_deleted(w->stream);
     strike(w); /* it does not end with the stream, it is the end */
-    enum store_rc rc = hosted_stream_close(w->stream, true);
+    enum store_rc rc = js_remove_hosted(w->stream, JS_REMOVAL_REQUESTED);
     finish_as(w, rc == STORE_OK || js_fail_text(&w->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc)));
 }
 
@@ -797,8 +798,9 @@ void js_task_run(void *ctx, struct js_task *t)
     }
     if (start(n, a, t, &(struct attachments){.restore = NULL}) != NULL)
         return;
-    if (t->kind == JS_STREAM_DELETE && a != NULL && !n->options.clustering.on &&
-        js_load_remove(a, t->stream)) {
+    const struct js_removal offline = {JS_REMOVAL_REQUESTED, .name = {t->account, t->stream, SLICE_EMPTY}};
+    if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&
+        js_remove(n, &offline) == STORE_OK) {
         complete_task(n, t, &(struct js_task_result){0}); /* it could not run here */
         return;
     }

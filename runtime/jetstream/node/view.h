@@ -51,6 +51,9 @@ bool js_view_is_recovering(const struct js_node *);
  * name "*" stands for the streams of a directory that could not be listed. */
 void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream),
                          void *ctx);
+/* [API loop] Returns NULL, or a text for the health check while the cluster has yet to decide on streams that
+ * this server brings along. */
+const char *js_view_adoption(const struct js_node *);
 /* [the given worker] Calls `fn` for each stream and consumer of the loop that is unhealthy: it cannot write,
  * or is not current in its Raft group. The consumer's name is empty for a stream. `why` is valid during the
  * call. */
@@ -92,6 +95,12 @@ void js_view_groups(const struct hosted_stream *,
                     void (*fn)(void *ctx, slice name, const struct raft_group *), void *ctx);
 /* Writes the stream as a JSON object of /jsz. `parts` is a set of enum js_view_parts. */
 void js_view_write(struct hosted_stream *, struct codec_json_writer *, int parts);
+
+struct js_set_aside_totals {
+    uint64_t items, bytes;
+};
+/* [any] Returns how much is set aside in the store (set_aside.h). */
+struct js_set_aside_totals js_view_set_aside(const struct js_node *);
 
 /* [any] Returns the directory that holds the accounts' streams. */
 const char *js_view_dir(const struct js_node *);

@@ -83,17 +83,24 @@ static bool adopt(struct meta_lead *l, const struct stream_assignment *s, const 
     return ok;
 }
 
-bool meta_lead_adopt_consumer(struct meta_lead *l, slice body, struct js_failure *f)
+bool meta_lead_adopt_consumer_of(struct meta_lead *l, int64_t stream_created, slice body,
+                                 struct js_failure *f)
 {
     struct notice n = {0};
     bool ok = true;
     if (!read_create(body, &n))
         return true;
     const struct asset_stream *s = meta_engine_stream(l->ahead, n.account, n.stream);
-    if (s != NULL && n.consumer.len > 0 && n.config.len > 0 && meta_engine_consumer(s, n.consumer) == NULL)
+    if (s != NULL && (stream_created == STORE_TIME_NONE || js_time_ns(s->now->created) == stream_created) &&
+        n.consumer.len > 0 && n.config.len > 0 && meta_engine_consumer(s, n.consumer) == NULL)
         ok = adopt(l, s->now, &n, f);
     js_document_free(&create_table, &n);
     return ok;
+}
+
+bool meta_lead_adopt_consumer(struct meta_lead *l, slice body, struct js_failure *f)
+{
+    return meta_lead_adopt_consumer_of(l, STORE_TIME_NONE, body, f);
 }
 
 bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct stream_config *c,
@@ -117,6 +124,102 @@ bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct str
     a.sync = lead_sync(l, sync);
     a.group = *regroup_done(&d);
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+/* Returns the same group without a log, on the member alone. It points into the builder. */
+static struct asset_group group_on(const struct asset_group *old, const struct placement_member *m,
+                                   struct group_builder *d)
+{
+    *d = (struct group_builder){.group = {.name = old->name,
+                                          .store = old->store,
+                                          .cluster = m->peer->cluster,
+                                          .preferred = placement_id(m)}};
+    peer_set_add(&d->peers, placement_id(m));
+    return *regroup_done(d);
+}
+
+/* The consumers go first, so that the server finds them assigned when it opens the stream. */
+static bool hand_over(struct meta_lead *l, const struct asset_stream *s, const struct placement_member *m,
+                      struct js_failure *f)
+{
+    struct group_builder d;
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        struct consumer_assignment k = *((const struct asset_consumer *)s->consumers.items[i].value)->now;
+        k.subject = k.reply = k.state = SLICE_EMPTY;
+        k.group = group_on(&k.group, m, &d);
+        if (!lead_propose_consumer(l, META_ASSIGN_CONSUMER, &k, f))
+            return false;
+    }
+    struct stream_assignment a = *s->now;
+    a.subject = a.reply = a.restore_state = SLICE_EMPTY;
+    a.group = group_on(&a.group, m, &d);
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+bool meta_lead_rename_server(struct meta_lead *l, slice former, slice peer, struct js_failure *f)
+{
+    const struct placement_state *placement_view = lead_refresh(l, false);
+    const struct placement_member *m = placement_member(placement_view, peer);
+    const struct names *accounts = meta_engine_accounts(l->ahead);
+    if (m == NULL || m->peer == NULL || placement_online(placement_view, former))
+        return true; /* The server repeats its request. */
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++) {
+            const struct asset_stream *s = streams->items[j].value;
+            if (!group_has_log(&s->now->group) && asset_group_has(&s->now->group, former) &&
+                !hand_over(l, s, m, f))
+                return false;
+        }
+    }
+    return true;
+}
+
+/* Returns the cluster of all the group's servers if the group has another name for it, or an empty slice. */
+static slice new_cluster_of(const struct placement_state *placement_view, const struct asset_group *g)
+{
+    slice name = SLICE_EMPTY;
+    for (size_t i = 0; !g->has_desired && g->cluster.len > 0 && i < g->peers.count; i++) {
+        const struct placement_member *m = placement_member(placement_view, g->peers.items[i]);
+        if (m == NULL || m->peer == NULL || !m->peer->online || slice_eq(m->peer->cluster, g->cluster) ||
+            (i > 0 && !slice_eq(m->peer->cluster, name)))
+            return SLICE_EMPTY;
+        name = m->peer->cluster;
+    }
+    return name;
+}
+
+/* The stream goes last, so that a later leader completes what this one has begun. */
+static bool rename_cluster(struct meta_lead *l, const struct asset_stream *s, slice name,
+                           struct js_failure *f)
+{
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        struct consumer_assignment k = *((const struct asset_consumer *)s->consumers.items[i].value)->now;
+        k.subject = k.reply = k.state = SLICE_EMPTY;
+        k.group.cluster = name;
+        if (!lead_propose_consumer(l, META_ASSIGN_CONSUMER, &k, f))
+            return false;
+    }
+    struct stream_assignment a = *s->now;
+    a.subject = a.reply = a.restore_state = SLICE_EMPTY;
+    a.group.cluster = name;
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+bool meta_lead_rename_clusters(struct meta_lead *l, struct js_failure *f)
+{
+    const struct placement_state *placement_view = lead_refresh(l, false);
+    const struct names *accounts = meta_engine_accounts(l->ahead);
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++) {
+            const struct asset_stream *s = streams->items[j].value;
+            slice name = new_cluster_of(placement_view, &s->now->group);
+            if (name.len > 0 && !rename_cluster(l, s, name, f))
+                return false;
+        }
+    }
+    return true;
 }
 
 /* Another one of that name may be there by now. */

@@ -109,5 +109,13 @@ bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stre
  * inactive one. Both ignore invalid and obsolete requests. */
 bool meta_lead_adopt_consumer(struct meta_lead *, slice body, struct js_failure *);
 bool meta_lead_expire_consumer(struct meta_lead *, slice body, struct js_failure *);
+/* Works like meta_lead_adopt_consumer, but only if the stream has that creation time. */
+bool meta_lead_adopt_consumer_of(struct meta_lead *, int64_t stream_created, slice body, struct js_failure *);
+/* Gives a new cluster name to the streams and consumers whose servers all report it. Placement looks for
+ * further servers under that name. */
+bool meta_lead_rename_clusters(struct meta_lead *, struct js_failure *);
+/* Assigns to `peer` the streams that `former` has alone, with their consumers. It does nothing while `former`
+ * is online, or `peer` is no member. */
+bool meta_lead_rename_server(struct meta_lead *, slice former, slice peer, struct js_failure *);
 
 #endif

@@ -1,11 +1,15 @@
 #include "jetstream/node/clustered/clustered.h"
 
+#include "base/errtext.h"
+#include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_accounts.h"
 #include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_deleted.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_usage.h"
 #include "jetstream/node/node.h"
 #include "jetstream/node/node_state.h"
@@ -41,38 +45,12 @@ static bool make_clustered(struct js_node *n)
     return true;
 }
 
-static int find_key(void *found, const char *name, bool is_dir)
-{
-    size_t len = strlen(name);
-    *(bool *)found = !is_dir && len > 4 && strcmp(name + len - 4, ".key") == 0;
-    return *(bool *)found;
-}
-
-/* Without the table of streams this server would join the others as a new one. */
-static bool is_locked(const struct js_node *n)
-{
-    static const char *const dirs[] = {"", "/msgs"};
-    char path[DISK_PATH_MAX];
-    bool found = false;
-    for (size_t i = 0; i < 2 && n->options.keys.key.len == 0 && !found; i++) {
-        int len = snprintf(path, sizeof path, "%s/%.*s/_js_/_meta_%s", n->dir,
-                           LOG_SLICE(n->options.system_account), dirs[i]);
-        if (len > 0 && (size_t)len < sizeof path) /* there may be none yet */
-            (void)disk_list(n->options.env->disk, path, find_key, &found);
-    }
-    return found;
-}
-
-bool js_clustered_open(struct js_node *n, char err[256])
+bool js_clustered_open(struct js_node *n)
 {
     const struct js_node_options *o = &n->options;
     struct storage_port *ports[NET_LOOPS_MAX + 1];
     if (!o->clustering.on)
         return true;
-    if (is_locked(n)) {
-        snprintf(err, 256, "encrypted store encountered with no main key");
-        return false;
-    }
     for (unsigned i = 0; i < n->shard_count; i++)
         ports[i] = n->shards[i].host.port;
     n->log_keys = (struct raft_log_keys){.key = o->keys.key,
@@ -117,18 +95,43 @@ bool js_node_joins(struct js_node *n, bool same_domain)
     return n->cluster == NULL ? same_domain : js_cluster_joins(n->cluster, same_domain);
 }
 
-void js_clustered_start(struct js_node *n)
+/* Returns 0 or -errno. */
+static int start_meta_group(struct js_clustered *c)
+{
+    const struct js_node *n = c->node;
+    if (!js_deleted_open(c) || !js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
+        return -ENOMEM;
+    return js_cluster_start(n->cluster, n->options.clustering.expected);
+}
+
+bool js_clustered_start(struct js_node *n, char err[JS_NODE_ERROR_MAX])
 {
     JS_ASSERT_API_LOOP(n);
-    struct log *log = n->options.log;
-    if (!js_clustered_open_table(n->clustered) || !js_clustered_listen(n->clustered)) {
-        log_err(log, "out of memory, or no system account, for JetStream in a cluster");
-        return;
+    char cause[ERRTEXT_MAX];
+    slice system = n->options.system_account;
+    if (accounts_find(accounts_now(n->options.accounts), system) == NULL) {
+        snprintf(err, JS_NODE_ERROR_MAX, "a JetStream cluster needs the account \"%.*s\" (system_account)",
+                 LOG_SLICE(system));
+        return false;
     }
-    js_clustered_adopt(n->clustered);
-    int rc = js_cluster_start(n->cluster, n->options.clustering.expected);
-    if (rc != 0)
-        log_err(log, "Could not start metadata controller: %s", strerror(-rc));
+    enum store_rc listed = js_adopt_open(n->clustered);
+    if (listed != STORE_OK) {
+        snprintf(err, JS_NODE_ERROR_MAX, "could not read \"%s/" ADOPT_LIST_FILE "\" (store_dir): %s", n->dir,
+                 store_rc_text(listed));
+        return false;
+    }
+    int rc = start_meta_group(n->clustered);
+    if (rc == 0)
+        js_stored_wake(n->clustered);
+    else if (rc == -ENOKEY || rc == -EKEYREJECTED)
+        snprintf(err, JS_NODE_ERROR_MAX,
+                 "could not start the metadata controller: neither jetstream.key nor jetstream.prev_key "
+                 "opens its log");
+    else
+        snprintf(err, JS_NODE_ERROR_MAX,
+                 "could not start the metadata controller in \"%s/%.*s/_js_/_meta_\" (store_dir): %s", n->dir,
+                 LOG_SLICE(system), errtext(rc, cause));
+    return rc == 0;
 }
 
 void js_clustered_stop(struct js_node *n, struct net_loop *l)
@@ -146,6 +149,9 @@ void js_clustered_free(struct js_node *n)
     js_clustered_accounts_free(c);
     js_clustered_usage_free(c);
     js_converge_free(c);
+    js_stored_free(c);
+    js_adopt_free(c);
+    js_deleted_free(c);
     free(c->members);
     free(c->shown);
     free(c);

@@ -62,7 +62,10 @@ struct js_clustered {
     /* [any loop] The meta group has a leader, and `ordered_index` follows its log. */
     atomic_bool is_led;
 
-    struct net_timer snapshot, late, usage, adopt;
+    struct net_timer snapshot, late, usage;
+    struct clustered_stored *stored;     /* clustered_stored.h */
+    struct clustered_adoption *adoption; /* clustered_adopt.h */
+    struct clustered_deleted *deleted;   /* clustered_deleted.h */
     struct clustered_query *queries;     /* clustered_query.h */
     struct clustered_backup *backups;    /* clustered_backup.h */
     struct clustered_deferred *deferred; /* clustered_deferred.h */
@@ -95,10 +98,11 @@ struct js_clustered {
 };
 
 /* [js_node_new] Creates the node's `cluster` and `clustered` if its options enable clustering. Returns false
- * on failure, with a message in `err` unless an allocation has failed. */
-bool js_clustered_open(struct js_node *, char err[256]);
-/* Subscribes in the system account and starts the meta group. A failure is logged. */
-void js_clustered_start(struct js_node *);
+ * on allocation failure. */
+bool js_clustered_open(struct js_node *);
+/* Starts the meta group and subscribes in the system account. Returns false with a message in `err`; the
+ * server then receives no requests. */
+bool js_clustered_start(struct js_node *, char err[JS_NODE_ERROR_MAX]);
 /* Drops all waiting requests when the API loop stops. Does nothing on a standalone server. */
 void js_clustered_stop(struct js_node *, struct net_loop *);
 /* [after the loops have ended] Frees the node's `clustered`, if it has one. */

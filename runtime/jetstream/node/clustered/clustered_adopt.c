@@ -1,207 +1,521 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/adopt_list.h"
+#include "jetstream/node/clustered/clustered_accounts.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_restored.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/recovery/load.h"
+#include "jetstream/node/recovery/store_dir.h"
+#include "jetstream/node/view.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND INT64_C(1000000000)
-#define AGAIN  (2 * SECOND)
+#define PREFIX "$SYS.JSC."
+/* The body is a struct offer. */
+#define OFFER "STREAM.ASSIGNMENT.ADOPT"
+/* The body is the stream's creation time as a u64, and then that of CLUSTERED_CREATE_CONSUMER. */
+#define OFFER_CONSUMER "CONSUMER.ASSIGNMENT.ADOPT"
+/* The body is the server's ID, a NUL byte, and entries for streams as in adopt_list.h. */
+#define ANNOUNCE "ADOPTION.PENDING"
+/* The body is the server's ID, and then the former one. */
+#define RENAMED "SERVER.RENAMED"
 
-struct found {
+#define SECOND            INT64_C(1000000000)
+#define OFFER_PAUSE_MIN   (SECOND / 4)
+#define OFFER_PAUSE_MAX   (2 * SECOND)
+#define ANNOUNCEMENT_TTL  (3 * SECOND)
+#define WARN_EVERY        (30 * SECOND)
+#define ANNOUNCEMENT_MAX  ((size_t)512 << 10) /* bytes; further streams are not announced */
+#define ANNOUNCEMENTS_MAX 32
+#define ID_LEN            8
+
+struct offer {
     void *memory;
     slice account, stream, peer;
     struct js_time created;
     slice config; /* JSON */
 };
 
-#define F struct found
+#define F struct offer
 static const struct codec_json_field rows[] = {
     FIELD(F, account, CODEC_JSON_T_STRING, KEEP), FIELD(F, stream, CODEC_JSON_T_STRING, KEEP),
     FIELD(F, peer, CODEC_JSON_T_STRING, OMIT),    FIELD_TIME_FIXED(F, created, "created"),
     FIELD(F, config, CODEC_JSON_T_RAW, KEEP),
 };
 #undef F
-static const struct codec_json_table table = CODEC_JSON_TABLE("midge.adopt", struct found, rows);
+static const struct codec_json_table table = CODEC_JSON_TABLE("midge.adopt", struct offer, rows);
 
-/* ---- the server that has them ---- */
+struct announcement {
+    struct byte_buf body;
+    int64_t until; /* monotonic */
+};
 
-static void ask(struct js_clustered *c, const struct found *f, struct codec_out *config)
+struct clustered_adoption {
+    struct byte_buf list;
+    struct adopt_index index;
+    char former[ID_LEN + 1]; /* the ID before a rename; empty: none */
+    bool undecided;          /* something is listed for an account with JetStream, or `former` is set */
+    int64_t offer_at, offer_pause, warn_at;
+    struct announcement heard[ANNOUNCEMENTS_MAX]; /* also this server's own */
+};
+
+/* ---- offers ---- */
+
+/* What one step has found. */
+struct progress {
+    bool current, offers;
+    struct byte_buf left;      /* the next list */
+    struct byte_buf announced; /* the next announcement */
+};
+
+static void offer_stream(struct js_clustered *c, const struct asset_name *name, int64_t created,
+                         const struct stream_config *config)
 {
-    struct codec_out out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    struct found shown = *f;
-    shown.config = codec_out_slice(config);
-    codec_json_write(&w, &table, &shown);
-    if (codec_out_ok(config) && codec_out_ok(&out))
-        js_clustered_publish(c, SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.ADOPT"), SLICE_EMPTY,
-                             codec_out_slice(&out));
+    struct codec_out json = js_out(), out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    stream_config_write(&w, config);
+    const struct offer o = {.account = name->account,
+                            .stream = name->stream,
+                            .peer = slice_str(c->self),
+                            .created = js_time_at(created),
+                            .config = codec_out_slice(&json)};
+    w = codec_json_writer_on(&out);
+    if (codec_out_ok(&json))
+        codec_json_write(&w, &table, &o);
+    if (codec_out_ok(&json) && codec_out_ok(&out))
+        js_clustered_publish(c, SLICE_LIT(PREFIX OFFER), SLICE_EMPTY, codec_out_slice(&out));
     free(out.ptr);
-    free(config->ptr);
+    free(json.ptr);
 }
 
-/* Requests the assignment of a stored stream. Returns false if there is nothing to adopt any more. */
-static bool adopt_stream(struct js_clustered *c, struct js_account *a, slice name)
+/* Offers the listed consumers that the table lacks, and keeps them on the list. While the table lacks their
+ * stream too, `s` is NULL and the offers name the stream's creation time. They follow the stream's offer at
+ * once, because an interest stream drops messages while it has no consumers. */
+static void offer_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
+                            const struct asset_stream *s, int64_t created, struct byte_buf *left)
 {
-    const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
-    struct stream_config config;
-    int64_t created = js_load_stream(a, name, &config);
-    if (created == STORE_TIME_NONE)
-        return false; /* the log has said why it cannot be read */
-    if (s == NULL) {
-        struct codec_out json = js_out();
-        struct codec_json_writer w = codec_json_writer_on(&json);
-        const struct found found = {.account = a->account->name,
-                                    .stream = name,
-                                    .peer = slice_str(c->self),
-                                    .created = js_time_at(created)};
-        stream_config_write(&w, &config);
-        ask(c, &found, &json);
-    } else if (js_time_ns(s->now->created) != created) {
-        log_wrn(c->node->options.log,
-                "JetStream stream '%.*s > %.*s' is not adopted by the cluster, which has another one of that "
-                "name",
-                LOG_SLICE(a->account->name), LOG_SLICE(name));
-    }
-    stream_config_free(&config);
-    return s == NULL;
-}
-
-/* Requests the assignments of the listed consumers that the table lacks, and appends them to `left`. */
-static void adopt_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
-                            struct byte_buf *left)
-{
-    const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->stream);
-    if (g->consumers.count == 0 || s == NULL ||
-        js_time_ns(s->now->created) != js_load_created(a, g->stream, SLICE_EMPTY))
-        return;
-    struct found_consumer *all = js_load_read_consumers(a, s->name);
+    const struct asset_stream named = {.account = g->account, .name = g->stream};
+    struct found_consumer *all = g->consumers.count == 0 ? NULL : js_load_read_consumers(a, g->stream);
+    uint8_t head[8];
+    put_u64(head, (uint64_t)created);
     for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
-        struct found_consumer_info named = js_load_describe(f);
-        struct codec_out body = js_out();
-        if (named.config->direct || names_get(&g->consumers, named.name) == NULL ||
-            meta_engine_consumer(s, named.name) != NULL)
+        struct found_consumer_info k = js_load_describe(f);
+        if (k.config->direct || k.unsupported || names_get(&g->consumers, k.name) == NULL ||
+            (s != NULL && meta_engine_consumer(s, k.name) != NULL))
             continue;
-        adopt_list_add(left, g->account, g->stream, named.name);
-        js_clustered_put_consumer(&body, s, &named, false);
+        struct consumer_config config = *k.config;
+        struct codec_out body = js_out();
+        config.num_replicas = config.num_replicas > 1 ? 0 : config.num_replicas;
+        k.config = &config;
+        adopt_list_add(left, g->account, g->stream, k.name);
+        codec_out_put(&body, s == NULL ? slice_make(head, sizeof head) : SLICE_EMPTY);
+        js_clustered_put_consumer(&body, &named, &k, false);
         if (codec_out_ok(&body))
-            js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
-                                 codec_out_slice(&body));
+            js_clustered_publish(
+                c, s == NULL ? SLICE_LIT(PREFIX OFFER_CONSUMER) : SLICE_LIT(CLUSTERED_CREATE_CONSUMER),
+                SLICE_EMPTY, codec_out_slice(&body));
         free(body.ptr);
     }
     js_load_free_consumers(all);
 }
 
-/* Appends to `left` what the cluster has not adopted yet. An account may get JetStream later. */
-static void adopt_group(struct js_clustered *c, const struct adopt_group *g, struct byte_buf *left)
+/* Advances the entries of a stream that the table lacks. */
+static void advance_stream(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
+                           struct progress *p)
 {
-    struct js_account *a = js_account_find(c->node, g->account);
-    if (a == NULL || a->state != JS_ACCOUNT_ON || (g->has_stream && adopt_stream(c, a, g->stream)))
-        buf_slice(left, g->entries);
-    else
-        adopt_consumers(c, a, g, left);
-}
-
-/* Returns true if the adoption is complete. */
-static bool adopt_listed(struct js_clustered *c)
-{
-    const struct js_node *n = c->node;
-    struct byte_buf list = {0}, left = {0};
-    enum store_rc rc = adopt_list_read(n->options.env->disk, n->dir, &list);
-    for (slice rest = buf_view(&list); rc == STORE_OK && rest.len > 0;) {
-        struct adopt_group g;
-        if (adopt_list_next(&rest, &g))
-            adopt_group(c, &g, &left);
-        else
-            rc = STORE_NO_MEMORY;
-        free(g.consumers.items);
+    const struct asset_name name = {.account = g->account, .stream = g->stream};
+    struct stream_config config;
+    int64_t created;
+    if (!p->offers || names_get(&a->streams, g->stream) != NULL) {
+        buf_slice(&p->left, g->entries);
+        return;
     }
-    if (rc == STORE_OK && left.failed)
-        rc = STORE_NO_MEMORY;
-    if (rc == STORE_OK && left.len != list.len)
-        rc = adopt_list_write(n->options.env->disk, n->dir, buf_view(&left));
-    bool complete = rc == STORE_NOT_FOUND || (rc == STORE_OK && left.len == 0);
-    if (rc != STORE_OK && !complete)
-        log_limited_key(n->options.log, LOG_ERR, SLICE_LIT(ADOPT_LIST_FILE),
-                        "JetStream could not update \"%s/" ADOPT_LIST_FILE "\": %s", n->dir,
+    enum meta_fault fault = js_stored_review(c, &name, NULL) == JS_STORED_NONE
+                                ? META_MISSING
+                                : root_read_stream(&c->node->root, &name, &created, &config);
+    if (fault != META_GOOD) {
+        char path[DISK_PATH_MAX];
+        if (root_asset_path(&c->node->root, &name, path) && root_has(&c->node->root, path))
+            log_err(c->node->options.log,
+                    "JetStream stream '%.*s > %.*s' is not adopted by the cluster, because \"%s/meta.inf\" "
+                    "cannot "
+                    "be read. Its files stay.",
+                    ROOT_TEXT(g->account), ROOT_TEXT(g->stream), path);
+        return;
+    }
+    offer_stream(c, &name, created, &config);
+    stream_config_free(&config);
+    adopt_list_add(&p->left, g->account, g->stream, SLICE_EMPTY);
+    offer_consumers(c, a, g, NULL, created, &p->left);
+}
+
+/* Advances the entries of a stream whose name the table has. The change of the table has decided the stream.
+ */
+static void advance_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
+                              const struct asset_stream *s, struct progress *p)
+{
+    const struct asset_name name = {.account = g->account, .stream = g->stream};
+    if (g->has_stream && names_get(&a->streams, g->stream) == NULL &&
+        js_stored_review(c, &name, NULL) == JS_STORED_WAITS) {
+        buf_slice(&p->left, g->entries);
+    } else if (p->offers) {
+        if (js_time_ns(s->now->created) == js_load_created(a, g->stream, SLICE_EMPTY))
+            offer_consumers(c, a, g, s, 0, &p->left);
+    } else {
+        for (size_t i = 0; i < g->consumers.count; i++) {
+            if (meta_engine_consumer(s, g->consumers.items[i].name) == NULL)
+                adopt_list_add(&p->left, g->account, g->stream, g->consumers.items[i].name);
+        }
+    }
+}
+
+/* An account without JetStream keeps its entries and holds up nothing. js_clustered_account wakes us. */
+static void advance(struct js_clustered *c, const struct adopt_group *g, struct progress *p)
+{
+    struct js_account *a =
+        js_clustered_lacks_account(c, g->account) ? NULL : js_account_find(c->node, g->account);
+    const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->stream);
+    bool on = a != NULL && a->state == JS_ACCOUNT_ON;
+    size_t before = p->left.len;
+    if (!on || !p->current)
+        buf_slice(&p->left, g->entries);
+    else if (s != NULL)
+        advance_consumers(c, a, g, s, p);
+    else if (g->has_stream)
+        advance_stream(c, a, g, p);
+    if (on && p->left.len > before && p->announced.len < ANNOUNCEMENT_MAX)
+        adopt_list_add(&p->announced, g->account, g->stream, SLICE_EMPTY);
+}
+
+/* Makes `left` the list. If the file cannot be written, the list stays as it is. */
+static enum store_rc replace_list(struct js_clustered *c, struct byte_buf *left)
+{
+    struct clustered_adoption *d = c->adoption;
+    struct adopt_index index = {0};
+    if (left->failed || !adopt_index_make(&index, buf_view(left)))
+        return STORE_NO_MEMORY;
+    enum store_rc rc = adopt_list_write(c->node->root.disk, c->node->dir, buf_view(left));
+    if (rc != STORE_OK) {
+        adopt_index_free(&index);
+        return rc;
+    }
+    adopt_index_free(&d->index);
+    buf_free(&d->list);
+    d->index = index;
+    d->list = *left;
+    *left = (struct byte_buf){0};
+    return STORE_OK;
+}
+
+static enum store_rc advance_list(struct js_clustered *c, struct progress *p)
+{
+    const struct clustered_adoption *d = c->adoption;
+    for (slice rest = buf_view(&d->list); rest.len > 0;) {
+        struct adopt_group g;
+        bool read = adopt_list_next(&rest, &g);
+        if (read)
+            advance(c, &g, p);
+        free(g.consumers.items);
+        if (!read)
+            return STORE_NO_MEMORY;
+    }
+    return !p->left.failed && p->left.len == d->list.len ? STORE_OK : replace_list(c, &p->left);
+}
+
+/* ---- a rename ---- */
+
+bool js_adopt_is_on_former_name(const struct js_clustered *c, const struct asset_group *g)
+{
+    const char *former = c->adoption->former;
+    return former[0] != '\0' && !group_has_log(g) && asset_group_has(g, slice_str(former));
+}
+
+static bool former_name_has_streams(const struct js_clustered *c)
+{
+    const struct names *accounts = meta_engine_accounts(c->table);
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++) {
+            const struct asset_stream *s = streams->items[j].value;
+            if (s->now != NULL && js_adopt_is_on_former_name(c, &s->now->group))
+                return true;
+        }
+    }
+    return false;
+}
+
+static enum store_rc advance_rename(struct js_clustered *c, bool offers)
+{
+    struct js_node *n = c->node;
+    char body[2 * ID_LEN + 1];
+    if (former_name_has_streams(c)) {
+        snprintf(body, sizeof body, "%s%s", c->self, c->adoption->former);
+        if (offers)
+            js_clustered_publish(c, SLICE_LIT(PREFIX RENAMED), SLICE_EMPTY, slice_str(body));
+        return STORE_OK;
+    }
+    enum store_rc rc = js_store_dir_end_rename(n);
+    if (rc != STORE_OK)
+        return rc;
+    c->adoption->former[0] = '\0';
+    log_inf(
+        n->options.log,
+        "JetStream has taken over the streams that server \"%.*s\" had alone. To have its replicas replaced, "
+        "send its name to $JS.API.SERVER.REMOVE",
+        ROOT_TEXT(n->former_server));
+    return STORE_OK;
+}
+
+/* ---- steps ---- */
+
+static bool is_member(const struct js_clustered *c, const struct raft_status *s)
+{
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        if (s->peers.ids[i] == js_cluster_self(c->node->cluster))
+            return true;
+    }
+    return false;
+}
+
+/* The leader ignores the offers of a server that is no member yet. */
+static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
+{
+    struct clustered_adoption *d = c->adoption;
+    int64_t now = c->node->api_loop->now;
+    if (s->leader == 0 || !is_member(c, s) || now < d->offer_at)
+        return false;
+    d->offer_at = now + d->offer_pause;
+    d->offer_pause = 2 * d->offer_pause < OFFER_PAUSE_MAX ? 2 * d->offer_pause : OFFER_PAUSE_MAX;
+    return true;
+}
+
+/* Only midge adopts streams. A Go server that leads is requested to step down in favour of this one. */
+static void replace_go_leader(struct js_clustered *c, const struct raft_status *s)
+{
+    const struct js_peer *leader = js_peers_find(js_cluster_peers(c->node->cluster), s->leader);
+    if (leader == NULL || leader->consumer_settings || s->leading || s->observer)
+        return;
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    char inbox[40];
+    codec_json_object(&w);
+    codec_json_key(&w, SLICE_LIT("placement"));
+    codec_json_object(&w);
+    codec_json_put_string(&w, "preferred", c->node->options.server);
+    codec_json_object_end(&w);
+    codec_json_object_end(&w);
+    snprintf(inbox, sizeof inbox, "$SYS._INBOX.%s.adopt", c->self);
+    if (codec_out_ok(&out))
+        js_clustered_publish(c, SLICE_LIT("$JS.API.META.LEADER.STEPDOWN"), slice_str(inbox),
+                             codec_out_slice(&out));
+    free(out.ptr);
+}
+
+static void warn_if_slow(struct js_clustered *c)
+{
+    struct clustered_adoption *d = c->adoption;
+    const struct js_node *n = c->node;
+    if (n->api_loop->now < d->warn_at)
+        return;
+    d->warn_at = n->api_loop->now + WARN_EVERY;
+    if (d->former[0] != '\0')
+        log_wrn(
+            n->options.log,
+            "JetStream waits for the streams of its former name \"%.*s\". That needs a midge server as the "
+            "meta leader, and no running server of that name",
+            ROOT_TEXT(n->former_server));
+    else
+        log_wrn(n->options.log,
+                "JetStream waits for the cluster to adopt the streams in \"%s/" ADOPT_LIST_FILE
+                "\". That needs a midge server as the meta leader, which has their accounts",
+                n->dir);
+}
+
+bool js_adopt_step(struct js_clustered *c, bool current)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct clustered_adoption *d = c->adoption;
+    struct raft_status s;
+    if (js_adopt_is_complete(c))
+        return false;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    struct progress p = {.current = current, .offers = current && offers_are_due(c, &s)};
+    buf_bytes(&p.announced, c->self, ID_LEN + 1);
+    enum store_rc rc = advance_list(c, &p);
+    if (rc == STORE_OK && current && d->former[0] != '\0')
+        rc = advance_rename(c, p.offers);
+    if (rc != STORE_OK)
+        log_limited_key(c->node->options.log, LOG_ERR, SLICE_LIT(ADOPT_LIST_FILE),
+                        "JetStream could not record its adoption in \"%s\": %s", c->node->dir,
                         store_rc_text(rc));
-    buf_free(&list);
-    buf_free(&left);
-    return complete;
+    if (!p.announced.failed)
+        js_clustered_publish(c, SLICE_LIT(PREFIX ANNOUNCE), SLICE_EMPTY, buf_view(&p.announced));
+    d->undecided = p.announced.len != ID_LEN + 1 || d->former[0] != '\0';
+    atomic_store(&c->node->options.delivery->js_joining, d->undecided);
+    buf_free(&p.left);
+    buf_free(&p.announced);
+    if (d->undecided && p.offers && d->offer_pause == OFFER_PAUSE_MAX)
+        replace_go_leader(c, &s);
+    if (d->undecided)
+        warn_if_slow(c);
+    return d->undecided || rc != STORE_OK;
 }
 
-static void adopt(void *ctx)
+bool js_adopt_is_complete(const struct js_clustered *c)
 {
-    struct js_clustered *c = ctx;
-    struct net_loop *l = c->node->api_loop;
-    if (!c->settled || c->leaderless != 0 || !adopt_listed(c))
-        net_arm(l, &c->adopt, l->now + AGAIN, adopt, c);
+    return c->adoption->list.len == 0 && c->adoption->former[0] == '\0';
 }
 
-static bool was_clustered(const struct js_node *n)
+bool js_adopt_is_listed(const struct js_clustered *c, const struct asset_name *name)
 {
-    char peers[DISK_PATH_MAX];
-    struct disk_stat st;
-    return (size_t)snprintf(peers, sizeof(peers), "%s/%.*s/_js_/_meta_/peers.idx", n->dir,
-                            LOG_SLICE(n->options.system_account)) >= sizeof(peers) ||
-           disk_stat(n->options.env->disk, peers, &st) == 0;
+    return adopt_index_has(&c->adoption->index, name);
 }
 
-void js_clustered_adopt(struct js_clustered *c)
+const char *js_view_adoption(const struct js_node *n)
+{
+    JS_ASSERT_API_LOOP(n);
+    const struct clustered_adoption *d = n->clustered == NULL ? NULL : n->clustered->adoption;
+    return d != NULL && d->undecided ? "JetStream waits for the cluster to adopt this server's streams"
+                                     : NULL;
+}
+
+enum store_rc js_adopt_open(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct js_node *n = c->node;
-    struct disk *d = n->options.env->disk;
-    struct byte_buf list = {0};
-    enum store_rc rc = adopt_list_read(d, n->dir, &list);
-    bool marked = rc == STORE_OK && list.len == 0; /* by an earlier release, which listed nothing */
-    if (marked || (rc != STORE_OK && !was_clustered(n))) {
-        list.len = 0;
-        rc = adopt_list_scan(d, n->dir, &list);
-        if (!list.failed && (list.len > 0 || (marked && rc == STORE_OK))) {
-            enum store_rc written = adopt_list_write(d, n->dir, buf_view(&list));
-            rc = rc == STORE_OK ? written : rc;
-        }
-    }
+    struct clustered_adoption *d = c->adoption = calloc(1, sizeof *d);
+    if (d == NULL)
+        return STORE_NO_MEMORY;
+    enum store_rc rc = adopt_list_read(n->root.disk, n->dir, &d->list);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
-        log_err(n->options.log,
-                "JetStream could not list its streams in \"%s/" ADOPT_LIST_FILE
-                "\", so the cluster may not adopt them: %s",
-                n->dir, store_rc_text(rc));
-    if (rc != STORE_NOT_FOUND && (rc != STORE_OK || list.len > 0))
-        net_arm(n->api_loop, &c->adopt, n->api_loop->now + AGAIN, adopt, c);
-    buf_free(&list);
+        return rc;
+    if (n->former_server.len > 0)
+        raft_id_text(js_peer_id(n->former_server), d->former);
+    d->offer_pause = OFFER_PAUSE_MIN;
+    d->warn_at = n->api_loop->now + WARN_EVERY;
+    d->undecided = !js_adopt_is_complete(c);
+    atomic_store(&n->options.delivery->js_joining, d->undecided);
+    return adopt_index_make(&d->index, buf_view(&d->list)) ? STORE_OK : STORE_NO_MEMORY;
+}
+
+void js_adopt_free(struct js_clustered *c)
+{
+    struct clustered_adoption *d = c->adoption;
+    if (d == NULL)
+        return;
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++)
+        buf_free(&d->heard[i].body);
+    adopt_index_free(&d->index);
+    buf_free(&d->list);
+    free(d);
+}
+
+/* ---- announcements ---- */
+
+/* Returns the body, or an empty slice after it has expired. */
+static slice body_of(const struct js_clustered *c, const struct announcement *a)
+{
+    return a->until > c->node->api_loop->now ? buf_view(&a->body) : SLICE_EMPTY;
+}
+
+static void on_announcement(struct js_clustered *c, slice body)
+{
+    struct announcement *place = NULL;
+    if (body.len <= ID_LEN || body.len > 2 * ANNOUNCEMENT_MAX)
+        return;
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        struct announcement *a = &c->adoption->heard[i];
+        slice known = body_of(c, a);
+        if (slice_starts(known, slice_first(body, ID_LEN)) || (place == NULL && known.len == 0))
+            place = a;
+    }
+    if (place == NULL)
+        return;
+    buf_free(&place->body);
+    buf_slice(&place->body, body);
+    place->until = c->node->api_loop->now + ANNOUNCEMENT_TTL;
+}
+
+bool js_adopt_is_announced(const struct js_clustered *c, slice account, slice stream)
+{
+    char entry[2 * JS_NAME_MAX + 3] = ""; /* begins with the NUL byte of the entry before */
+    size_t len = 0;
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        slice body = body_of(c, &c->adoption->heard[i]);
+        if (body.len <= ID_LEN + 1)
+            continue;
+        if (len == 0) {
+            snprintf(entry + 1, sizeof entry - 1, "%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream));
+            len = 1 + strlen(entry + 1) + 1;
+        }
+        if (memmem(body.ptr, body.len, entry, len) != NULL)
+            return true;
+    }
+    return false;
+}
+
+bool js_adopt_has_announced(const struct js_clustered *c, slice server)
+{
+    char id[ID_LEN + 1];
+    raft_id_text(js_peer_id(server), id);
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        if (slice_starts(body_of(c, &c->adoption->heard[i]), slice_str(id)))
+            return true;
+    }
+    return false;
 }
 
 /* ---- the leader ---- */
 
-void js_clustered_on_adopt_request(struct js_clustered *c, slice body)
+/* The server that offers a stream sees from the table that its name or its subjects are taken. */
+static bool on_offer(struct js_clustered *c, slice body, struct js_failure *why)
 {
-    JS_ASSERT_API_LOOP(c->node);
-    struct found f = {0};
+    struct offer o = {0};
     struct stream_config config;
-    struct js_failure why = {0};
-    if (!js_document_read(&table, &f, body, true, &why))
-        return;
-    struct meta_account *a = meta_account(c->node->meta, f.account);
-    if (a != NULL && meta_stream(a, f.stream) == NULL && stream_config_read(f.config, false, &config, &why)) {
-        if (subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))
-            log_wrn(
-                c->node->options.log,
-                "JetStream stream '%.*s > %.*s' is not adopted by the cluster: another one has its subjects",
-                LOG_SLICE(f.account), LOG_SLICE(f.stream));
-        else if (!meta_lead_adopt_stream(c->lead, f.account, &config, js_time_ns(f.created), f.peer, &why))
-            log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+    struct js_failure unread = {0};
+    bool ok = true;
+    if (!js_document_read(&table, &o, body, true, &unread))
+        return true;
+    struct meta_account *a = !root_is_name(o.account) || js_clustered_lacks_account(c, o.account)
+                                 ? NULL
+                                 : meta_account(c->node->meta, o.account);
+    if (a != NULL && meta_stream(a, o.stream) == NULL &&
+        stream_config_read(o.config, false, &config, &unread)) {
+        if (config.num_replicas <= 1 &&
+            !subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))
+            ok = meta_lead_adopt_stream(c->lead, o.account, &config, js_time_ns(o.created), o.peer, why);
         stream_config_free(&config);
     }
-    js_document_free(&table, &f);
+    js_document_free(&table, &o);
+    return ok;
+}
+
+bool js_adopt_receive(struct js_clustered *c, slice what, slice body)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct js_failure why = {0};
+    bool ok = true;
+    if (slice_eq_str(what, ANNOUNCE))
+        on_announcement(c, body);
+    else if (slice_eq_str(what, OFFER))
+        ok = c->lead == NULL || on_offer(c, body, &why);
+    else if (slice_eq_str(what, OFFER_CONSUMER))
+        ok = c->lead == NULL || body.len < 8 ||
+             meta_lead_adopt_consumer_of(c->lead, (int64_t)get_u64(body.ptr), slice_from(body, 8), &why);
+    else if (slice_eq_str(what, RENAMED))
+        ok = c->lead == NULL || body.len != (size_t)2 * ID_LEN ||
+             meta_lead_rename_server(c->lead, slice_from(body, ID_LEN), slice_first(body, ID_LEN), &why);
+    else
+        return false;
+    if (!ok)
+        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+    return true;
 }

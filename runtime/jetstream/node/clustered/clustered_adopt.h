@@ -1,20 +1,46 @@
-/* clustered_adopt.h: brings the streams of a formerly standalone server into its cluster.
+/* clustered_adopt.h: has the cluster assign to this server the streams that it brings along.
  *
- * At its first start in a cluster the server lists its streams and consumers (adopt_list.h). Every two
- * seconds it requests the meta leader to assign it the listed ones, and takes those off the list that the
- * table has. Nothing else is adopted: any other asset that the table lacks was deleted while the server was
- * down.
+ * A single server that joins a cluster lists its streams and consumers (adopt_list.h), and so do the commands
+ * of `midge store` that put one into a member's store. The server offers the listed ones to the meta leader
+ * until each is *decided*: the table has it, or it is set aside (clustered_stored.h). Nothing else is
+ * adopted. A renamed server likewise requests the streams that its former name had alone.
+ *
+ * Until then /healthz fails, and no client may create a stream or consumer in the place of a listed one:
+ *
+ *   1. The server announces the undecided streams to all servers, four times a second. The meta leader
+ * replies with error 10008 to requests that would create one, or be told that it does not exist.
+ *   2. A request can overtake the first announcement. So the server marks its own clients' requests
+ *      (delivery_host.js_joining), and a leader without an announcement refuses them in the same way.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_ADOPT_H
 #define JETSTREAM_NODE_CLUSTERED_ADOPT_H
 
+#include "jetstream/directory/root.h"
 #include "jetstream/node/clustered/clustered.h"
 
-/* Starts or continues the adoption, if one is due. Call it before the meta group creates its files. */
-void js_clustered_adopt(struct js_clustered *);
-/* On the meta leader, proposes the assignment that the JSON `body` requests, unless another stream has its
- * name or its subjects. */
-void js_clustered_on_adopt_request(struct js_clustered *, slice body);
+/* ---- the server that brings them ---- */
+
+/* Reads the list. Call it before the meta group starts. */
+enum store_rc js_adopt_open(struct js_clustered *);
+/* [after the loops have ended] Frees the state, if there is any. */
+void js_adopt_free(struct js_clustered *);
+/* Announces what is undecided. With `current`, which says that the table may be trusted, it also takes the
+ * decided assets off the list and offers the others. Returns true if it must be called again soon. */
+bool js_adopt_step(struct js_clustered *, bool current);
+/* Returns whether nothing is listed, and no rename is unfinished. */
+bool js_adopt_is_complete(const struct js_clustered *);
+bool js_adopt_is_listed(const struct js_clustered *, const struct asset_name *);
+/* Returns whether the group is this server alone, under the name that it had before a rename. */
+bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_group *);
+
+/* ---- the others ---- */
+
+/* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
+bool js_adopt_receive(struct js_clustered *, slice what, slice body);
+/* Returns whether a server has announced that it brings this stream. */
+bool js_adopt_is_announced(const struct js_clustered *, slice account, slice stream);
+/* Returns whether the server of that name has announced what it brings. */
+bool js_adopt_has_announced(const struct js_clustered *, slice server);
 
 #endif

@@ -5,6 +5,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/clustered/clustered_accounts.h"
+#include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_backup.h"
 #include "jetstream/node/clustered/clustered_converge.h"
 #include "jetstream/node/clustered/clustered_decide.h"
@@ -13,6 +14,7 @@
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
 #include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/clustered/clustered_usage.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -102,6 +104,17 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
 }
 
+/* Returns whether the meta leader would decide a request without an asset that a server is about to bring. */
+static bool awaits_adoption(const struct js_clustered *c, const struct meta_engine *table,
+                            enum js_request_scope asked, slice account, slice stream, slice consumer)
+{
+    if (asked == JS_SCOPE_SYSTEM || stream.len == 0 || !js_adopt_is_announced(c, account, stream))
+        return false;
+    const struct asset_stream *s = meta_engine_stream(table, account, stream);
+    return s == NULL || asked == JS_SCOPE_META ||
+           (consumer.len > 0 && meta_engine_consumer(s, consumer) == NULL);
+}
+
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope asked, slice account,
                                            slice stream, slice consumer, struct js_failure *why)
 {
@@ -112,6 +125,10 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
                                    .ctx = c,
                                    .part = js_clustered_role,
                                    .online = js_clustered_is_online};
+    if (scene.leader && awaits_adoption(c, scene.table, asked, account, stream, consumer)) {
+        js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
+        return JS_REFUSE;
+    }
     return api_responder(&scene, asked, account, stream, consumer, why);
 }
 
@@ -172,14 +189,18 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         js_clustered_rescue(c, l);
         return;
     }
-    js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
+    if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
+        !js_adopt_has_announced(c, info.server))
+        js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, env_wall_ns(c->node->options.env));
+    else
+        js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
     tick(c);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_clustered *c = (struct js_clustered *)box;
-    if (c->expelled)
+    if (c->expelled || js_cluster_meta(c->node->cluster) == NULL) /* The start has failed. */
         return true;
     switch (l->tag) {
     case TAG_API:
@@ -247,7 +268,7 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
     c->ended = true;
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);
-    net_disarm(l, &c->adopt);
+    js_stored_end(c);
     net_disarm(l, &c->resolve);
     js_clustered_close_table(c);
     js_clustered_drop_queries(c);

@@ -7,6 +7,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_backup.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
+#include "jetstream/node/clustered/clustered_deleted.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
 #include "jetstream/node/clustered/clustered_result.h"
@@ -132,6 +133,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         refuse(c, t, JS_ERR_CLUSTER_NOT_AVAIL);
         return;
     }
+    client.joining = false;
     bool offline = (removes || creates) && is_offline(c, t);
     if (offline && creates) { /* The watchers and ordered consumers of nats.go retry after 10023 alone. */
         refuse(c, t, t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
@@ -165,6 +167,7 @@ static void purge_account(struct js_clustered *c, struct js_task *t)
         const struct asset_stream *s = streams->items[i].value;
         meta_lead_delete_stream(c->lead, &ask, s->name, &why);
     }
+    js_deleted_purge(c, t->account);
     answer(c, t, &(struct js_task_result){.failure = why.error != JS_OK ? &why : NULL});
 }
 
@@ -266,14 +269,12 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     int64_t now = env_wall_ns(c->node->options.env);
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
     bool ok = true;
-    if (c->lead == NULL)
+    if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) || c->lead == NULL)
         return;
     if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, false, body, now, &why);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, true, body, now, &why);
-    else if (slice_eq_str(what, "STREAM.ASSIGNMENT.ADOPT"))
-        js_clustered_on_adopt_request(c, body);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.CREATE"))
         ok = meta_lead_adopt_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.DELETE"))

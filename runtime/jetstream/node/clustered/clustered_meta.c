@@ -2,7 +2,9 @@
 
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_deleted.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
@@ -32,6 +34,7 @@ static void save_now(struct js_clustered *c, bool force)
     enum raft_rc rc = RAFT_NO_MEMORY;
     if (g == NULL || !c->settled)
         return;
+    js_deleted_save(c);
     if (meta_engine_save(c->table, &block, &len)) {
         rc = js_group_snapshot(g, slice_make(block, len), force);
         free(block);
@@ -166,7 +169,8 @@ void js_clustered_use_new_servers(struct js_clustered *c)
     if (c->lead == NULL)
         return;
     meet(c, texts, &joined);
-    if (joined.count > 0 && !meta_lead_repair(c->lead, &joined, env_wall_ns(c->node->options.env), &why))
+    if (joined.count > 0 && (!meta_lead_rename_clusters(c->lead, &why) ||
+                             !meta_lead_repair(c->lead, &joined, env_wall_ns(c->node->options.env), &why)))
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
 }
 
@@ -181,7 +185,8 @@ static void lead(struct js_clustered *c)
     meta_lead_free(c->lead);
     c->lead = meta_lead_new(&o);
     c->led_since = c->node->api_loop->now;
-    if (c->lead == NULL || !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
+    if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
+        !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
     char texts[PEER_SET_MAX][9];
     meet(c, texts, &(struct peer_set){0});
@@ -254,6 +259,7 @@ static void publish_index(struct js_clustered *c)
     js_clustered_wake_deletes(c);
     if (c->settled && !c->staging && !c->failed)
         atomic_store(&c->ordered_index, c->applied);
+    js_stored_wake(c);
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -268,6 +274,8 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     for (size_t i = 0; i < count; i++) {
         if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
             later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)entries[i].data.ptr));
+        if (entries[i].type == RAFT_NORMAL)
+            js_deleted_note(c, entries[i].data);
         if (entries[i].type == RAFT_NORMAL && !meta_engine_apply(c->table, entries[i].data, &why)) {
             fail(c, &why);
             break;
@@ -333,6 +341,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     default:
         break;
     }
+    js_stored_wake(c);
     atomic_store(&c->is_led, c->leaderless == 0 && c->settled && !c->staging && !c->failed);
 }
 

@@ -39,10 +39,11 @@ struct order {
     slice consumer_name;
     int64_t created;
     bool replicated;
-    bool founds;         /* the group's log begins with what is here */
-    bool reset;          /* what had its name has to go first, with all its files */
-    bool writable;       /* the result of PROBE */
-    uint64_t meta_index; /* of the meta group's log, when it was given; 0: during a catch-up */
+    bool founds;                /* the group's log begins with what is here */
+    bool reset;                 /* what had its name has to go first, with all its files */
+    enum js_removal_reason why; /* of END */
+    bool writable;              /* the result of PROBE */
+    uint64_t meta_index;        /* of the meta group's log, when it was given; 0: during a catch-up */
     struct replica_config replica;
     struct js_waiter *asked;    /* NULL: nobody waits */
     struct js_preload *preload; /* of the consumer that it creates; or NULL */
@@ -324,7 +325,7 @@ static void end_stream(struct order *o)
     struct js_failure why = {0};
     if (o->asked != NULL) /* Otherwise the replica moves or is reset, or the deletion is an old one. */
         hosted_consumers_advise_deleted(h);
-    enum store_rc rc = hosted_stream_close(h, true);
+    enum store_rc rc = js_remove_hosted(h, o->why);
     if (rc != STORE_OK)
         js_fail_text(&why, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc));
     if (o->asked != NULL && answers)
@@ -550,18 +551,21 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
     give(o);
 }
 
-static void order_end(struct js_node *n, struct js_account *a, slice stream, struct js_waiter *asked)
+static void order_end(struct js_node *n, struct js_account *a, slice stream, enum js_removal_reason why,
+                      struct js_waiter *asked)
 {
     struct hosted_stream *h = names_get(&a->streams, stream);
     struct order *o = h == NULL ? NULL : new_order(n, a, END, h);
-    if (o != NULL)
-        o->asked = asked;
-    else
+    if (o == NULL) {
         js_waiter_free(asked);
+        return;
+    }
+    o->why = why;
+    o->asked = asked;
     give(o);
 }
 
-void js_replicas_stream(struct js_clustered *c, const struct meta_change *m)
+void js_replicas_stream(struct js_clustered *c, const struct meta_change *m, enum js_removal_reason why)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_account *a = js_account_find(c->node, m->account);
@@ -572,7 +576,7 @@ void js_replicas_stream(struct js_clustered *c, const struct meta_change *m)
         order_stream(c->node, a, s, m->old_stream, !s->recovered, false);
         return;
     }
-    order_end(c->node, a, s->config.name,
+    order_end(c->node, a, s->config.name, why,
               m->effect == META_REMOVED && !s->recovered
                   ? asker(c->node, m->account, &s->client, s->subject, s->reply, SLICE_EMPTY)
                   : NULL);
@@ -694,7 +698,7 @@ static void run_again(struct net_task *task, struct net_loop *l)
     if (s != NULL && s->now != NULL && g->keep_files) {
         js_reopen_schedule(c, a, s->name, true);
     } else if (s != NULL && s->now != NULL) {
-        order_end(a->node, a, s->name, NULL);
+        order_end(a->node, a, s->name, JS_REMOVAL_DIVERGED, NULL);
         again(c, a, s, false);
     }
     free(g);

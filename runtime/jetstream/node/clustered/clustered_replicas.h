@@ -10,9 +10,11 @@
 #define JETSTREAM_NODE_CLUSTERED_REPLICAS_H
 
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/removal.h"
 
-/* Orders a stream to be created or updated for META_RUN, and otherwise to be deleted from this server. */
-void js_replicas_stream(struct js_clustered *, const struct meta_change *);
+/* Orders a stream to be created or updated for META_RUN, and otherwise to be removed from this server for
+ * that reason. */
+void js_replicas_stream(struct js_clustered *, const struct meta_change *, enum js_removal_reason);
 /* Does the same for a consumer, if its stream is on this server. */
 void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
 /* Orders a stream to leave its Raft group and continue as R1. */

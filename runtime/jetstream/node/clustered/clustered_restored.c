@@ -163,7 +163,7 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     const struct meta_change change = {
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
     if (group_has_log(&s->now->group))
-        js_replicas_stream(c, &change);
+        js_replicas_stream(c, &change, JS_REMOVAL_REQUESTED);
     for (const struct found_consumer *f = consumers; f != NULL; f = js_load_next(f)) {
         struct found_consumer_info k = js_load_describe(f);
         if (!remember(c, s, &k))

@@ -12,12 +12,11 @@
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/task.h"
-#include "store/files.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- what requests see ---- */
@@ -232,27 +231,6 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
     free(o);
 }
 
-/* ---- what lies on the disk ---- */
-
-/* Another one had that name, or this one has gone while the server was down: `until` is when the youngest of
- * those was made that go. */
-static void clear(struct js_clustered *c, const struct whose *w, int64_t keep, int64_t until)
-{
-    struct js_account *a = js_account_find(c->node, w->account);
-    char name[JS_NAME_MAX + 1], dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    int64_t created = a == NULL ? STORE_TIME_NONE : js_load_created(a, w->stream, w->consumer);
-    if (created == STORE_TIME_NONE || created == keep || created > until)
-        return;
-    snprintf(name, sizeof(name), "%.*s", LOG_SLICE(w->stream));
-    bool found = js_load_dir(a, name, dir);
-    if (w->consumer.len > 0) {
-        snprintf(name, sizeof(name), "%.*s", LOG_SLICE(w->consumer));
-        found = found && files_path(obs, dir, "obs") && files_path(path, obs, name);
-    }
-    if (found)
-        files_remove_tree(c->node->options.env->disk, w->consumer.len > 0 ? path : dir);
-}
-
 /* ---- what runs ---- */
 
 static void run_order(struct js_clustered *c, struct order *o, bool complete)
@@ -299,6 +277,13 @@ static bool waits_for_restore(struct js_clustered *c, const struct meta_change *
     return true;
 }
 
+static enum js_stored review_stored(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct asset_name name = {.account = m->account, .stream = m->stream->config.name};
+    return js_stored_review(c, &name,
+                            m->old_stream == NULL && m->effect == META_REMOVED ? m->stream : m->old_stream);
+}
+
 static void run_stream(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
@@ -314,8 +299,8 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
                             .answer = m->member && !s->recovered};
     if (!here && waits_for_restore(c, m))
         return;
-    if (!here)
-        clear(c, &w, runs ? w.created : STORE_TIME_NONE, runs ? INT64_MAX : w.created);
+    if (!here && review_stored(c, m) == JS_STORED_WAITS && runs)
+        return;
     if (runs && m->old_stream == NULL && gets_backup(c, s)) {
         if (here) /* the one that had its name is still on its way out */
             js_clustered_await_end(c, m);
@@ -323,8 +308,9 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
             take_backup(c, &w, s);
         return;
     }
-    if (group_has_log(&s->group)) {
-        js_replicas_stream(c, m);
+    enum js_removal_reason why = runs || !here ? JS_REMOVAL_REQUESTED : js_stored_reason(c, m);
+    if (group_has_log(&s->group) || !js_removal_deletes(why)) {
+        js_replicas_stream(c, m, why);
         return;
     }
     if (runs && here && m->old_stream != NULL && group_has_log(&m->old_stream->group))
@@ -352,8 +338,10 @@ static void run_consumer(struct js_clustered *c, const struct meta_change *m)
                             .answer = m->member && !a->recovered};
     if (!here && !(runs || (m->effect == META_REMOVED && w.answer)))
         return;
+    if (!here && runs && !js_stored_is_current(c))
+        return; /* It runs with its stream, which waits for the table. */
     if (runs && m->old_consumer == NULL)
-        clear(c, &w, w.created, INT64_MAX);
+        js_stored_review_consumer(c, m);
     if (group_has_log(&a->group) || (runs && a->state.len > 0) ||
         (m->old_consumer != NULL && group_has_log(&m->old_consumer->group))) {
         js_replicas_consumer(c, m);
@@ -395,8 +383,12 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
     JS_ASSERT_API_LOOP(c->node);
     if (m->consumer != NULL)
         js_clustered_consumer_known(c, m);
-    if (js_clustered_lacks_account(c, m->account))
-        return; /* js_clustered_account runs it later */
+    js_stored_note_group(c, m);
+    if (js_clustered_lacks_account(c, m->account)) { /* js_clustered_account runs it later. */
+        if (m->consumer == NULL && m->effect != META_RUN)
+            review_stored(c, m);
+        return;
+    }
     if (c->lead == NULL)
         js_clustered_update_view(c, m);
     if (m->effect == META_RUN && meta_account(c->node->meta, m->account) == NULL) {
@@ -453,6 +445,7 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
     struct meta_account *shown = meta_account(n->meta, a->account->name);
+    js_stored_wake(c);
     if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
         show_account(shown, js_clustered_table(c));
     for (size_t i = 0; streams != NULL && i < streams->count; i++)

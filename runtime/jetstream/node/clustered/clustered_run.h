@@ -1,9 +1,9 @@
 /* clustered_run.h: acts on changes of the table. It updates the view, and creates, updates or deletes the
  * assets of this server (clustered.h defines these terms).
  *
- * An R1 asset is changed by a task (task.h), and a replicated one by an order (clustered_replicas.h). Files
- * of an older asset with the same name are deleted first. A `void *clustered` is a struct js_clustered, and
- * callers keep their meta_change.
+ * An R1 asset is changed by a task (task.h), and a replicated one by an order (clustered_replicas.h). What
+ * becomes of files that are there already, clustered_stored.h decides. A `void *clustered` is a struct
+ * js_clustered, and callers keep their meta_change.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_RUN_H

@@ -403,19 +403,6 @@ static void read_stream(struct js_loader *l, const char *name)
     recovery(l, m, consumers);
 }
 
-bool js_load_remove(const struct js_account *a, slice stream)
-{
-    JS_ASSERT_API_LOOP(a->node);
-    char dir[DISK_PATH_MAX], hidden[DISK_PATH_MAX], streams[DISK_PATH_MAX], name[JS_NAME_MAX + 2];
-    struct disk *disk = a->node->options.env->disk;
-    struct disk_stat st;
-    snprintf(name, sizeof name, ".%.*s", LOG_SLICE(stream));
-    return js_load_dir(a, name + 1, dir) && js_load_dir(a, name, hidden) && disk_stat(disk, dir, &st) == 0 &&
-           files_remove_tree(disk, hidden) == STORE_OK && disk_rename(disk, dir, hidden) == 0 &&
-           js_load_dir(a, "", streams) && disk_sync_dir(disk, streams) == 0 &&
-           files_remove_tree(disk, hidden) == STORE_OK;
-}
-
 int64_t js_load_stream(struct js_account *a, slice stream, struct stream_config *config)
 {
     JS_ASSERT_API_LOOP(a->node);
@@ -462,7 +449,7 @@ const struct found_consumer *js_load_next(const struct found_consumer *c)
 
 struct found_consumer_info js_load_describe(const struct found_consumer *c)
 {
-    return (struct found_consumer_info){c->name, c->created, &c->config, &c->state};
+    return (struct found_consumer_info){c->name, c->created, &c->config, &c->state, c->offline[0] != 0};
 }
 
 int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
@@ -539,8 +526,7 @@ static void remove_leftovers(const struct js_account *a)
 {
     char dir[DISK_PATH_MAX];
     const struct js_node *n = a->node;
-    if (files_path(dir, n->dir, ".snap-staging"))
-        files_remove_tree(n->options.env->disk, dir);
+    root_clean_staging(&n->root);
     if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/__snapshots__", n->dir, LOG_SLICE(a->account->name)) <
         sizeof dir)
         files_remove_tree(n->options.env->disk, dir);

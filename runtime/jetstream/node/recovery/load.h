@@ -31,9 +31,6 @@ void js_load_mark_recovered(struct js_account *, slice name);
 
 /* Writes the path of a stream's directory. Returns false if it is too long. */
 bool js_load_dir(const struct js_account *, const char *stream, char dir[DISK_PATH_MAX]);
-/* Deletes the directory of a stream that is not open. Returns false if there is none, or the deletion fails.
- */
-bool js_load_remove(const struct js_account *, slice stream);
 /* Reads a stream's stored configuration, which the caller frees, and returns its creation time. Returns
  * STORE_TIME_NONE, and no configuration, if there is no readable one. */
 int64_t js_load_stream(struct js_account *, slice stream, struct stream_config *);
@@ -53,6 +50,7 @@ struct found_consumer_info {
     int64_t created;
     const struct consumer_config *config;
     const struct codec_out *state; /* JSON; js_load_open_consumers sets it after a restore in a cluster */
+    bool unsupported;              /* only a newer server can run it */
 };
 
 /* Returns the readable consumers of a stored stream. */

@@ -22,13 +22,17 @@ bool js_view_is_recovering(const struct js_node *n)
     return is_subscribing(n) || n->opening > 0;
 }
 
-static void admit_clients(void *ctx)
+static void report(struct js_node *n, const char *failure)
 {
-    struct js_node *n = ctx;
-    void (*ready)(void *) = n->ready;
+    js_ready_fn ready = n->ready;
     n->ready = NULL;
     if (ready != NULL)
-        ready(n->ready_ctx);
+        ready(n->ready_ctx, failure);
+}
+
+static void admit_clients(void *ctx)
+{
+    report(ctx, NULL);
 }
 
 static void log_progress(void *ctx)
@@ -73,6 +77,12 @@ void js_start_check_ready(struct js_node *n)
                 (double)(env_mono_ns(n->options.env) - n->began) / 1e9);
     n->opened = 0;
     admit_clients(n);
+}
+
+void js_start_fail(struct js_node *n, const char *why)
+{
+    js_start_end(n);
+    report(n, why);
 }
 
 void js_start_end(struct js_node *n)

@@ -15,6 +15,8 @@ void js_start_begin(struct js_node *);
 /* Calls `ready` if its condition holds, unless it was called before. Call this function whenever an account
  * has been read, or a stream has subscribed or opened. */
 void js_start_check_ready(struct js_node *);
+/* Calls `ready` with the failure of a step of the start. */
+void js_start_fail(struct js_node *, const char *why);
 /* Disarms the timer when the API loop stops. */
 void js_start_end(struct js_node *);
 

@@ -1,5 +1,6 @@
 #include "jetstream/node/recovery/store_dir.h"
 
+#include "base/arena.h"
 #include "base/errtext.h"
 #include "jetstream/node/node_state.h"
 #include "store/files.h"
@@ -9,11 +10,14 @@
 
 #define SYNC_TRIES 3
 
+_Static_assert((int)OWNER_ERROR_MAX <= (int)JS_NODE_ERROR_MAX, "js_node_new passes its buffer on");
+
 static bool is_empty(struct disk *d, const char *dir)
 {
     struct files_list list = {0};
-    bool empty = files_list_dir(d, dir, &list) == STORE_OK &&
-                 (list.count == 0 || (list.count == 1 && strcmp(list.names[0], DIR_LOCK_FILE) == 0));
+    bool empty = files_list_dir(d, dir, &list) == STORE_OK;
+    for (size_t i = 0; empty && i < list.count; i++)
+        empty = strcmp(list.names[i], DIR_LOCK_FILE) == 0 || strcmp(list.names[i], ROOT_STAGING) == 0;
     files_free_list(&list);
     return empty;
 }
@@ -78,7 +82,17 @@ static bool fail(const struct js_node *n, const char *what, int rc, char err[256
     return false;
 }
 
-bool js_store_dir_open(struct js_node *n, char err[256])
+static struct store_owner owner_of(const struct js_node *n)
+{
+    const struct js_node_options *o = &n->options;
+    return (struct store_owner){.member = o->clustering.on,
+                                .server = o->server,
+                                .cluster = o->clustering.on ? o->clustering.name : SLICE_EMPTY,
+                                .domain = o->domain,
+                                .system_account = o->system_account};
+}
+
+bool js_store_dir_open(struct js_node *n, struct owner_survey *found, char err[OWNER_ERROR_MAX])
 {
     struct disk *d = n->options.env->disk;
     struct disk_stat st;
@@ -98,5 +112,30 @@ bool js_store_dir_open(struct js_node *n, char err[256])
         log_wrn(n->options.log,
                 "Storage directory \"%s\" cannot be locked: make sure that no other server uses it", n->dir);
     rc = move_accounts_in(n);
-    return rc == 0 || fail(n, "could not move accounts into", rc, err);
+    if (rc < 0)
+        return fail(n, "could not move accounts into", rc, err);
+    const struct store_owner self = owner_of(n);
+    n->root = (struct store_root){.disk = d, .dir = n->dir, .keys = n->options.keys};
+    return owner_survey(&n->root, self.system_account, found, err) &&
+           owner_admits(&n->root, found, &self, err);
+}
+
+bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, char err[OWNER_ERROR_MAX])
+{
+    const struct store_owner self = owner_of(n);
+    n->root.storage = n->writer.storage;
+    n->root.random = n->shards[0].host.random;
+    n->root.random_ctx = n->shards[0].host.random_ctx;
+    if (self.member && slice_eq(found->owner.server, self.server))
+        n->former_server = arena_copy(n->arena, found->owner.former_server);
+    enum store_rc rc = arena_failed(n->arena)
+                           ? STORE_NO_MEMORY
+                           : owner_claim(&n->root, found, &self, env_wall_ns(n->options.env));
+    return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);
+}
+
+enum store_rc js_store_dir_end_rename(struct js_node *n)
+{
+    const struct store_owner self = owner_of(n);
+    return owner_write(&n->root, &self);
 }

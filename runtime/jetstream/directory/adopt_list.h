@@ -3,11 +3,11 @@
  *
  * An entry is "ACCOUNT/STREAM" or "ACCOUNT/STREAM/CONSUMER", followed by a NUL byte. The entries of one
  * stream are adjacent. The file has at most 1 GiB. Calls that take a disk block; any thread. */
-#ifndef JETSTREAM_NODE_ADOPT_LIST_H
-#define JETSTREAM_NODE_ADOPT_LIST_H
+#ifndef JETSTREAM_DIRECTORY_ADOPT_LIST_H
+#define JETSTREAM_DIRECTORY_ADOPT_LIST_H
 
 #include "base/names.h"
-#include "store/files.h"
+#include "jetstream/directory/root.h"
 
 #define ADOPT_LIST_FILE "adopt"
 
@@ -21,12 +21,25 @@ struct adopt_group {
 
 /* Appends an entry. `consumer` is empty for a stream. */
 void adopt_list_add(struct byte_buf *list, slice account, slice stream, slice consumer);
-/* Appends an entry for each stream and consumer that has a directory below `dir`. After an error the
- * list still has those of the accounts that could be read. */
-enum store_rc adopt_list_scan(struct disk *, const char *dir, struct byte_buf *list);
+/* Appends an entry for each consumer of a stream, after one for the stream itself. */
+enum store_rc adopt_list_add_stream(const struct store_root *, const struct asset_name *,
+                                    struct byte_buf *list);
+/* Does that for all streams, but for those with several replicas only with `replicas`. */
+enum store_rc adopt_list_scan(const struct store_root *, bool replicas, struct byte_buf *list);
 /* Takes the first stream's entries off `*rest`, which must not be empty. Returns false on allocation failure.
  * The caller frees `consumers.items` in either case. */
 bool adopt_list_next(slice *rest, struct adopt_group *);
+
+/* A lookup of the entries of a list, into which it points. A zeroed index is empty. */
+struct adopt_index {
+    slice *entries; /* sorted */
+    size_t count;
+};
+/* Fills an empty index. Returns false on allocation failure. */
+bool adopt_index_make(struct adopt_index *, slice list);
+bool adopt_index_has(const struct adopt_index *, const struct asset_name *);
+/* Leaves the index empty. */
+void adopt_index_free(struct adopt_index *);
 
 /* Appends the file's bytes. Returns STORE_NOT_FOUND if there is no file. */
 enum store_rc adopt_list_read(struct disk *, const char *dir, struct byte_buf *list);

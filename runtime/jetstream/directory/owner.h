@@ -1,0 +1,77 @@
+/* owner.h: records whose store a directory is, and decides whether a server may start on it.
+ *
+ * The record is the JSON file OWNER_FILE below the root. The Go server deletes its directory when it starts,
+ * so a record never outlives a start of the Go server. Without a record the owner is what the files show: a
+ * meta group or a stream with several replicas makes the store a member's.
+ *
+ * A stream is *bound* if the store is a member's and the stream does not wait for adoption (adopt_list.h).
+ *
+ *   the store is          the server is   result
+ *   a single server's     any             starts; a member offers all streams to its cluster
+ *   a member's, nothing   any             starts; the Raft files follow the system account
+ *   is bound
+ *   a member's            that member     starts
+ *   a member's            another member  refused
+ *   a member's            single          refused; without a record only if a stream has several replicas
+ *
+ * root.h says who may call these functions. */
+#ifndef JETSTREAM_DIRECTORY_OWNER_H
+#define JETSTREAM_DIRECTORY_OWNER_H
+
+#include "jetstream/directory/root.h"
+
+#define OWNER_FILE ROOT_STAGING "/" ROOT_OWN_PREFIX "owner"
+
+enum { OWNER_ERROR_MAX = 1536 };
+
+/* A document (document.h) if it was read; otherwise the caller owns the strings. */
+struct store_owner {
+    void *memory;
+    bool member;
+    slice server;         /* empty: unknown */
+    slice cluster;        /* empty: unknown, and then so is `domain` */
+    slice domain;         /* empty: none */
+    slice system_account; /* empty: unknown */
+    /* After a rename: the old name, until the cluster has reassigned that server's streams to this one. */
+    slice former_server;
+};
+
+/* What the record and the files say about a store. */
+struct owner_survey {
+    struct store_owner owner;
+    bool recorded;       /* `owner` comes from the record */
+    bool has_meta_group; /* under `owner.system_account` */
+    size_t bound;        /* the number of bound streams */
+    /* "ACCOUNT > STREAM" of a stream with several replicas. It is only searched without a member's record. */
+    char replica[2 * JS_NAME_MAX + 4];
+};
+
+/* Reads the record and looks at the files. Of several meta groups it prefers that of the record, and then
+ * that of `system_account`, which may be empty. A damaged record counts as none. Returns false with a message
+ * in `err`. The caller calls owner_survey_free in any case. */
+bool owner_survey(const struct store_root *, slice system_account, struct owner_survey *,
+                  char err[OWNER_ERROR_MAX]);
+void owner_survey_free(struct owner_survey *);
+/* Returns whether the meta group's members are known, and the server is none of them. */
+bool owner_is_stranger(const struct store_root *, slice system_account, slice server);
+
+/* Returns whether `server` may start on the store, and changes no file. It also refuses a member whose key
+ * does not open the store. The message names both values, and the command that changes them on purpose. */
+bool owner_admits(const struct store_root *, const struct owner_survey *, const struct store_owner *server,
+                  char err[OWNER_ERROR_MAX]);
+/* Makes the store that of a server which owner_admits has admitted. On a full disk the record may stay
+ * unwritten, which is no failure unless an adoption depends on it. It can be repeated after a crash. */
+enum store_rc owner_claim(const struct store_root *, const struct owner_survey *,
+                          const struct store_owner *server, int64_t now);
+
+/* Replaces the record, and fsyncs it. */
+enum store_rc owner_write(const struct store_root *, const struct store_owner *);
+/* Moves the Raft groups from one system account to another. Groups that are there already are set aside. */
+enum store_rc owner_move_groups(const struct store_root *, slice from, slice to, int64_t now);
+
+/* Appends a space and the text as one word of a shell command. */
+void owner_put_word(struct codec_out *, slice text);
+/* Appends "midge store COMMAND STORE_DIR". */
+void owner_put_command(struct codec_out *, const struct store_root *, const char *command);
+
+#endif

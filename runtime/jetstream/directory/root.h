@@ -1,0 +1,75 @@
+/* root.h: the directory STORE_DIR/jetstream, and the streams and consumers in it that nobody has open.
+ *
+ * The server, `midge store` and the simulator share the modules of this directory. They know no loops. Every
+ * call waits for the disk and may be made on any thread. The caller holds the directory's lock, and makes
+ * sure that no other thread uses the stream that it names. */
+#ifndef JETSTREAM_DIRECTORY_ROOT_H
+#define JETSTREAM_DIRECTORY_ROOT_H
+
+#include "jetstream/config/stream_config.h"
+#include "store/meta_file.h"
+
+struct storage;
+
+/* The arguments of "%.*s" for a slice, which may be empty. */
+#define ROOT_TEXT(s) (int)(s).len, (const char *)slice_ptr(s)
+
+/* The Go server's health check fails on any entry of the root that is no account, except this directory,
+ * which it deletes at each start. Files in it whose names begin with ROOT_OWN_PREFIX are midge's records. */
+#define ROOT_STAGING    ".snap-staging"
+#define ROOT_OWN_PREFIX "midge."
+
+/* The caller owns everything that the struct points to. */
+struct store_root {
+    struct disk *disk;
+    const char *dir;        /* STORE_DIR/jetstream */
+    struct store_keys keys; /* `info` is not used */
+    /* Only the functions that write need the rest. */
+    struct storage *storage;
+    random_fn random;
+    void *random_ctx;
+};
+
+/* Names a consumer, a stream if `consumer` is empty, or a whole account if `stream` is empty too. */
+struct asset_name {
+    slice account, stream, consumer;
+};
+
+/* Returns whether the text can be the name of one directory. */
+bool root_is_name(slice);
+/* Writes the root's path, a slash and the formatted text. Returns false if that is too long. */
+__attribute__((format(printf, 3, 4))) bool root_path(const struct store_root *, char out[DISK_PATH_MAX],
+                                                     const char *fmt, ...);
+/* Writes the path of an asset's directory. Returns false if it is too long or a part is no name. */
+bool root_asset_path(const struct store_root *, const struct asset_name *, char out[DISK_PATH_MAX]);
+/* Returns whether the path exists. */
+bool root_has(const struct store_root *, const char *path);
+
+/* Deletes all in ROOT_STAGING but midge's records. */
+void root_clean_staging(const struct store_root *);
+
+/* Calls `fn` for each directory ACCOUNT/`child`/NAME until it returns false. `fn` may move or remove that
+ * directory. An account that cannot be listed, such as lost+found, is skipped. */
+typedef bool (*root_each_fn)(void *ctx, slice account, slice name);
+enum store_rc root_each(const struct store_root *, const char *child, root_each_fn fn, void *ctx);
+
+/* Reads a stream's meta.inf. After META_GOOD the caller frees the configuration. A document that cannot be
+ * parsed gives META_UNREADABLE. */
+enum meta_fault root_read_stream(const struct store_root *, const struct asset_name *, int64_t *created,
+                                 struct stream_config *);
+/* Gives a stream and its consumers one replica in their meta.inf. A `created` other than STORE_TIME_NONE
+ * replaces the stream's creation time. It can be repeated after a failure. */
+enum store_rc root_make_only_copy(const struct store_root *, const struct asset_name *, int64_t created);
+
+/* The journal of a killed server names files by their paths. These write what it holds for one stream, or
+ * for all Raft groups under an account, into the files, which may be moved afterwards. */
+enum store_rc root_replay_stream(const struct store_root *, const struct asset_name *);
+enum store_rc root_replay_groups(const struct store_root *, slice system_account);
+
+/* Renames a directory, creates the parents of `to` first, and fsyncs both parents. */
+enum store_rc root_move(const struct store_root *, const char *from, const char *to);
+/* Deletes a directory, so that after a crash it is whole or has a name that starts with a dot. It also drops
+ * the directory's entries from the journal. Returns STORE_NOT_FOUND if there is no such directory. */
+enum store_rc root_delete(const struct store_root *, const char *path);
+
+#endif

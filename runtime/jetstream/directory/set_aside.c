@@ -1,0 +1,221 @@
+#include "jetstream/directory/set_aside.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/config/fields.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define ITEMS     "set-aside"
+#define NOTE      "note.json"
+#define NOTE_MAX  ((uint64_t)64 << 10)
+#define SECOND    INT64_C(1000000000)
+#define DEPTH_MAX 8
+#define ID_TRIES  1000
+
+#define I struct set_aside_item
+static const struct codec_json_field rows[] = {
+    FIELD(I, id, CODEC_JSON_T_STRING, KEEP),     FIELD(I, account, CODEC_JSON_T_STRING, KEEP),
+    FIELD(I, stream, CODEC_JSON_T_STRING, OMIT), FIELD(I, consumer, CODEC_JSON_T_STRING, OMIT),
+    FIELD(I, reason, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(I, time, "time"),
+    FIELD(I, created, CODEC_JSON_T_INT, OMIT),   FIELD(I, bytes, CODEC_JSON_T_UINT, KEEP),
+};
+#undef I
+static const struct codec_json_table table = CODEC_JSON_TABLE("midge.setAside", struct set_aside_item, rows);
+
+bool set_aside_path(const struct store_root *r, const struct set_aside_item *i, char out[DISK_PATH_MAX])
+{
+    return root_path(r, out, "%.*s/" ITEMS "/%.*s", ROOT_TEXT(i->account), ROOT_TEXT(i->id));
+}
+
+bool set_aside_root(const struct store_root *r, const struct set_aside_item *i, char dir[DISK_PATH_MAX],
+                    struct store_root *out)
+{
+    char item[DISK_PATH_MAX];
+    *out = *r;
+    out->dir = dir;
+    return set_aside_path(r, i, item) && files_path(dir, item, "jetstream");
+}
+
+/* Returns the size of the files that can be found below the directory. */
+static uint64_t tree_bytes(struct disk *d, const char *dir, unsigned depth)
+{
+    struct files_list list = {0};
+    uint64_t bytes = 0;
+    bool listed = depth < DEPTH_MAX && files_list_dir(d, dir, &list) == STORE_OK;
+    for (size_t i = 0; listed && i < list.count; i++) {
+        char path[DISK_PATH_MAX];
+        struct disk_stat st;
+        if (!files_path(path, dir, list.names[i]))
+            continue;
+        if (list.is_dir[i])
+            bytes += tree_bytes(d, path, depth + 1);
+        else if (disk_stat(d, path, &st) == 0)
+            bytes += st.size;
+    }
+    files_free_list(&list);
+    return bytes;
+}
+
+/* ---- setting aside ---- */
+
+static bool content_path(const struct store_root *r, const struct asset_name *a, char out[DISK_PATH_MAX])
+{
+    return a->stream.len > 0 ? root_asset_path(r, a, out)
+                             : root_path(r, out, "%.*s/_js_", ROOT_TEXT(a->account));
+}
+
+/* Gives the item an ID that no other has: the time, and a hash of the directory that it comes from. */
+static bool choose_id(const struct store_root *r, struct set_aside_item *item, const char *from, int64_t now,
+                      char id[SET_ASIDE_ID_MAX], char path[DISK_PATH_MAX])
+{
+    char hash[8];
+    hash_name8(slice_str(from), hash);
+    for (int i = 0; i < ID_TRIES; i++) {
+        struct tm tm;
+        time_t seconds = (time_t)(now / SECOND + i);
+        size_t len =
+            gmtime_r(&seconds, &tm) == NULL ? 0 : strftime(id, SET_ASIDE_ID_MAX - 9, "%Y%m%d-%H%M%S-", &tm);
+        snprintf(id + len, 9, "%.8s", hash);
+        item->id = slice_str(id);
+        if (!set_aside_path(r, item, path))
+            return false;
+        if (!root_has(r, path))
+            return true;
+    }
+    return false;
+}
+
+static enum store_rc write_note(const struct store_root *r, const struct set_aside_item *item,
+                                const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_write(&w, &table, item);
+    codec_out_byte(&out, '\n');
+    enum store_rc rc = !codec_out_ok(&out)            ? STORE_NO_MEMORY
+                       : !files_path(path, dir, NOTE) ? STORE_INVALID
+                                                      : files_make_dirs(r->disk, dir, true);
+    if (rc == STORE_OK)
+        rc = files_write(r->disk, path, codec_out_slice(&out), dir);
+    free(out.ptr);
+    return rc;
+}
+
+enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, const char *reason,
+                        int64_t now, char id[SET_ASIDE_ID_MAX])
+{
+    char from[DISK_PATH_MAX], to[DISK_PATH_MAX], dir[DISK_PATH_MAX], inner_dir[DISK_PATH_MAX];
+    struct store_root inner;
+    struct stream_config config;
+    struct set_aside_item item = {.account = a->account,
+                                  .stream = a->stream,
+                                  .consumer = a->consumer,
+                                  .reason = slice_str(reason),
+                                  .time = js_time_at(now)};
+    bool is_stream = a->stream.len > 0 && a->consumer.len == 0;
+    if (!content_path(r, a, from) || !root_has(r, from))
+        return STORE_NOT_FOUND;
+    if (!choose_id(r, &item, from, now, id, dir) || !set_aside_root(r, &item, inner_dir, &inner) ||
+        !content_path(&inner, a, to))
+        return STORE_INVALID;
+    enum store_rc rc = is_stream            ? root_replay_stream(r, a)
+                       : a->stream.len == 0 ? root_replay_groups(r, a->account)
+                                            : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    if (is_stream && root_read_stream(r, a, &item.created, &config) == META_GOOD)
+        stream_config_free(&config);
+    item.bytes = tree_bytes(r->disk, from, 0);
+    rc = write_note(r, &item, dir);
+    if (rc == STORE_OK)
+        rc = root_move(r, from, to);
+    if (rc != STORE_OK && root_has(r, from))
+        (void)files_remove_tree(r->disk, dir); /* What stays is listed as an item without content. */
+    return rc;
+}
+
+/* ---- the items ---- */
+
+struct listing {
+    const struct store_root *root;
+    struct set_aside_list *list;
+    bool failed;
+};
+
+static bool make_room(struct set_aside_list *l)
+{
+    size_t cap = l->count < l->cap ? l->cap : 2 * l->cap + 4;
+    struct set_aside_item *items = cap == l->cap ? l->items : reallocarray(l->items, cap, sizeof *items);
+    if (items == NULL)
+        return false;
+    l->items = items;
+    l->cap = cap;
+    return true;
+}
+
+/* An item is known by its directory. The note only describes it. */
+static bool list_item(void *ctx, slice account, slice id)
+{
+    struct listing *l = ctx;
+    const struct store_root *r = l->root;
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    struct set_aside_item note = {.id = id, .account = account};
+    struct byte_buf file = {0};
+    struct js_failure why = {0};
+    if (!set_aside_path(r, &note, dir) || !files_path(path, dir, NOTE))
+        return true;
+    if (files_read(r->disk, path, NOTE_MAX, &file) != STORE_OK ||
+        !js_document_read(&table, &note, buf_view(&file), false, &why))
+        note.bytes = tree_bytes(r->disk, dir, 0);
+    note.id = id;
+    note.account = account;
+    l->failed = !make_room(l->list) || !js_document_copy(&table, &l->list->items[l->list->count], &note);
+    l->list->count += !l->failed;
+    js_document_free(&table, &note);
+    buf_free(&file);
+    return !l->failed;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return slice_cmp(((const struct set_aside_item *)a)->id, ((const struct set_aside_item *)b)->id);
+}
+
+enum store_rc set_aside_list(const struct store_root *r, struct set_aside_list *list)
+{
+    struct listing l = {.root = r, .list = list};
+    *list = (struct set_aside_list){0};
+    enum store_rc rc = root_each(r, ITEMS, list_item, &l);
+    if (list->count > 1)
+        qsort(list->items, list->count, sizeof *list->items, by_id);
+    return l.failed ? STORE_NO_MEMORY : rc;
+}
+
+void set_aside_list_free(struct set_aside_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        js_document_free(&table, &list->items[i]);
+    free(list->items);
+    *list = (struct set_aside_list){0};
+}
+
+/* The content is renamed first, so that half of it is never restored. */
+enum store_rc set_aside_discard(const struct store_root *r, const struct set_aside_item *i)
+{
+    char dir[DISK_PATH_MAX], content[DISK_PATH_MAX], doomed[DISK_PATH_MAX];
+    if (!set_aside_path(r, i, dir) || !files_path(content, dir, "jetstream") ||
+        !files_path(doomed, dir, "discarded"))
+        return STORE_INVALID;
+    enum store_rc rc = root_has(r, content) ? root_move(r, content, doomed) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = files_remove_tree(r->disk, doomed);
+    if (rc == STORE_OK)
+        rc = files_remove_tree(r->disk, dir);
+    if (rc != STORE_OK || !root_path(r, dir, "%.*s/" ITEMS, ROOT_TEXT(i->account)))
+        return rc;
+    rc = files_rc(disk_sync_dir(r->disk, dir));
+    (void)disk_rmdir(r->disk, dir); /* It stays while it has other items. */
+    return rc;
+}

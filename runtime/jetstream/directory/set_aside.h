@@ -1,0 +1,51 @@
+/* set_aside.h: keeps streams, consumers and Raft groups that only look obsolete.
+ *
+ * Each one becomes an *item*, the directory ACCOUNT/set-aside/ID, at which the Go server does not look:
+ *
+ *     note.json                              what it is, since when, why, and its size
+ *     jetstream/ACCOUNT/streams/STREAM/      its files, under the path that they had
+ *
+ * An item is therefore a store directory itself, which `midge store` can read. It stays until an operator
+ * restores or discards it, or purges its account. root.h says who may call these functions. */
+#ifndef JETSTREAM_DIRECTORY_SET_ASIDE_H
+#define JETSTREAM_DIRECTORY_SET_ASIDE_H
+
+#include "jetstream/config/js_time.h"
+#include "jetstream/directory/root.h"
+
+enum { SET_ASIDE_ID_MAX = 32 };
+
+/* A document. Without a `stream` the item holds the Raft groups that were under the account. */
+struct set_aside_item {
+    void *memory;
+    slice id, account, stream, consumer;
+    slice reason; /* one word; empty if the note is missing or damaged */
+    struct js_time time;
+    int64_t created; /* of a stream, in ns; 0: unknown */
+    uint64_t bytes;
+};
+
+/* Sorted by ID, and so by time. A zeroed list is empty. */
+struct set_aside_list {
+    struct set_aside_item *items;
+    size_t count, cap;
+};
+
+/* Moves the asset's directory into a new item, after it has replayed the journal into it, and writes the
+ * item's ID. After a failure or a crash the directory is whole, in one of the two places. */
+enum store_rc set_aside(const struct store_root *, const struct asset_name *, const char *reason, int64_t now,
+                        char id[SET_ASIDE_ID_MAX]);
+
+/* Lists all items. The caller frees the list in any case. */
+enum store_rc set_aside_list(const struct store_root *, struct set_aside_list *);
+void set_aside_list_free(struct set_aside_list *);
+
+/* Writes the path of the item's directory. Returns false if it is too long. */
+bool set_aside_path(const struct store_root *, const struct set_aside_item *, char out[DISK_PATH_MAX]);
+/* Fills in a root for the item's own store. `dir` is the storage for its path. */
+bool set_aside_root(const struct store_root *, const struct set_aside_item *, char dir[DISK_PATH_MAX],
+                    struct store_root *out);
+/* Deletes the item. It can be repeated after a failure. It needs neither the lock nor `storage`. */
+enum store_rc set_aside_discard(const struct store_root *, const struct set_aside_item *);
+
+#endif

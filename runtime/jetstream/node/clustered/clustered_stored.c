@@ -1,0 +1,303 @@
+#include "jetstream/node/clustered/clustered_stored.h"
+
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/cluster/metagroup/group_builder.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/backup/restore.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_adopt.h"
+#include "jetstream/node/clustered/clustered_deleted.h"
+#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/recovery/load.h"
+
+#define AGAIN INT64_C(250000000)
+
+struct clustered_stored {
+    bool current;
+    bool had_log;             /* the meta group had files at the start */
+    struct files_list groups; /* the Raft groups that had directories at the start */
+    struct names unnamed;     /* those of them that no assignment has named, until the table is current */
+    struct net_timer timer;
+};
+
+/* ---- one stream ---- */
+
+/* A stored stream, and what the table has under its name. */
+struct stored_stream {
+    const struct asset_name *name;
+    int64_t created;
+    struct stream_config config;
+    const struct stream_assignment *assigned; /* may be that of another stream, or NULL */
+    const struct stream_assignment *old;
+};
+
+struct verdict {
+    enum js_stored state; /* JS_STORED_NONE: the stream is removed */
+    enum js_removal_reason why;
+};
+
+static struct verdict removed(enum js_removal_reason why)
+{
+    return (struct verdict){JS_STORED_NONE, why};
+}
+
+static bool is_stream(const struct stream_assignment *a, const struct stored_stream *s)
+{
+    return a != NULL && js_time_ns(a->created) == s->created;
+}
+
+static bool concerns(const struct js_clustered *c, const struct asset_group *g)
+{
+    return asset_group_has(g, slice_str(c->self)) || group_lingers(g, slice_str(c->self));
+}
+
+/* The leader's view may have the stream itself already, as a proposal. */
+static bool has_rival_subjects(const struct js_clustered *c, const struct stored_stream *s)
+{
+    struct meta_account *a = meta_account(c->node->meta, s->name->account);
+    return a != NULL && meta_stream(a, s->name->stream) == NULL &&
+           subject_owners_find_overlap(&a->subject_owners, &s->config.subjects, NULL);
+}
+
+static struct verdict judge_listed(const struct js_clustered *c, const struct stored_stream *s)
+{
+    slice self = slice_str(c->self);
+    if (s->config.num_replicas > 1 || js_deleted_has(c, s->name->account, s->name->stream, s->created))
+        return removed(JS_REMOVAL_FORMER_REPLICA);
+    if (s->assigned == NULL)
+        return has_rival_subjects(c, s) ? removed(JS_REMOVAL_SUBJECTS_TAKEN)
+                                        : (struct verdict){.state = JS_STORED_WAITS};
+    if (!is_stream(s->assigned, s))
+        return removed(JS_REMOVAL_NAME_TAKEN);
+    const struct asset_group *g = &s->assigned->group;
+    bool alone = group_has_log(g) ? group_founder(g, self) : asset_group_has(g, self);
+    return alone ? (struct verdict){.state = JS_STORED_RUNS} : removed(JS_REMOVAL_ELSEWHERE);
+}
+
+/* Returns whether the assignment before made this copy one of a Raft group, which has the messages. */
+static bool was_in_group(const struct js_clustered *c, const struct stored_stream *s)
+{
+    if (!is_stream(s->old, s) || !group_has_log(&s->old->group))
+        return false;
+    return asset_group_has(&s->old->group, slice_str(c->self)) ||
+           (s->config.num_replicas > 1 && concerns(c, &s->old->group));
+}
+
+static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
+{
+    if (js_adopt_is_listed(c, s->name))
+        return judge_listed(c, s);
+    if (!is_stream(s->assigned, s))
+        return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created)
+                           ? JS_REMOVAL_REQUESTED
+                           : JS_REMOVAL_UNASSIGNED);
+    if (concerns(c, &s->assigned->group))
+        return (struct verdict){.state = JS_STORED_RUNS};
+    if (js_adopt_is_on_former_name(c, &s->assigned->group))
+        return (struct verdict){.state = JS_STORED_WAITS};
+    return removed(was_in_group(c, s) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE);
+}
+
+/* Sets aside the consumers that the table lacks, of a stream that is about to open. */
+static void review_consumers(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
+{
+    struct found_consumer *all = js_load_read_consumers(a, s->name);
+    for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
+        const struct found_consumer_info k = js_load_describe(f);
+        const struct asset_name name = {s->account, s->name, k.name};
+        if (!k.config->direct && meta_engine_consumer(s, k.name) == NULL && !js_adopt_is_listed(c, &name))
+            js_remove(c->node, &(struct js_removal){.why = JS_REMOVAL_UNASSIGNED, .name = name});
+    }
+    js_load_free_consumers(all);
+}
+
+static enum js_stored remove_stream(struct js_clustered *c, const struct stored_stream *s,
+                                    enum js_removal_reason why)
+{
+    if (js_remove(c->node, &(struct js_removal){.why = why, .name = *s->name}) != STORE_OK)
+        return JS_STORED_WAITS;
+    if (js_removal_deletes(why) && is_stream(s->old, s) &&
+        s->old->group.name.len > 0) /* It has messages too. */
+        js_remove(c->node, &(struct js_removal){.why = why, .group = s->old->group.name});
+    return JS_STORED_NONE;
+}
+
+enum js_stored js_stored_review(struct js_clustered *c, const struct asset_name *name,
+                                const struct stream_assignment *old)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    const struct clustered_stored *d = c->stored;
+    struct js_account *a = js_account_find(c->node, name->account);
+    const struct asset_stream *known = meta_engine_stream(c->table, name->account, name->stream);
+    struct stored_stream s = {.name = name, .assigned = known == NULL ? NULL : known->now, .old = old};
+    if (a != NULL && a->state == JS_ACCOUNT_ENDING)
+        return JS_STORED_WAITS; /* The stream may still be open. */
+    if (root_read_stream(&c->node->root, name, &s.created, &s.config) != META_GOOD)
+        return JS_STORED_NONE;
+    struct verdict v = judge(c, &s);
+    stream_config_free(&s.config);
+    /* A server without a log reads the whole history, in which its copy may have come and gone. */
+    if (!d->current && (!d->had_log || (v.state == JS_STORED_NONE && !js_removal_deletes(v.why))))
+        return JS_STORED_WAITS;
+    if (v.state == JS_STORED_RUNS && d->current && a != NULL)
+        review_consumers(c, a, known);
+    return v.state == JS_STORED_NONE ? remove_stream(c, &s, v.why) : v.state;
+}
+
+/* Within one stream a name is only assigned again after a delete. */
+void js_stored_review_consumer(struct js_clustered *c, const struct meta_change *m)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    const struct asset_name name = {m->account, m->stream->config.name, m->consumer->name};
+    struct js_account *a = js_account_find(c->node, m->account);
+    int64_t stored = a == NULL ? STORE_TIME_NONE : js_load_created(a, name.stream, name.consumer),
+            assigned = js_time_ns(m->consumer->created);
+    if (stored == STORE_TIME_NONE || stored == assigned)
+        return;
+    bool deleted = !js_adopt_is_listed(c, &name) && (stored < assigned || c->stored->current);
+    js_remove(c->node, &(struct js_removal){.why = deleted ? JS_REMOVAL_REQUESTED : JS_REMOVAL_NAME_TAKEN,
+                                            .name = name});
+}
+
+enum js_removal_reason js_stored_reason(const struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
+    if (m->effect == META_REMOVED)
+        return js_deleted_has(c, m->account, last->config.name, js_time_ns(last->created))
+                   ? JS_REMOVAL_REQUESTED
+                   : JS_REMOVAL_UNASSIGNED;
+    return group_has_log(&last->group) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
+}
+
+/* ---- all of them ---- */
+
+static bool review_found(void *ctx, slice account, slice stream)
+{
+    struct js_clustered *c = ctx;
+    const struct js_account *a = js_account_find(c->node, account);
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    if (stream.ptr[0] == '.' || (a != NULL && names_get(&a->streams, stream) != NULL) ||
+        js_restore_is_running(c->node, account, stream))
+        return true;
+    if (js_stored_review(c, &(struct asset_name){.account = account, .stream = stream}, NULL) !=
+            JS_STORED_WAITS &&
+        s != NULL && s->stopped == NULL && concerns(c, &s->now->group) && a != NULL &&
+        a->state == JS_ACCOUNT_ON)
+        js_clustered_run_with_consumers(c, s); /* It has waited for this moment. */
+    return true;
+}
+
+static void review_all(struct js_clustered *c)
+{
+    struct clustered_stored *d = c->stored;
+    for (size_t i = 0; i < d->unnamed.count; i++)
+        js_remove(c->node,
+                  &(struct js_removal){.why = JS_REMOVAL_LEFT_GROUP, .group = d->unnamed.items[i].name});
+    free(d->unnamed.items);
+    d->unnamed = (struct names){0};
+    files_free_list(&d->groups);
+    d->groups = (struct files_list){0};
+    enum store_rc rc = root_each(&c->node->root, "streams", review_found, c);
+    if (rc != STORE_OK)
+        log_err(c->node->options.log, "JetStream could not read the directory \"%s\": %s", c->node->dir,
+                store_rc_text(rc));
+}
+
+void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &m->stream->group;
+    if (m->effect != META_REMOVED && concerns(c, g))
+        names_take(&c->stored->unnamed, g->name);
+}
+
+/* A new leader knows what is committed only after it has committed an entry of its own term. */
+static bool has_all_commits(const struct js_clustered *c)
+{
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    struct raft_status s;
+    js_group_status(g, &s);
+    return s.current && c->applied >= s.commit &&
+           raft_term_at(raft_node_raft(raft_group_node(g)), s.commit) == s.term;
+}
+
+static void step(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    struct clustered_stored *d = c->stored;
+    struct net_loop *l = c->node->api_loop;
+    if (js_cluster_meta(c->node->cluster) == NULL)
+        return;
+    bool reported = c->settled && !c->staging && !c->failed;
+    if (!d->current && reported && has_all_commits(c)) {
+        d->current = true;
+        review_all(c);
+    }
+    /* The timer repeats requests and announcements that may have been lost. */
+    if ((js_adopt_step(c, d->current && reported) || !d->current) && d->timer.slot == 0)
+        net_arm(l, &d->timer, l->now + AGAIN, step, c);
+}
+
+void js_stored_wake(struct js_clustered *c)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct clustered_stored *d = c->stored;
+    struct net_loop *l = c->node->api_loop;
+    if (d == NULL || c->ended || (d->current && js_adopt_is_complete(c)))
+        return;
+    net_disarm(l, &d->timer);
+    net_arm(l, &d->timer, l->now, step, c);
+}
+
+bool js_stored_is_current(const struct js_clustered *c)
+{
+    return c->stored->current;
+}
+
+/* ---- lifecycle ---- */
+
+/* Completes a delete that a crash has cut short. */
+static bool remove_hidden(void *ctx, slice account, slice stream)
+{
+    const struct store_root *r = ctx;
+    char path[DISK_PATH_MAX];
+    if (stream.ptr[0] == '.' &&
+        root_asset_path(r, &(struct asset_name){.account = account, .stream = stream}, path))
+        (void)files_remove_tree(r->disk, path); /* The next start tries again. */
+    return true;
+}
+
+bool js_stored_open(struct js_clustered *c)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct store_root *r = &c->node->root;
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    struct clustered_stored *d = c->stored = calloc(1, sizeof *d);
+    if (d == NULL)
+        return false;
+    (void)root_each(r, "streams", remove_hidden, r); /* review_all reports a failure of the same listing. */
+    if (!root_path(r, dir, "%.*s/_js_", ROOT_TEXT(c->node->options.system_account)) ||
+        files_list_dir(r->disk, dir, &d->groups) != STORE_OK)
+        return true; /* There are none, or the meta group fails to start. */
+    d->had_log = files_path(path, dir, "_meta_/peers.idx") && root_has(r, path);
+    for (size_t i = 0; i < d->groups.count; i++) {
+        char *name = d->groups.names[i];
+        if (d->groups.is_dir[i] && !names_put(&d->unnamed, slice_str(name), name))
+            return false;
+    }
+    return true;
+}
+
+void js_stored_end(struct js_clustered *c)
+{
+    if (c->stored != NULL)
+        net_disarm(c->node->api_loop, &c->stored->timer);
+}
+
+void js_stored_free(struct js_clustered *c)
+{
+    if (c->stored == NULL)
+        return;
+    free(c->stored->unnamed.items);
+    files_free_list(&c->stored->groups);
+    free(c->stored);
+}

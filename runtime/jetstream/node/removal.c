@@ -1,0 +1,130 @@
+#include "jetstream/node/removal.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/directory/owner.h"
+#include "jetstream/directory/set_aside.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/set_aside_watch.h"
+
+#include <stdio.h>
+
+static const struct {
+    const char *word, *text;
+} reasons[] = {
+    [JS_REMOVAL_REQUESTED] = {"requested", "that was requested"},
+    [JS_REMOVAL_DIVERGED] = {"diverged", "the replica is fetched again"},
+    [JS_REMOVAL_LEFT_GROUP] = {"left_group", "this server has left the group"},
+    [JS_REMOVAL_UNASSIGNED] = {"unassigned", "the cluster has no assignment for it"},
+    [JS_REMOVAL_ELSEWHERE] = {"runs_elsewhere", "the cluster runs it on other servers, without this copy"},
+    [JS_REMOVAL_NAME_TAKEN] = {"name_taken", "the cluster has another one of that name"},
+    [JS_REMOVAL_SUBJECTS_TAKEN] = {"subjects_taken", "another stream of the cluster has its subjects"},
+    [JS_REMOVAL_FORMER_REPLICA] = {"former_replica", "it is one of several replicas, and may be behind"},
+};
+
+const char *js_removal_word(enum js_removal_reason why)
+{
+    return reasons[why].word;
+}
+
+static void log_set_aside(const struct js_node *n, const struct js_removal *r, const char *id)
+{
+    struct codec_out command = js_out();
+    const struct asset_name *a = &r->name;
+    owner_put_command(&command, &n->root, "restore");
+    owner_put_word(&command, slice_str(id));
+    log_wrn(
+        n->options.log,
+        "JetStream %s '%.*s > %.*s%s%.*s' is set aside, because %s. To bring it back, stop the server and "
+        "run: %.*s",
+        a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
+        a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer), reasons[r->why].text,
+        ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : slice_str(id)));
+    free(command.ptr);
+}
+
+/* A disk without room for an item must not let the next stream of the name open these files. The directory
+ * then gets a name that no asset can have. */
+static enum store_rc keep(struct js_node *n, const struct js_removal *r, const char *path)
+{
+    char id[SET_ASIDE_ID_MAX], beside[DISK_PATH_MAX];
+    int64_t now = env_wall_ns(n->options.env);
+    enum store_rc rc = set_aside(&n->root, &r->name, reasons[r->why].word, now, id);
+    if (rc == STORE_NOT_FOUND)
+        return rc;
+    js_set_aside_changed(n);
+    if (rc == STORE_OK) {
+        log_set_aside(n, r, id);
+        return rc;
+    }
+    if ((size_t)snprintf(beside, sizeof beside, "%s.kept-%lld", path, (long long)now) >= sizeof beside ||
+        root_move(&n->root, path, beside) != STORE_OK)
+        return rc;
+    log_err(n->options.log,
+            "JetStream could not set aside \"%s\" (%s), and has renamed it to \"%s\", because %s", path,
+            store_rc_text(rc), beside, reasons[r->why].text);
+    return STORE_OK;
+}
+
+static enum store_rc delete_account(struct js_node *n, slice account, const char *path)
+{
+    enum store_rc rc = js_set_aside_purge(n, account);
+    if (rc == STORE_OK)
+        rc = files_remove_tree(n->root.disk, path);
+    return rc == STORE_OK ? files_rc(disk_sync_dir(n->root.disk, n->dir)) : rc;
+}
+
+static bool path_of(const struct js_node *n, const struct js_removal *r, char path[DISK_PATH_MAX])
+{
+    if (r->group.len == 0)
+        return root_asset_path(&n->root, &r->name, path);
+    return root_is_name(r->group) && !slice_eq_str(r->group, "_meta_") &&
+           root_path(&n->root, path, "%.*s/_js_/%.*s", ROOT_TEXT(n->options.system_account),
+                     ROOT_TEXT(r->group));
+}
+
+/* Takes a stream that is set aside out of its Raft groups, as a scale-down does. A log that cannot go now is
+ * deleted after the next start (clustered_stored.h). */
+static void leave_groups(struct hosted_stream *h)
+{
+    struct js_failure why = {0};
+    while (h->consumer_replicas != NULL && consumer_replica_release(h->consumer_replicas, &why)) {
+    }
+    if (h->replica != NULL)
+        (void)replica_release(h);
+}
+
+enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
+{
+    char path[DISK_PATH_MAX];
+    bool deletes = js_removal_deletes(r->why);
+    if (r->hosted != NULL) {
+        bool has_store = hosted_stream_is_open(r->hosted);
+        bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;
+        if (has_store && !deletes && !in_memory)
+            leave_groups(r->hosted);
+        enum store_rc rc = hosted_stream_close(r->hosted, deletes || in_memory);
+        if (has_store && (deletes || in_memory))
+            return rc; /* The store has deleted its own files. */
+    }
+    if (!path_of(n, r, path))
+        return r->hosted != NULL ? STORE_OK : STORE_NOT_FOUND;
+    enum store_rc rc = !deletes ? keep(n, r, path)
+                       : r->group.len > 0 || r->name.stream.len > 0
+                           ? root_delete(&n->root, path)
+                           : delete_account(n, r->name.account, path);
+    if (rc == STORE_OK && deletes)
+        log_dbg(n->options.log, "JetStream deleted \"%s\", because %s", path, reasons[r->why].text);
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+        log_err(n->options.log, "JetStream could not %s \"%s\": %s", deletes ? "delete" : "set aside", path,
+                store_rc_text(rc));
+    return rc == STORE_NOT_FOUND && r->hosted != NULL ? STORE_OK : rc;
+}
+
+enum store_rc js_remove_hosted(struct hosted_stream *h, enum js_removal_reason why)
+{
+    const struct asset_name name = {.account = h->account->name, .stream = slice_str(h->name)};
+    return js_remove(h->shard->node, &(struct js_removal){.why = why, .name = name, .hosted = h});
+}

@@ -1,0 +1,50 @@
+/* removal.h: the one way in which a server takes a stream's files out of service.
+ *
+ * The caller gives the reason, and the reason decides. Files are deleted if a request stands behind that, or
+ * if they are a copy that the peers replace. Files that only look obsolete are set aside (set_aside.h) and
+ * logged with the way back. The same holds for an account, a Raft group, and a consumer that is not open.
+ *
+ * Call it on the stream's loop if the stream is hosted, and otherwise on the API loop. It waits for the disk.
+ */
+#ifndef JETSTREAM_NODE_REMOVAL_H
+#define JETSTREAM_NODE_REMOVAL_H
+
+#include "jetstream/directory/root.h"
+
+struct hosted_stream;
+struct js_node;
+
+enum js_removal_reason {
+    /* These delete. */
+    JS_REMOVAL_REQUESTED,  /* a delete, an account purge, a scale-down or a move */
+    JS_REMOVAL_DIVERGED,   /* a replica does not match its log, and is fetched again */
+    JS_REMOVAL_LEFT_GROUP, /* this server is no longer a member of the Raft group */
+    /* These set aside. */
+    JS_REMOVAL_UNASSIGNED,     /* the cluster does not know the asset, and no delete of it is known */
+    JS_REMOVAL_ELSEWHERE,      /* other servers run the stream, and this one has not handed it over */
+    JS_REMOVAL_NAME_TAKEN,     /* the cluster has another asset of that name */
+    JS_REMOVAL_SUBJECTS_TAKEN, /* the cluster has another stream with its subjects */
+    JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */
+};
+
+struct js_removal {
+    enum js_removal_reason why;
+    struct asset_name name;
+    struct hosted_stream *hosted; /* the stream, which is then closed first; or NULL */
+    slice group;                  /* a Raft group that is not open, instead of `name` */
+};
+
+static inline bool js_removal_deletes(enum js_removal_reason why)
+{
+    return why < JS_REMOVAL_UNASSIGNED;
+}
+/* Returns the word for a reason in an item's note. */
+const char *js_removal_word(enum js_removal_reason);
+
+/* Returns STORE_OK if the directory's name is free afterwards, and STORE_NOT_FOUND if there was neither a
+ * directory nor a hosted stream. It logs other failures. */
+enum store_rc js_remove(struct js_node *, const struct js_removal *);
+/* Calls js_remove for a hosted stream. */
+enum store_rc js_remove_hosted(struct hosted_stream *, enum js_removal_reason);
+
+#endif

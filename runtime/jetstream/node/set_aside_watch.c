@@ -1,0 +1,153 @@
+#include "jetstream/node/set_aside_watch.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/directory/owner.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_deleted.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/view.h"
+
+#define SECOND     INT64_C(1000000000)
+#define LOOK_EVERY (10 * SECOND)
+#define LOG_EVERY  (86400 * SECOND)
+
+struct js_set_aside {
+    struct net_task relist; /* must be first */
+    atomic_bool posted;     /* [any] `relist` is in the API loop's inbox */
+    struct js_node *node;
+    struct set_aside_list list;
+    _Atomic uint64_t count, bytes; /* [any] */
+    struct net_timer timer;
+    int64_t logged; /* monotonic */
+};
+
+static void list_items(struct js_set_aside *w)
+{
+    struct set_aside_list list;
+    uint64_t bytes = 0;
+    enum store_rc rc = set_aside_list(&w->node->root, &list);
+    if (rc != STORE_OK) {
+        log_err(w->node->options.log, "JetStream could not list what is set aside: %s", store_rc_text(rc));
+        set_aside_list_free(&list);
+        return;
+    }
+    set_aside_list_free(&w->list);
+    w->list = list;
+    for (size_t i = 0; i < list.count; i++)
+        bytes += list.items[i].bytes;
+    atomic_store(&w->count, list.count);
+    atomic_store(&w->bytes, bytes);
+}
+
+static void log_totals(struct js_set_aside *w)
+{
+    struct codec_out command = js_out();
+    w->logged = env_mono_ns(w->node->options.env);
+    if (w->list.count == 0)
+        return;
+    owner_put_command(&command, &w->node->root, "set-aside");
+    log_wrn(w->node->options.log,
+            "JetStream has set aside %zu item%s with %llu bytes. To list them, run: %.*s", w->list.count,
+            w->list.count == 1 ? "" : "s", (unsigned long long)atomic_load(&w->bytes),
+            ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
+    free(command.ptr);
+}
+
+static bool has_lost_item(const struct js_set_aside *w)
+{
+    char path[DISK_PATH_MAX];
+    for (size_t i = 0; i < w->list.count; i++) {
+        if (set_aside_path(&w->node->root, &w->list.items[i], path) && !root_has(&w->node->root, path))
+            return true;
+    }
+    return false;
+}
+
+static void look(void *ctx)
+{
+    struct js_set_aside *w = ctx;
+    struct net_loop *l = w->node->api_loop;
+    if (has_lost_item(w))
+        list_items(w);
+    if (l->now - w->logged >= LOG_EVERY)
+        log_totals(w);
+    net_disarm(l, &w->timer);
+    if (w->list.count == 0)
+        return;
+    if (w->node->clustered != NULL)
+        js_deleted_query(w->node->clustered);
+    net_arm(l, &w->timer, l->now + LOOK_EVERY, look, w);
+}
+
+static void run_relist(struct net_task *task, struct net_loop *l)
+{
+    struct js_set_aside *w = (struct js_set_aside *)task;
+    (void)l;
+    atomic_store(&w->posted, false);
+    if (w->node->api_shard->stopped)
+        return;
+    list_items(w);
+    look(w);
+}
+
+bool js_set_aside_open(struct js_node *n)
+{
+    struct js_set_aside *w = n->set_aside = calloc(1, sizeof *w);
+    if (w == NULL)
+        return false;
+    w->relist.fn = run_relist;
+    w->node = n;
+    list_items(w);
+    log_totals(w);
+    return true;
+}
+
+void js_set_aside_start(struct js_node *n)
+{
+    JS_ASSERT_API_LOOP(n);
+    look(n->set_aside);
+}
+
+void js_set_aside_stop(struct js_node *n)
+{
+    JS_ASSERT_API_LOOP(n);
+    net_disarm(n->api_loop, &n->set_aside->timer);
+}
+
+void js_set_aside_free(struct js_node *n)
+{
+    if (n->set_aside != NULL)
+        set_aside_list_free(&n->set_aside->list);
+    free(n->set_aside);
+}
+
+void js_set_aside_changed(struct js_node *n)
+{
+    if (!atomic_exchange(&n->set_aside->posted, true))
+        net_post(n->api_loop, &n->set_aside->relist);
+}
+
+const struct set_aside_list *js_set_aside_items(const struct js_node *n)
+{
+    JS_ASSERT_API_LOOP(n);
+    return &n->set_aside->list;
+}
+
+enum store_rc js_set_aside_purge(struct js_node *n, slice account)
+{
+    JS_ASSERT_API_LOOP(n);
+    struct js_set_aside *w = n->set_aside;
+    enum store_rc rc = STORE_OK;
+    list_items(w);
+    for (size_t i = 0; rc == STORE_OK && i < w->list.count; i++) {
+        if (slice_eq(w->list.items[i].account, account))
+            rc = set_aside_discard(&n->root, &w->list.items[i]);
+    }
+    js_set_aside_changed(n);
+    return rc;
+}
+
+struct js_set_aside_totals js_view_set_aside(const struct js_node *n)
+{
+    return (struct js_set_aside_totals){atomic_load(&n->set_aside->count), atomic_load(&n->set_aside->bytes)};
+}

@@ -1,0 +1,377 @@
+/* A store knows whose it is (owner.h), and nothing in it is deleted by inference (clustered_stored.h). All
+ * times are virtual. */
+#include "sim/operator_rig.h"
+#include "sim/sim_disk.h"
+#include "unit.h"
+
+#define INFO       "$JS.API.STREAM.INFO.S"
+#define DELETE     "$JS.API.STREAM.DELETE.S"
+#define FIRST_MSG  "message-1-"
+#define COMPACTION (130 * RIG_SECOND)
+
+static struct operator_rig o;
+
+static void start(unsigned server)
+{
+    bool started = operator_start(&o, server, NULL);
+    if (!started)
+        puts(o.refusal);
+    CU_ASSERT_FATAL(started);
+}
+
+static void start_all(void)
+{
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        start(i);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        CU_ASSERT_FATAL(operator_await_health(&o, i));
+}
+
+static void demand(unsigned server, const char *subject, const char *body, const char *wanted)
+{
+    CU_ASSERT_FATAL(rig_await(&o.rig, server, subject, body, wanted));
+}
+
+/* Gives S three messages, and a consumer that has a state. */
+static void fill(unsigned server, const char *replicas)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%s}", replicas);
+    demand(server, "$JS.API.STREAM.CREATE.S", body, "\"state\"");
+    demand(server, "$JS.API.CONSUMER.CREATE.S.c",
+           "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"none\"}}",
+           "\"created\"");
+    rig_run(&o.rig, RIG_SECOND);
+    for (int i = 0; i < 3; i++)
+        demand(server, "s.1", FIRST_MSG, "\"seq\":");
+    demand(server, "$JS.API.CONSUMER.MSG.NEXT.S.c", "1", FIRST_MSG);
+    rig_run(&o.rig, 2 * RIG_SECOND);
+}
+
+static void demand_content(unsigned server)
+{
+    demand(server, INFO, "", "\"messages\":3,");
+    demand(server, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":3}", "\"data\":");
+    demand(server, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":2");
+}
+
+static void open_rig(const char *key)
+{
+    operator_open(&o, 1, getenv("LOG") != NULL ? stdout : NULL);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        o.configs[i].key = key;
+}
+
+/* Returns the server that leads S. */
+static unsigned open_cluster(const char *replicas, const char *key)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_rig(key);
+    start_all();
+    fill(0, replicas);
+    rig_replicas(&o.rig, 0, order);
+    return order[0];
+}
+
+static bool is_refused_with(unsigned server, const struct operator_config *c, const char *text)
+{
+    bool refused = operator_is_refused(&o, server, c) && strstr(o.refusal, text) != NULL;
+    if (!refused)
+        printf("wanted a refusal with %s; got: %s\n", text, o.refusal);
+    return refused;
+}
+
+/* Looks at the streams, at what is set aside and at the Raft logs. The journal is overwritten in time. */
+static bool has_messages(unsigned server)
+{
+    return operator_disk_has(&o, server, OPERATOR_DIR "/A", FIRST_MSG) ||
+           operator_disk_has(&o, server, OPERATOR_DIR "/SYS", FIRST_MSG);
+}
+
+/* A consumer's state is written without an fsync, so a power cut in a later command could lose it. */
+static void sync_consumer(void)
+{
+    CU_ASSERT_EQUAL(
+        files_renew(operator_disk(&o, 0), RIG_STREAM_DIR "/obs/c/o.dat", UINT64_MAX, RIG_STREAM_DIR "/obs/c"),
+        STORE_OK);
+}
+
+/* ---- starts ---- */
+
+static void a_refusal_names_both_values_and_the_command(void)
+{
+    open_cluster("3", NULL);
+    operator_end(&o, 0, SIM_END_KILL);
+    struct operator_config c = o.configs[0];
+    snprintf(c.name, sizeof c.name, "typo");
+    CU_ASSERT(is_refused_with(0, &c, "server_name is \"s1\" in the store and \"typo\" in the configuration"));
+    c.system_account = "ADMIN";
+    CU_ASSERT(is_refused_with(
+        0, &c, "midge store rename /data --name typo && midge store system-account /data ADMIN"));
+    c.cluster = NULL;
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "midge store make-single /data"));
+    rig_close(&o.rig);
+}
+
+/* The Go server removes the record, and earlier releases wrote none. */
+static void the_files_stand_in_for_a_missing_record(void)
+{
+    open_cluster("3", NULL);
+    operator_end(&o, 0, SIM_END_STOP);
+    CU_ASSERT_EQUAL(disk_unlink(operator_disk(&o, 0), OPERATOR_DIR "/" OWNER_FILE), 0);
+    struct operator_config c = o.configs[0];
+    snprintf(c.name, sizeof c.name, "typo");
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "--old-name OLD_NAME --name typo"));
+    c = o.configs[0];
+    c.system_account = "ADMIN";
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "system_account is \"SYS\" in the store"));
+    c.cluster = NULL;
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "'A > S' has several replicas"));
+    start(0);
+    CU_ASSERT(operator_disk_has(&o, 0, OPERATOR_DIR, "\"server\":\"s1\",\"cluster\":\"c\""));
+    rig_close(&o.rig);
+}
+
+static void a_start_that_loses_nothing_is_not_refused(void)
+{
+    open_rig(NULL);
+    start_all();
+    operator_end(&o, 0, SIM_END_KILL);
+    o.configs[0].system_account = "ADMIN"; /* a member without streams */
+    start(0);
+    operator_end(&o, 0, SIM_END_STOP);
+    operator_end(&o, 1, SIM_END_STOP);
+    operator_end(&o, 2, SIM_END_STOP);
+    o.configs[0] = (struct operator_config){.name = "alone", .system_account = "SYS", .account = "A"};
+    start(0);
+    fill(0, "1");
+    operator_end(&o, 0, SIM_END_STOP);
+    o.configs[0].cluster = "nobody"; /* It never reaches a cluster. */
+    start(0);
+    operator_end(&o, 0, SIM_END_STOP);
+    o.configs[0].cluster = NULL;
+    start(0);
+    demand_content(0);
+    rig_close(&o.rig);
+}
+
+static void a_failed_step_ends_the_start(void)
+{
+    open_cluster("3", "right");
+    operator_end(&o, 0, SIM_END_POWER);
+    struct operator_config c = o.configs[0];
+    c.key = "wrong";
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "jetstream.key"));
+    c.key = NULL;
+    CU_ASSERT_FATAL(is_refused_with(0, &c, "jetstream.key"));
+    sim_disk_fail(sim_server_disk(o.rig.servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/_meta_/*", .error = -EACCES});
+    CU_ASSERT_FATAL(!operator_start(&o, 0, NULL));
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(o.refusal, "/data/jetstream/SYS/_js_/_meta_\" (store_dir): permission denied"));
+    sim_disk_heal(sim_server_disk(o.rig.servers[0]));
+    start(0);
+    demand_content(0);
+    rig_close(&o.rig);
+}
+
+/* ---- commands ---- */
+
+static void a_renamed_member_keeps_its_stream_and_consumer(void)
+{
+    unsigned s = open_cluster("1", NULL);
+    operator_end(&o, s, SIM_END_KILL);
+    snprintf(o.configs[s].name, sizeof o.configs[s].name, "new");
+    CU_ASSERT_FATAL(operator_change(&o, s, operator_rename, "new", 0));
+    start(s);
+    CU_ASSERT(operator_await_health(&o, s));
+    demand_content(s);
+    demand(s, INFO, "", "\"leader\":\"new\"");
+    CU_ASSERT_EQUAL(operator_items(&o, s), 0);
+    rig_close(&o.rig);
+}
+
+static bool rename_cluster(struct store_change *c, const void *name)
+{
+    return change_names(c, &(struct store_names){.cluster = name});
+}
+
+static void a_stream_gets_replicas_in_a_renamed_cluster(void)
+{
+    open_cluster("1", NULL);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        operator_end(&o, i, SIM_END_STOP);
+        o.configs[i].cluster = "d";
+        CU_ASSERT_FATAL(operator_change(&o, i, rename_cluster, "d", 0));
+    }
+    start_all();
+    demand(0, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}",
+           "\"state\"");
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        CU_ASSERT(rig_await_copy(&o.rig, i, 3));
+    demand_content(0);
+    rig_close(&o.rig);
+}
+
+static void an_encrypted_stream_moves_although_the_power_fails(void)
+{
+    for (uint64_t cut = 1; cut <= 45; cut++) {
+        open_rig("secret");
+        o.configs[0].cluster = NULL;
+        start(0);
+        fill(0, "1");
+        operator_end(&o, 0, SIM_END_KILL);
+        sync_consumer();
+        CU_ASSERT_FATAL(operator_change(&o, 0, operator_move_to_b, NULL, cut));
+        o.configs[0].account = "B";
+        start(0);
+        demand_content(0);
+        rig_close(&o.rig);
+    }
+}
+
+/* What the server acknowledged alone must not be overwritten by the other replicas. */
+static void a_former_member_that_rejoins_sets_its_copy_aside(void)
+{
+    open_cluster("3", NULL);
+    operator_end(&o, 0, SIM_END_STOP);
+    CU_ASSERT_FATAL(operator_change(&o, 0, operator_make_single, NULL, 0));
+    o.configs[0].cluster = NULL;
+    start(0);
+    demand_content(0);
+    demand(0, "s.1", "while-alone", "\"seq\":4");
+    operator_end(&o, 0, SIM_END_STOP);
+    o.configs[0].cluster = "c";
+    start(0);
+    CU_ASSERT(rig_await_copy(&o.rig, 0, 3));
+    CU_ASSERT(operator_disk_has(&o, 0, OPERATOR_DIR "/A/set-aside", "while-alone"));
+    rig_close(&o.rig);
+}
+
+/* ---- what is set aside, and what is deleted ---- */
+
+static void a_stream_whose_name_is_taken_can_be_restored(void)
+{
+    for (uint64_t cut = 0; cut <= 40; cut += 4) {
+        open_rig(NULL);
+        o.configs[0].cluster = NULL;
+        start(0);
+        fill(0, "1");
+        sync_consumer();
+        operator_end(&o, 0, SIM_END_POWER);
+        o.configs[1].without_first = o.configs[2].without_first = true;
+        start(1);
+        start(2);
+        CU_ASSERT_FATAL(rig_create(&o.rig, 1, "\"num_replicas\":2"));
+        o.configs[0].cluster = "c";
+        start(0);
+        CU_ASSERT(operator_await_health(&o, 0));
+        CU_ASSERT(rig_await_monitor(&o.rig, 0, "VARZ", "\"midge_set_aside_items\":1,"));
+        demand(1, DELETE, "", "not found");
+        operator_end(&o, 0, SIM_END_STOP);
+        CU_ASSERT_FATAL(operator_change(&o, 0, operator_restore_all, NULL, cut));
+        start(0);
+        demand_content(1);
+        CU_ASSERT_EQUAL(operator_items(&o, 0), 0);
+        rig_close(&o.rig);
+    }
+}
+
+static void no_former_replica_is_adopted(void)
+{
+    open_cluster("3", NULL);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        operator_end(&o, i, SIM_END_STOP);
+        CU_ASSERT_EQUAL(files_remove_tree(operator_disk(&o, i), OPERATOR_DIR "/SYS"), STORE_OK);
+        CU_ASSERT_EQUAL(disk_unlink(operator_disk(&o, i), OPERATOR_DIR "/" OWNER_FILE), 0);
+    }
+    start_all();
+    rig_run(&o.rig, 30 * RIG_SECOND);
+    demand(0, INFO, "", "not found");
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        CU_ASSERT(operator_items(&o, i) == 1 && has_messages(i));
+    operator_end(&o, 1, SIM_END_STOP);
+    CU_ASSERT_FATAL(operator_change(&o, 1, operator_restore_all, NULL, 0));
+    start(1);
+    demand_content(0);
+    rig_close(&o.rig);
+}
+
+static void the_only_copy_on_a_removed_server_is_set_aside(void)
+{
+    unsigned s = open_cluster("1", NULL), other = (s + 1) % OPERATOR_SERVERS;
+    char body[32];
+    snprintf(body, sizeof body, "{\"peer\":\"s%u\"}", s + 1);
+    operator_end(&o, s, SIM_END_KILL);
+    CU_ASSERT_FATAL(rig_await_system(&o.rig, other, "$JS.API.SERVER.REMOVE", body, "\"success\":true"));
+    demand(other, INFO, "", "\"messages\":0,");
+    rig_run(&o.rig, 6 * 60 * RIG_SECOND);
+    start(s);
+    rig_run(&o.rig, 30 * RIG_SECOND);
+    CU_ASSERT(operator_disk_has(&o, s, OPERATOR_DIR "/A/set-aside", FIRST_MSG));
+    rig_close(&o.rig);
+}
+
+/* The server learns of the change from the log, or from a snapshot. */
+static void a_delete_frees_the_files_of_a_server_that_was_down(void)
+{
+    for (int round = 0; round < 4; round++) {
+        unsigned s = open_cluster(round < 2 ? "3" : "1", NULL), other = (s + 1) % OPERATOR_SERVERS;
+        operator_end(&o, s, SIM_END_STOP);
+        demand(other, DELETE, "", "not found");
+        rig_run(&o.rig, round % 2 * COMPACTION);
+        operator_end(&o, other, SIM_END_STOP);
+        start(other);
+        start(s);
+        rig_run(&o.rig, 30 * RIG_SECOND);
+        CU_ASSERT(!has_messages(s) && operator_items(&o, s) == 0);
+        rig_close(&o.rig);
+    }
+}
+
+static void a_scale_down_frees_the_files_of_a_server_that_was_down(void)
+{
+    unsigned leader = open_cluster("3", NULL), s = (leader + 1) % OPERATOR_SERVERS;
+    operator_end(&o, s, SIM_END_STOP);
+    demand(leader, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":1}",
+           "\"state\"");
+    rig_run(&o.rig, COMPACTION);
+    start(s);
+    rig_run(&o.rig, 30 * RIG_SECOND);
+    CU_ASSERT_EQUAL(has_messages(0) + has_messages(1) + has_messages(2), 1);
+    demand_content(s);
+    rig_close(&o.rig);
+}
+
+static void a_purge_frees_the_files_of_a_removed_account(void)
+{
+    open_cluster("3", NULL);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        operator_end(&o, i, SIM_END_KILL);
+        o.configs[i].account = "B";
+        start(i);
+    }
+    CU_ASSERT_FATAL(rig_await_system(&o.rig, 0, "$JS.API.ACCOUNT.PURGE.A", "", "\"initiated\":true"));
+    rig_run(&o.rig, 10 * RIG_SECOND);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        CU_ASSERT(!has_messages(i));
+    rig_close(&o.rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_refusal_names_both_values_and_the_command),
+    UNIT_TEST(the_files_stand_in_for_a_missing_record),
+    UNIT_TEST(a_start_that_loses_nothing_is_not_refused),
+    UNIT_TEST(a_failed_step_ends_the_start),
+    UNIT_TEST(a_renamed_member_keeps_its_stream_and_consumer),
+    UNIT_TEST(a_stream_gets_replicas_in_a_renamed_cluster),
+    UNIT_TEST(an_encrypted_stream_moves_although_the_power_fails),
+    UNIT_TEST(a_former_member_that_rejoins_sets_its_copy_aside),
+    UNIT_TEST(a_stream_whose_name_is_taken_can_be_restored),
+    UNIT_TEST(no_former_replica_is_adopted),
+    UNIT_TEST(the_only_copy_on_a_removed_server_is_set_aside),
+    UNIT_TEST(a_delete_frees_the_files_of_a_server_that_was_down),
+    UNIT_TEST(a_scale_down_frees_the_files_of_a_server_that_was_down),
+    UNIT_TEST(a_purge_frees_the_files_of_a_removed_account),
+};
+UNIT_MAIN("a store's owner, and what is set aside", tests)
