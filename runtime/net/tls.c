@@ -7,6 +7,7 @@
 #include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* OpenSSL reads and writes the connection's pipe through a BIO of our own: no bytes are copied on the way and
  * the simulated world's pipes work as sockets do. */
@@ -138,6 +139,18 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
     return t;
 }
 
+/* Counts an accepted handshake in the second of `now`, unless that second has had its share. */
+static bool within_rate(struct net_tls_context *ctx, int64_t now)
+{
+    uint64_t second = (uint32_t)(now / INT64_C(1000000000)), old = atomic_load(&ctx->window), next;
+    do {
+        next = old >> 32 >= second ? old + 1 : second << 32 | 1;
+        if ((uint32_t)next > ctx->rate_limit)
+            return false;
+    } while (!atomic_compare_exchange_weak(&ctx->window, &old, next));
+    return true;
+}
+
 struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server)
 {
     struct net_tls *t = session_new(c, ctx, first, server);
@@ -147,6 +160,7 @@ struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, sli
     }
     t->transport.env = c->loop->env;
     t->outer = c->tls;
+    t->throttled = server == NULL && t->ctx->rate_limit > 0 && !within_rate(t->ctx, c->loop->now);
     return t;
 }
 
@@ -187,10 +201,29 @@ void net_tls_free(struct net_tls *t)
     free(t);
 }
 
+bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t)
+{
+    struct net_tls_context *newest = net_tls_newest(ctx);
+    char pin[65];
+    bool pinned = newest->pin_count == 0, known = !pinned && t != NULL && net_tls_peer_pin(t, pin);
+    for (size_t i = 0; known && !pinned && i < newest->pin_count; i++)
+        pinned = strcmp(newest->pins[i], pin) == 0;
+    net_tls_context_drop(newest);
+    return pinned;
+}
+
 enum net_tls_step net_tls_handshake(struct net_tls *t, char *err, size_t err_size)
 {
+    if (t->throttled) {
+        snprintf(err, err_size, "connection_rate_limit exceeded");
+        return NET_TLS_FAILED;
+    }
     enum net_tls_step step =
         t->aside != NULL ? tls_aside_handshake(t, err, err_size) : net_tls_shake(t, err, err_size);
+    if (step == NET_TLS_DONE && t->server != NULL && !net_tls_is_pinned(t->ctx, t)) {
+        snprintf(err, err_size, "certificate not pinned");
+        return NET_TLS_FAILED;
+    }
     t->ready = step == NET_TLS_DONE;
     return step;
 }

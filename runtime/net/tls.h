@@ -43,15 +43,20 @@ struct net_tls_config {
      * understands; the first of all when none does. */
     const struct net_tls_pair *pairs;
     size_t pair_count;
-    const char *ca_file;       /* PEM; NULL: the system's authorities */
-    bool verify;               /* demand a client certificate: tls_verify.h */
-    bool dials;                /* it connects, too: servers must show a certificate that bears their name */
-    bool insecure;             /* ... or any */
-    int min_version;           /* 0: TLS 1.2; 12 or 13 */
-    const char *ciphers;       /* OpenSSL list for TLS 1.2; NULL, here and below: what Go's library offers */
-    const char *ciphersuites;  /* for TLS 1.3 */
-    const char *curves;        /* colon-separated groups */
-    struct net_staple *staple; /* of the first pair; the context takes a reference. NULL: none */
+    const char *ca_file;      /* PEM; NULL: the system's authorities */
+    bool verify;              /* demand a client certificate: tls_verify.h */
+    bool dials;               /* it connects, too: servers must show a certificate that bears their name */
+    bool insecure;            /* ... or any */
+    int min_version;          /* 0: TLS 1.2; 12 or 13 */
+    const char *ciphers;      /* OpenSSL list for TLS 1.2; NULL, here and below: what Go's library offers */
+    const char *ciphersuites; /* for TLS 1.3 */
+    const char *curves;       /* colon-separated groups */
+    /* A server that is dialled must have one of these keys, in the form of net_tls_peer_pin. They are copied.
+     */
+    const slice *pins;
+    size_t pin_count;
+    uint32_t rate_limit;               /* accepted handshakes a second; more fail at once. 0: no limit */
+    struct net_staple *staple;         /* of the first pair; the context takes a reference. NULL: none */
     const struct net_tls_judge *judge; /* copied; the context's from here on, also on failure. NULL: none */
 };
 
@@ -74,7 +79,10 @@ slice net_tls_peer_der(const struct net_tls *t);
 slice net_tls_peer_der_at(const struct net_tls *t, bool verified, int i);
 /* Lower-case hex SHA-256 of the leaf's SubjectPublicKeyInfo; false when there is none. */
 bool net_tls_peer_pin(const struct net_tls *t, char hex[65]);
-/* The same of the whole leaf. */
+/* Returns whether the newest settings of `ctx` have no pins, or the key of the peer of `t`, which may be
+ * NULL. */
+bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t);
+/* The fingerprint of the whole leaf certificate, in the form of a pin. */
 bool net_tls_peer_fingerprint(const struct net_tls *t, char hex[65]);
 
 /* Between conn.c and tls.c. */

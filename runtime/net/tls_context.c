@@ -136,6 +136,17 @@ static int show_certificate(SSL *ssl, void *arg)
                                 chain_of(pair), 1);
 }
 
+static bool copy_pins(struct net_tls_context *ctx, const struct net_tls_config *c)
+{
+    if (c->pin_count > 0 && (ctx->pins = calloc(c->pin_count, sizeof *ctx->pins)) == NULL)
+        return false;
+    for (; ctx->pin_count < c->pin_count; ctx->pin_count++) {
+        slice pin = c->pins[ctx->pin_count];
+        snprintf(ctx->pins[ctx->pin_count], sizeof *ctx->pins, "%.*s", (int)pin.len, (const char *)pin.ptr);
+    }
+    return true;
+}
+
 static bool configure(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
 {
     SSL_CTX *ssl = ctx->ssl;
@@ -155,7 +166,8 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     /* Clients go on with their sessions by tickets; without a name OpenSSL refuses those that had to show a
      * certificate. */
     static const unsigned char sessions[] = "midge";
-    if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1) {
+    if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1 ||
+        (c->verify && !tls_ticket_check_expiry(ctx)) || !copy_pins(ctx, c)) {
         net_tls_last_error(err, size, "out of memory");
         return false;
     }
@@ -172,6 +184,7 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     if (c->verify)
         SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     ctx->insecure = c->insecure;
+    ctx->rate_limit = c->rate_limit;
     tls_staple_use(ctx);
     const char *ciphers = c->ciphers != NULL ? c->ciphers : CIPHERS;
     const char *suites = c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES;
@@ -245,6 +258,7 @@ void net_tls_context_drop(struct net_tls_context *ctx)
     for (size_t i = 0; i < ctx->pair_count; i++)
         SSL_CTX_free(ctx->pairs[i]);
     free(ctx->pairs);
+    free(ctx->pins);
     if (ctx->judge.free != NULL)
         ctx->judge.free(ctx->judge.ctx);
     net_staple_drop(ctx->staple);

@@ -25,6 +25,10 @@ struct net_tls_context {
     struct net_tls_context *newer; /* under the lock; NULL: it is the newest */
     struct net_staple *staple;
     struct net_tls_judge judge; /* .judge NULL: none */
+    char (*pins)[65];
+    size_t pin_count;
+    uint32_t rate_limit;
+    _Atomic uint64_t window; /* a second of monotonic time in the upper half, its handshakes in the lower */
 };
 
 struct tls_aside;
@@ -38,6 +42,7 @@ struct net_tls {
     uint8_t *first;        /* bytes read before TLS began, served first */
     size_t first_at, first_len;
     bool ready;
+    bool throttled; /* it is over the rate limit, so its handshake fails */
     struct net_timer again;
     char *server;            /* whom we have called; NULL: we are the server */
     char *refusal;           /* why the peer's certificate was refused, or NULL */
@@ -60,6 +65,10 @@ enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_s
 bool tls_aside_write(struct tls_aside *a, slice bytes);
 /* The connection closes. true: the thread is still at it, and frees the session. */
 bool tls_aside_leave(struct net_tls *t);
+
+/* tls_ticket.c: resumes a client's session only while its certificates are valid. Returns false on failure.
+ */
+bool tls_ticket_check_expiry(struct net_tls_context *ctx);
 
 /* tls_staple.c */
 void tls_staple_use(struct net_tls_context *ctx);

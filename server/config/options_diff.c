@@ -360,7 +360,7 @@ static bool same_ocsp_peer(const struct opt_ocsp_peer *a, const struct opt_ocsp_
 bool options_same_context(const struct opt_tls *a, const struct opt_tls *b)
 {
     return memcmp(a->content, b->content, sizeof a->content) == 0 && a->verify == b->verify &&
-           a->insecure == b->insecure && a->min_version == b->min_version &&
+           a->insecure == b->insecure && a->rate_limit == b->rate_limit && a->min_version == b->min_version &&
            slice_eq(a->ciphers, b->ciphers) && slice_eq(a->ciphers13, b->ciphers13) &&
            slice_eq(a->curves, b->curves) && same_ocsp_peer(&a->ocsp_peer, &b->ocsp_peer) &&
            (a->ca_file.len == 0) == (b->ca_file.len == 0);

@@ -433,7 +433,7 @@ static const struct opt_key keys[] = {
             "Do the handshake before sending INFO. `auto` (50 ms) or a duration falls back to INFO for "
             "clients that stay silent that long."),
     OPT_KEY("connection_rate_limit", OPT_SET("integer", set_rate_limit), OPT_UNSET("unlimited"),
-            OPT_RESTART_CUSTOM, "Client handshakes per second."),
+            OPT_RESTART_CUSTOM, "Handshakes that the listener accepts per second."),
     OPT_KEY("ocsp_peer", OPT_BLOCK("boolean or block", set_ocsp_peer, opt_ocsp_peer_block),
             OPT_UNSET("`false`"), OPT_AS_PARENT, "Check peers' certificates with their OCSP responders."),
     OPT_KEY("cert_store", OPT_SET("string", set_store), OPT_NONE, OPT_AS_PARENT,

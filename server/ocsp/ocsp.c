@@ -1,6 +1,7 @@
 #include "server/ocsp/ocsp_private.h"
 
 #include "account/certmap.h"
+#include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include <midge/base64.h>
 #include <math.h>
@@ -122,10 +123,11 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
             return false;
         log_wrn(o->log, "Can't restart OCSP features: %s", err); /* a running server goes on */
     }
-    config->staple = staple; /* the caller's reference */
-    bool asks = !peers && purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
-    if ((peers && staple != NULL) || asks) {
-        if (!peer_verifier_new(o, purpose, &t->ocsp_peer, peers, judge)) {
+    config->staple = staple;                /* the caller's reference */
+    bool staples = peers && staple != NULL; /* then the peers' staples are checked instead */
+    bool asks = purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
+    if (staples || asks) {
+        if (!peer_verifier_new(o, purpose, &t->ocsp_peer, staples, judge)) {
             snprintf(err, err_size, "out of memory");
             return false;
         }
@@ -174,7 +176,10 @@ static bool asks(const struct opt_tls *t)
 
 static bool asks_anybody(const struct options *o)
 {
-    bool yes = asks(o->tls) || asks(o->websocket.l.tls) || asks(o->mqtt.l.tls) || asks(o->leafnodes.tls);
+    bool yes = asks(o->tls) || asks(o->websocket.l.tls) || asks(o->mqtt.l.tls) || asks(o->leafnodes.tls) ||
+               asks(o->cluster.tls) || asks(o->gateway.tls);
+    for (size_t i = 0; !yes && i < o->gateway.remote_count; i++)
+        yes = asks(o->gateway.remotes[i].tls_block);
     for (size_t i = 0; !yes && i < o->leafnodes.remote_count; i++)
         yes = asks(o->leafnodes.remotes[i].tls_block);
     return yes;

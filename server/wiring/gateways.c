@@ -54,6 +54,7 @@ static bool take_tls(const struct opt_gateway *b, struct ocsp *ocsp, struct gate
         struct gateway_remote *remote = &b->remotes[i];
         remote->tls =
             remote->tls_block == NULL ? NULL : settings_tls(ocsp, TLS_OF_GATEWAYS, remote->tls_block, err);
+        remote->tls_timeout = remote->tls_block == NULL ? 0 : (int64_t)(remote->tls_block->timeout_s * 1e9);
         ok = remote->tls_block == NULL || remote->tls != NULL;
     }
     if (!ok || b->tls == NULL)

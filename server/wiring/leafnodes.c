@@ -39,6 +39,12 @@ static bool make_tls(struct ocsp *ocsp, enum tls_purpose user, const struct opt_
     return t == NULL || *out != NULL;
 }
 
+/* Returns the configured timeout of a handshake in ns, or 0. */
+static int64_t timeout_of(const struct opt_tls *t)
+{
+    return t == NULL || t->timeout_s <= 0 ? 0 : (int64_t)(t->timeout_s * 1e9);
+}
+
 /* What a remote needs that is made of its options. */
 static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena *a,
                          char err[SETTINGS_ERROR_MAX])
@@ -49,6 +55,8 @@ static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena 
     const char *wrong =
         opt_leaf_compression(r->compression != NULL ? r->compression : &usual, &r->effective_compression, a);
     r->tls = r->proxy_tls = NULL;
+    r->tls_timeout = timeout_of(r->tls_block);
+    r->proxy_tls_timeout = timeout_of(r->proxy_tls_block);
     if (wrong != NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%s", wrong);
     return wrong == NULL && make_tls(ocsp, TLS_OF_HUBS, r->tls_block, &r->tls, err) &&
@@ -87,7 +95,7 @@ bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct
     if (wrong != NULL || !make_tls(ocsp, TLS_OF_LEAFS, b->tls, &inbound->tls, err))
         return false;
     inbound->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
-    inbound->tls_timeout = b->tls == NULL ? 0 : (int64_t)(b->tls->timeout_s * 1e9);
+    inbound->tls_timeout = timeout_of(b->tls);
     inbound->tls_map = b->tls != NULL && b->tls->verify_and_map;
     inbound->tls_wait =
         inbound->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;

@@ -1,5 +1,6 @@
 #include "server/wiring/peer_tls.h"
 
+#include "fabric/gateway/gateway_hooks.h"
 #include "server/config/options_diff.h"
 #include "server/wiring/settings.h"
 
@@ -29,9 +30,17 @@ static const struct opt_tls *block_of(const struct opt_gateway *g, slice remote)
     return i < g->remote_count ? g->remotes[i].tls_block : NULL;
 }
 
+static bool same_pins(const struct opt_list *a, const struct opt_list *b)
+{
+    bool same = a->count == b->count;
+    for (size_t i = 0; same && i < a->count; i++)
+        same = slice_eq(a->items[i], b->items[i]);
+    return same;
+}
+
 static bool changed(const struct opt_tls *a, const struct opt_tls *b)
 {
-    return (a == NULL) != (b == NULL) || differ(a, b);
+    return a == NULL || b == NULL ? a != b : differ(a, b) || !same_pins(&a->pinned, &b->pinned);
 }
 
 static void renew_gateway(const struct peer_tls *p, const struct opt_tls *block, slice remote)
@@ -57,6 +66,7 @@ static void renew_gateways(const struct peer_tls *p, const struct opt_gateway *w
     for (size_t i = 0; i < is->remote_count; i++)
         renew_gateway(p, block_of(is, is->remotes[i].name), is->remotes[i].name);
     ocsp_replaced(p->ocsp, TLS_OF_GATEWAYS);
+    gateways_accounts_changed(p->gateways); /* which closes the connections that are no longer pinned */
 }
 
 void peer_tls_renew(const struct peer_tls *p, const struct options *was, const struct options *is)

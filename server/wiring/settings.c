@@ -66,6 +66,12 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .ciphers = text(t->ciphers),
         .ciphersuites = text(t->ciphers13),
         .curves = text(t->curves),
+        .pins = t->pinned.items,
+        /* Routes take theirs from the link settings, which a reload replaces without a new context. */
+        .pin_count = purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS ? t->pinned.count : 0,
+        .rate_limit = purpose == TLS_OF_MONITORING || t->rate_limit < 0 ? 0
+                      : t->rate_limit > INT32_MAX                       ? INT32_MAX
+                                                                        : (uint32_t)t->rate_limit,
     };
     struct net_tls_context *tls = NULL;
     if (ocsp_setup_tls(ocsp, purpose, t, &config, &judge, err, SETTINGS_ERROR_MAX))
@@ -96,7 +102,9 @@ static bool take_tls(struct client_settings *s, const struct options *o, struct 
     const struct opt_tls *t = o->tls;
     if (t == NULL)
         return true;
-    s->tls = settings_tls(ocsp, TLS_OF_CLIENTS, t, err);
+    struct opt_tls unlimited = *t;
+    unlimited.rate_limit = 0; /* the client port applies it before TLS begins, and says so to the client */
+    s->tls = settings_tls(ocsp, TLS_OF_CLIENTS, &unlimited, err);
     if (s->tls == NULL)
         return false;
     s->tls_mode =

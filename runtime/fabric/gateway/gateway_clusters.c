@@ -205,6 +205,8 @@ static void add_configured(struct gateways *gs, const struct gateway_remote *rem
         return;
     }
     c->explicit = true;
+    if (remote->tls_timeout > 0)
+        c->params.auth_timeout = remote->tls_timeout; /* on a dialled link it covers only TLS */
     for (size_t i = 0; i < remote->url_count; i++) {
         const struct fabric_url *u = &remote->urls[i];
         char text[300];

@@ -9,7 +9,7 @@
 /* gateway_cmd of INFO. */
 enum { GATEWAY_GOSSIP = 1, GATEWAY_ALL_BEGIN = 2, GATEWAY_ALL_END = 3 };
 
-/* [any] Called by fabric.c after accounts may have been added. Each loop then updates its gateways. */
+/* [any] Called after accounts may have been added or pins changed. Each loop then updates its gateways. */
 void gateways_accounts_changed(struct gateways *gs);
 /* [any, online] Sends this cluster's gateway URLs to all inbound gateways, after servers have joined or
  * left. */

@@ -24,6 +24,7 @@ struct gateway_remote {
     const struct opt_tls *tls_block; /* the remote's tls block; NULL: that of the gateway block */
     /* the context that the server builds from `tls_block` */
     struct net_tls_context *tls;
+    int64_t tls_timeout; /* ns for the handshake; 0: that of the gateway block */
 };
 
 struct gateways_options {

@@ -29,6 +29,12 @@ static void init(struct link *l)
         ((struct leaf_dial *)l->dial)->leaf = f;
 }
 
+void leaf_secure_hub(struct leaf *f, struct net_tls_context *tls)
+{
+    leaf_limit_handshake(f, leaf_remote_of(f)->tls_timeout);
+    link_secure(&f->link, tls, SLICE_EMPTY);
+}
+
 void leaf_on_reachable(struct leaf *f)
 {
     struct link *l = &f->link;
@@ -36,12 +42,12 @@ void leaf_on_reachable(struct leaf *f)
     struct net_tls_context *tls = remote->tls != NULL ? remote->tls : leaf_nodes_of(f)->options.tls_default;
     bool websocket = leaf_is_websocket(remote);
     if (websocket ? remote->tls != NULL || slice_eq_str(dial_url(l->dial)->scheme, "wss") : remote->tls_first)
-        link_secure(l, tls, SLICE_EMPTY);
+        leaf_secure_hub(f, tls);
     else if (websocket)
         leaf_upgrade(f);
 }
 
-static void await_info(struct leaf *f)
+void leaf_await_info(struct leaf *f)
 {
     const struct leaf_remote *r = leaf_remote_of(f);
     int64_t tunnel = r->proxy.host.len == 0 ? 0
@@ -60,7 +66,7 @@ static void begin(struct link *l)
         return;
     }
     link_log(l, LOG_INF, "Leafnode connection created for account: %.*s", LOG_SLICE(remote->account));
-    await_info(f);
+    leaf_await_info(f);
     if (remote->proxy.host.len > 0)
         leaf_tunnel(f);
     else

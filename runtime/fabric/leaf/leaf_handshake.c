@@ -317,6 +317,8 @@ static void go_on(struct leaf *f)
 void leaf_secured(struct link *l)
 {
     struct leaf *f = leaf_of(l);
+    if (l->dial != NULL && !f->received_info)
+        leaf_await_info(f); /* replaces the timeout of the handshake */
     if (l->to_proxy) {
         l->to_proxy = false;
         leaf_tunnel(f);
@@ -352,7 +354,7 @@ static bool begin_tls(struct leaf *f, const struct codec_info *info)
     if (tls == NULL)
         link_close(&f->link, "TLS Handshake Failure");
     else
-        link_secure(&f->link, tls, SLICE_EMPTY);
+        leaf_secure_hub(f, tls);
     return true;
 }
 

@@ -36,11 +36,12 @@ struct leaf_remote {
     int64_t migrate_delay;      /* ns before that migration; 0: at the second attempt */
     int64_t first_info_timeout; /* ns; 0: 1 s */
     int64_t dial_timeout;       /* ns; 0: that of leaf_options */
-    const struct opt_tls *tls_block;       /* the configured block, from which the server builds `tls` */
-    struct net_tls_context *tls;           /* NULL: `tls_default`, if the hub requires TLS */
-    struct fabric_url proxy;               /* an HTTP proxy to connect through; empty host: none */
-    const struct opt_tls *proxy_tls_block; /* like `tls_block`, for an https proxy */
-    struct net_tls_context *proxy_tls;     /* NULL: no TLS to the proxy */
+    const struct opt_tls *tls_block;        /* the configured block, from which the server builds `tls` */
+    struct net_tls_context *tls;            /* NULL: `tls_default`, if the hub requires TLS */
+    struct fabric_url proxy;                /* an HTTP proxy to connect through; empty host: none */
+    const struct opt_tls *proxy_tls_block;  /* like `tls_block`, for an https proxy */
+    struct net_tls_context *proxy_tls;      /* NULL: no TLS to the proxy */
+    int64_t tls_timeout, proxy_tls_timeout; /* ns for these handshakes; 0: they count toward the next step */
     slice proxy_user, proxy_password;
     int64_t proxy_timeout;                     /* ns; 0: dial_timeout */
     bool ws_no_masking;                        /* ask the hub to accept unmasked frames */

@@ -174,6 +174,10 @@ struct leaf_nodes {
 
 /* Starts a timeout of `ns` for the hub's next step in the handshake. */
 void leaf_await(struct leaf *f, int64_t ns);
+/* Starts the timeout for the hub's first INFO. */
+void leaf_await_info(struct leaf *f);
+/* Starts the TLS handshake with the hub. */
+void leaf_secure_hub(struct leaf *f, struct net_tls_context *tls);
 /* Sends a permissions violation for a publish or subscription and closes the connection. A dialled one
  * waits LEAF_HOLD before it reconnects. */
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject);
@@ -200,6 +204,8 @@ void leaf_inbound_state_drop(struct leaf_inbound_state *e);
 
 /* Returns whether the remote's first URL has the scheme ws or wss. */
 bool leaf_is_websocket(const struct leaf_remote *r);
+/* Replaces the current timeout by one of `ns` for a TLS handshake. Does nothing for 0. */
+void leaf_limit_handshake(struct leaf *f, int64_t ns);
 /* Requests an HTTP CONNECT tunnel from the proxy, over TLS for an https proxy. leaf_on_reachable follows. */
 void leaf_tunnel(struct leaf *f);
 /* Sends the WebSocket upgrade request to the hub. Its INFO follows the response. */

@@ -99,7 +99,7 @@ static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
 static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
 {
     d->params = n->options.params;
-    d->params.auth_timeout = HUB_TIMEOUT;
+    d->params.auth_timeout = HUB_TIMEOUT + d->remote.tls_timeout + d->remote.proxy_tls_timeout;
     d->params.compression = d->remote.effective_compression;
     d->params.tls_name = first_name(&d->remote);
 }
@@ -234,14 +234,19 @@ static void replace_tls(struct net_tls_context **old, struct net_tls_context *ne
     *old = new;
 }
 
-/* What a reload may change in a remote: its TLS from the next attempt on, and how it compresses. */
+/* What a reload may change in a remote: its pins and compression at once, its other TLS settings from the
+ * next attempt on. */
 static void renew(struct leaf_dial *d, const struct leaf_remote *r)
 {
     replace_tls(&d->remote.tls, r->tls);
     replace_tls(&d->remote.proxy_tls, r->proxy_tls);
     d->remote.tls_first = r->tls_first;
     d->remote.effective_compression = d->params.compression = r->effective_compression;
-    if (d->leaf != NULL)
+    d->remote.proxy_tls_timeout = r->proxy_tls_timeout;
+    if (d->leaf != NULL && d->leaf->secured && r->tls != NULL &&
+        !net_tls_is_pinned(r->tls, d->leaf->link.conn.tls))
+        link_close(&d->leaf->link, "TLS Handshake Failure");
+    else if (d->leaf != NULL)
         link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 

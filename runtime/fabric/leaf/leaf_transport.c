@@ -22,12 +22,17 @@ static void on_tls_timeout(void *ctx)
     link_close(&f->link, "TLS Handshake Failure");
 }
 
-static void accept_tls(struct leaf *f, slice first)
+void leaf_limit_handshake(struct leaf *f, int64_t ns)
 {
     struct net_loop *l = f->link.conn.loop;
+    if (ns > 0)
+        net_arm(l, &f->hub_timer, l->now + ns, on_tls_timeout, f);
+}
+
+static void accept_tls(struct leaf *f, slice first)
+{
     const struct leaf_inbound *inbound = &leaf_inbound_state_of(f)->inbound;
-    if (inbound->tls_timeout > 0)
-        net_arm(l, &f->hub_timer, l->now + inbound->tls_timeout, on_tls_timeout, f);
+    leaf_limit_handshake(f, inbound->tls_timeout);
     link_secure(&f->link, inbound->tls, first);
 }
 
@@ -262,6 +267,7 @@ void leaf_tunnel(struct leaf *f)
         char name[256];
         snprintf(name, sizeof name, "%.*s", LOG_SLICE(r->proxy.host));
         l->to_proxy = true; /* leaf_secured comes back */
+        leaf_limit_handshake(f, r->proxy_tls_timeout);
         net_conn_tls_dial(&l->conn, r->proxy_tls, SLICE_EMPTY, name);
         return;
     }

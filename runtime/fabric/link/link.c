@@ -650,7 +650,11 @@ static bool is_pinned(const struct link *l)
 {
     char pin[65];
     const struct link_settings *w = watch_of(l);
-    if (w->pin_count == 0 || l->to_proxy)
+    if (l->to_proxy)
+        return true;
+    if (l->dial != NULL && l->params->tls != NULL && !net_tls_is_pinned(l->params->tls, l->conn.tls))
+        return false;
+    if (w->pin_count == 0)
         return true;
     if (l->conn.tls == NULL || !net_tls_peer_pin(l->conn.tls, pin))
         return false;

@@ -1,0 +1,131 @@
+/* A client resumes its TLS session only while its whole certificate chain is valid. All listeners make their
+ * contexts by the function that is tested here. */
+#include "net/tls_private.h"
+#include "unit.h"
+
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { START = 1700000000, EARLY_END = START + 100, LATE_END = START + 1000 };
+enum outcome { REFUSED, FULL, RESUMED };
+
+static int64_t now;
+
+static int64_t wall_ns(struct env *env)
+{
+    (void)env;
+    return now * INT64_C(1000000000);
+}
+
+static X509 *new_certificate(const char *name, EVP_PKEY *key, X509 *issuer, time_t end)
+{
+    X509 *cert = X509_new();
+    X509_set_version(cert, X509_VERSION_3);
+    X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC, (const unsigned char *)name,
+                               -1, -1, 0);
+    X509_set_issuer_name(cert, X509_get_subject_name(issuer != NULL ? issuer : cert));
+    ASN1_TIME_set(X509_getm_notBefore(cert), START);
+    ASN1_TIME_set(X509_getm_notAfter(cert), end);
+    X509_set_pubkey(cert, key);
+    X509_EXTENSION *e =
+        X509V3_EXT_conf_nid(NULL, NULL, NID_basic_constraints, issuer == NULL ? "CA:TRUE" : "CA:FALSE");
+    X509_add_ext(cert, e, -1);
+    X509_EXTENSION_free(e);
+    return cert;
+}
+
+/* The server shows the certificate of the authority that it trusts. */
+static struct net_tls_context *new_server(X509 *authority, EVP_PKEY *key)
+{
+    char path[] = "/tmp/midge-ticket-XXXXXX", err[NET_TLS_ERROR_MAX];
+    FILE *f = fdopen(mkstemp(path), "w");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(f);
+    PEM_write_X509(f, authority);
+    PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL);
+    fclose(f);
+    const struct net_tls_pair pair = {path, path};
+    const struct net_tls_config config = {.pairs = &pair, .pair_count = 1, .ca_file = path, .verify = true};
+    struct net_tls_context *ctx = net_tls_context_new(&config, err, sizeof err);
+    unlink(path);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(ctx);
+    return ctx;
+}
+
+/* Offers *session, and replaces it with the newest one if the server lets the client in. */
+static enum outcome connect_at(int64_t time, struct net_tls_context *server, SSL_CTX *client,
+                               SSL_SESSION **session)
+{
+    static const struct env_ops ops = {.wall_ns = wall_ns};
+    struct env env = {.ops = &ops};
+    struct net_tls t = {.ssl = SSL_new(server->ssl), .ctx = server, .transport.env = &env};
+    SSL *c = SSL_new(client);
+    BIO *near, *far;
+    char byte;
+    now = time;
+    BIO_new_bio_pair(&near, 0, &far, 0);
+    SSL_set_bio(c, near, near);
+    SSL_set_bio(t.ssl, far, far);
+    SSL_set_app_data(t.ssl, &t);
+    SSL_set_session(c, *session);
+    SSL_set_connect_state(c);
+    SSL_set_accept_state(t.ssl);
+    for (int i = 0; i < 4; i++) {
+        SSL_read(c, &byte, 1);
+        SSL_do_handshake(t.ssl);
+    }
+    enum outcome result = SSL_is_init_finished(t.ssl) != 1 ? REFUSED
+                          : SSL_session_reused(t.ssl) == 1 ? RESUMED
+                                                           : FULL;
+    if (result != REFUSED) {
+        SSL_SESSION_free(*session);
+        *session = SSL_SESSION_dup(SSL_get_session(c));
+    }
+    SSL_free(c);
+    SSL_free(t.ssl);
+    free(t.refusal);
+    return result;
+}
+
+static void play(int version, time_t authority_end, time_t client_end, int64_t invalid_at)
+{
+    EVP_PKEY *authority_key = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");
+    X509 *authority = new_certificate("authority", authority_key, NULL, authority_end);
+    X509 *cert = new_certificate("client", key, authority, client_end);
+    X509_sign(authority, authority_key, EVP_sha256());
+    X509_sign(cert, authority_key, EVP_sha256());
+    struct net_tls_context *server = new_server(authority, authority_key);
+    SSL_CTX *client = SSL_CTX_new(TLS_client_method());
+    SSL_SESSION *session = NULL;
+    SSL_CTX_set_max_proto_version(client, version);
+    SSL_CTX_use_cert_and_key(client, cert, key, NULL, 1);
+
+    CU_ASSERT_EQUAL(connect_at(START + 1, server, client, &session), FULL);
+    CU_ASSERT_EQUAL(connect_at(START + 2, server, client, &session), RESUMED);
+    CU_ASSERT_EQUAL(connect_at(EARLY_END - 1, server, client, &session), RESUMED);
+    CU_ASSERT_EQUAL(connect_at(invalid_at, server, client, &session), REFUSED);
+
+    SSL_SESSION_free(session);
+    SSL_CTX_free(client);
+    net_tls_context_drop(server);
+    X509_free(cert);
+    X509_free(authority);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(authority_key);
+}
+
+static void a_ticket_ends_with_any_certificate_of_the_chain(void)
+{
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        play(version, LATE_END, EARLY_END, EARLY_END + 1);
+        play(version, EARLY_END, LATE_END, EARLY_END + 1);
+        play(version, LATE_END, LATE_END, START - 1);
+    }
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_ticket_ends_with_any_certificate_of_the_chain),
+};
+
+UNIT_MAIN("TLS tickets", tests)
