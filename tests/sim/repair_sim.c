@@ -108,19 +108,21 @@ static const char *compare(const char *text, unsigned server, const bool *presen
 const char *repair_check_messages(struct cluster_rig *rig, unsigned server, const bool *present,
                                   uint64_t last)
 {
-    char body[256];
+    char create[64], body[256];
     if (!rig_lead(rig, server))
         return fail("s%u cannot lead", server + 1);
     struct sim_client *c = rig_client(rig, server, false);
     unsigned n = ++rig->requests;
     sim_client_send(c, "SUB d.%u 3\r\n", n);
     sim_client_sync(c);
-    /* A direct consumer lives on the stream's leader. */
+    /* A direct consumer lives on the stream's leader, which creates it even if another server replies first
+     * that there is no meta leader. The name keeps the repeated request from creating a second consumer. */
+    snprintf(create, sizeof create, "$JS.API.CONSUMER.CREATE.S.d%u", n);
     snprintf(body, sizeof body,
              "{\"stream_name\":\"S\",\"config\":{\"deliver_subject\":\"d.%u\",\"ack_policy\":\"none\","
-             "\"direct\":true}}",
-             n);
-    if (!rig_await(rig, server, "$JS.API.CONSUMER.CREATE.S", body, "num_pending"))
+             "\"name\":\"d%u\",\"direct\":true}}",
+             n, n);
+    if (!rig_await(rig, server, create, body, "num_pending"))
         return fail("s%u makes no consumer", server + 1);
     rig_run(rig, 3 * RIG_SECOND);
     const char *wrong = compare(sim_client_sync(c), server, present, last);
