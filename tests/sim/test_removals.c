@@ -133,13 +133,70 @@ static void subscribe_during_a_recovery(uint64_t seed)
     rig_close(&rig);
 }
 
-/* After a kill the store has the evicted messages again. The recovery applies the limits after a job has read
- * the last message, and another job would read the first one for the consumer. The simulator cannot order
- * two jobs, so each round has an even chance that the consumer's ends first. */
+/* After a kill the store has the evicted messages again. The recovery waits for a job that reads the last
+ * message, and another job would read the first one for the consumer. The simulator cannot order two jobs, so
+ * each round has an even chance that the consumer's ends first. */
 static void no_evicted_message_is_delivered_during_a_recovery(void)
 {
     for (uint64_t seed = 1; seed <= 24; seed++)
         subscribe_during_a_recovery(seed);
+}
+
+/* Fills S, which keeps three messages, so that 198 to 200 remain and no floor records the last evictions. The
+ * server ends at once, and starts again with its jobs held from the moment at which S is open. */
+static void restart_with_unrecorded_evictions(const char *stream, enum sim_end how)
+{
+    open_with_stream(1, stream);
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    expect(CONSUMER_PUT, CONSUMER(""), "\"num_pending\"");
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 199, 1, 1000) && rig_publish(&rig, 0, 200, 200, 1, 100000));
+    sim_server_end(rig.servers[0], how);
+    sim_disk_on_call(disk, hold_jobs_after_the_open, sim_server_host(rig.servers[0]));
+    rig_start(&rig, 0);
+    sim_disk_on_call(disk, NULL, NULL);
+}
+
+/* Sends a request while the recovery waits for a job, and then lets the recovery end. */
+static void request_during_a_recovery(const char *subject, const char *body, const char *wanted)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    send_request(c, subject, "_A.1", body);
+    rig_run(&rig, 20 * RIG_MS);
+    sim_hold_jobs(sim_server_host(rig.servers[0]), false);
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_sync(c), wanted));
+}
+
+/* Each request makes room under the limit. Message 197 must not take it, now or after a kill. */
+static void no_request_during_a_recovery_revives_an_evicted_message(void)
+{
+    static const char *const streams[] = {STREAM(",\"max_msgs\":3"),
+                                          STREAM(",\"max_msgs\":3,\"allow_atomic\":true")};
+    static const struct {
+        const char *subject, *body, *reply;
+    } requests[] = {
+        {"$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":199,\"no_erase\":true}", "\"success\":true"},
+        {"$JS.API.STREAM.UPDATE.S", STREAM(",\"max_msgs\":10"), "\"max_msgs\":10,"},
+    };
+    for (unsigned i = 0; i < 8; i++) {
+        restart_with_unrecorded_evictions(streams[i % 2], i / 2 % 2 == 0 ? SIM_END_KILL : SIM_END_STOP);
+        request_during_a_recovery(requests[i / 4].subject, requests[i / 4].body, requests[i / 4].reply);
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"first_seq\":198,"));
+        rig_kill(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"first_seq\":198,"));
+        rig_close(&rig);
+    }
+}
+
+static void no_request_during_a_recovery_sees_an_evicted_message(void)
+{
+    restart_with_unrecorded_evictions(STREAM(",\"max_msgs\":3"), SIM_END_KILL);
+    request_during_a_recovery(INFO, "", "\"messages\":3,");
+    rig_close(&rig);
+    restart_with_unrecorded_evictions(STREAM(",\"max_msgs\":3"), SIM_END_KILL);
+    request_during_a_recovery("$JS.API.STREAM.PURGE.S", "{\"keep\":1}", "\"purged\":2}");
+    rig_close(&rig);
 }
 
 /* s.a has messages on both sides of the start time. The first message of s.b comes after them. */
@@ -190,6 +247,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_update_to_limits_retention_ends_removals_by_interest),
     UNIT_TEST(a_mirror_expires_a_message_by_its_timestamp),
     UNIT_TEST(no_evicted_message_is_delivered_during_a_recovery),
+    UNIT_TEST(no_request_during_a_recovery_revives_an_evicted_message),
+    UNIT_TEST(no_request_during_a_recovery_sees_an_evicted_message),
     UNIT_TEST(a_start_time_with_two_filters_skips_nothing),
     UNIT_TEST(the_look_ahead_goes_on_after_a_deleted_message),
 };

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
+#include "store/tail.h"
 
 #include <inttypes.h>
 
@@ -72,9 +73,8 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     slice id;
     uint64_t number;
     store_state(s->store, &st);
-    enum store_rc rc = st.msgs == 0 || is_replicated(s) ? STORE_NOT_FOUND : store_load(s->store, st.last, &m);
-    if (rc != STORE_OK)
-        return rc == STORE_AGAIN ? rc : STORE_OK;
+    if (st.msgs == 0 || is_replicated(s) || store_load_tail(s->store, &m) != STORE_OK)
+        return STORE_OK;
     if (!in_batch(&m, &id, &number) || number == 0 || number > st.last)
         return STORE_OK;
     stream_log(s, 1, "Stream '%.*s' drops %" PRIu64 " messages of a batch that was not committed",
@@ -82,11 +82,29 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     return store_truncate(s->store, st.last - number, now);
 }
 
+/* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
+ * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
+ * Any removal or update in that state would leave room for those messages, and so bring them back.
+ *
+ * A stream that allows no atomic batches can end in one only if it was updated while its server was down
+ * after a crash. Other such streams save the read of their last block. */
+static void restore_limits(struct stream *s, int64_t now)
+{
+    enum store_rc rc =
+        s->config.allow_atomic || store_was_rebuilt(s->store) ? recover_tail(s, now) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
+    if (rc != STORE_OK)
+        stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
+                   (const char *)s->config.name.ptr, store_rc_text(rc));
+}
+
 void stream_open(struct stream *s, struct store *store, int64_t now)
 {
     s->store = store;
     s->view.store = store;
     s->expire_at = s->config.max_age > 0 || s->config.allow_msg_ttl ? now : STORE_TIME_NONE;
+    restore_limits(s, now);
     stream_turn(s, now);
 }
 
@@ -100,16 +118,11 @@ bool recover_step(struct stream *s, int64_t now)
 {
     struct store_msg m[STEP_SIZE];
     struct store_state st;
-    if (!s->tail_checked) {
-        enum store_rc rc = recover_tail(s, now);
-        if (rc == STORE_AGAIN)
+    if (s->recover_from == 0) {
+        /* A job reads the last block first, because find_window would read it on this thread. */
+        store_state(s->store, &st);
+        if (st.msgs > 0 && !is_replicated(s) && store_load(s->store, st.last, m) == STORE_AGAIN)
             return false;
-        s->tail_checked = true;
-        if (rc == STORE_OK)
-            rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
-        if (rc != STORE_OK)
-            stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
-                       (const char *)s->config.name.ptr, store_rc_text(rc));
         find_window(s, now);
     }
     for (int piece = 0; piece < STEPS; piece++) {

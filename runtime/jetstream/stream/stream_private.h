@@ -121,8 +121,7 @@ struct stream {
     int64_t maintain_every;
     uint64_t maintained; /* the store's write position at the last check */
     int64_t wake_requested;
-    bool tail_checked;     /* recovery has cut off any partial batch */
-    uint64_t recover_from; /* during recovery: the next message to read */
+    uint64_t recover_from; /* during recovery: the next message to read; 0 until that is known */
 
     struct mappings mappings;
     uint64_t mapped;    /* subjects transformed so far */
@@ -437,8 +436,8 @@ enum store_rc positions_begin(struct stream *);
 /* Takes one step of recovery after stream_open, and sets `ready` after the last. Returns true if the next
  * step can follow at once, and false if there is none or it waits for a read of the store. */
 bool recover_step(struct stream *, int64_t now);
-/* Truncates an atomic batch that lacks its commit at the end of the store. Does nothing on a replicated
- * stream. */
+/* Truncates an atomic batch that lacks its commit at the end of the store. May block on the disk. Does
+ * nothing on a replicated stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);
 /* Reads the last message id from the store, whose last sequence is `last`. */
 void recover_last_id(struct stream *, uint64_t last);

@@ -1,0 +1,16 @@
+/* tail.h: lets a stream examine the end of its store after a crash or a failed write, before any other
+ * operation can reach the store.
+ *
+ * For memory and file stores. Owner thread: the store's. */
+#ifndef STORE_TAIL_H
+#define STORE_TAIL_H
+
+#include "store/store.h"
+
+/* Returns true if a file store without peers was rebuilt from its blocks, as after a crash. */
+bool store_was_rebuilt(struct store *);
+/* Loads the message at the last sequence as store_load does, but blocks on the disk and never returns
+ * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
+enum store_rc store_load_tail(struct store *, struct store_msg *);
+
+#endif
