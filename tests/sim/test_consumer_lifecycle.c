@@ -65,6 +65,27 @@ static void a_work_queue_keeps_jobs_that_its_consumer_has_passed(void)
     }
 }
 
+static void a_kill_just_after_a_new_filter_deletes_no_job(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}");
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 5, 20));
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(",\"filter_subject\":\"s.0\""), "num_pending"));
+    finish_job("message-5-");
+    rig_run(&rig, RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    const char *wider = CONSUMER(",\"filter_subject\":\"s.*\"");
+    sim_client_send(c, "PUB " CREATE " _A.1 %zu\r\n%s\r\n", strlen(wider), wider);
+    sim_client_expect(c, "num_pending");
+    rig_kill(&rig, order[0]);
+    rig_start(&rig, order[0]);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "num_pending"));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":4,"));
+    rig_close(&rig);
+}
+
 static void a_deleted_stream_sends_an_advisory_for_its_consumer(void)
 {
     for (int replicated = 0; replicated < 2; replicated++) {
@@ -111,6 +132,7 @@ static void lame_duck_mode_expires_no_consumer(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
+    UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),

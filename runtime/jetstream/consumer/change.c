@@ -60,8 +60,18 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     consumer_bound(c, false, now);
 }
 
+bool consumer_note_skipped(struct consumer *c, const struct consumer_config *next, int64_t now)
+{
+    if (c->stream->config->retention != RETENTION_WORKQUEUE || state_of(c)->skipped_through >= c->next - 1 ||
+        same_filters(c, next))
+        return false;
+    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+    return true;
+}
+
 void consumer_update(struct consumer *c, struct consumer_config *config, int64_t now)
 {
+    (void)consumer_note_skipped(c, config, now);
     struct consumer_config old = c->config;
     int64_t pause = paused_until(c);
     c->config = *config;
@@ -84,8 +94,6 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
         release_pin(c, NULL, now);
     if (!same_filters(c, &old)) {
-        if (policy.work_queue && c->next > 1) /* The new filters may match jobs that it has passed. */
-            (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
         filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_restart(c);

@@ -256,6 +256,10 @@ void consumer_advise_action(struct consumer *, bool created, int64_t now);
 
 /* ---- replicated state ---- */
 
+/* Raises consumer_state.skipped_through if `next` changes the filters of a work queue's consumer, and returns
+ * whether it did. consumer_update does that, too. An owner that saves the configuration first calls this and
+ * syncs the state before, so that no crash leaves the new filters without the mark. */
+bool consumer_note_skipped(struct consumer *, const struct consumer_config *next, int64_t now);
 /* Returns the rules by which the state of such a consumer on such a stream changes. */
 struct consumer_policy consumer_policy_of(const struct consumer_config *, const struct stream_config *);
 

@@ -637,6 +637,11 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     bool alone = c->replica == NULL;
     if (consumer_config_equal(consumer_config(c->engine), config))
         return true;
+    enum store_rc rc = alone && consumer_note_skipped(c->engine, config, now)
+                           ? consumer_store_sync_now(c->instance.state, now)
+                           : STORE_OK;
+    if (rc != STORE_OK)
+        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     if (!consumer_config_copy(&next, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (alone && !consumer_instance_save_config(&c->instance, consumer_name(c->engine), config,
