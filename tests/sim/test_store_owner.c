@@ -277,6 +277,32 @@ static void a_stream_whose_name_is_taken_can_be_restored(void)
     }
 }
 
+static bool set_aside_and_restore(struct store_change *c, const void *arg)
+{
+    char id[SET_ASIDE_ID_MAX];
+    const struct asset_name name = {.account = SLICE_LIT("A"), .stream = SLICE_LIT("S")};
+    return set_aside(c->root, &name, "test", c->now, id) == STORE_OK && operator_restore_all(c, arg);
+}
+
+/* The meta leader deletes a young stream that its server cannot open, as the end of a failed create. */
+static void a_restored_stream_that_does_not_open_is_not_deleted(void)
+{
+    unsigned s = open_cluster("1", NULL), other = (s + 1) % OPERATOR_SERVERS;
+    struct sim_disk *disk = sim_server_disk(o.rig.servers[s]);
+    operator_end(&o, s, SIM_END_STOP);
+    demand(other, DELETE, "", "not found");
+    CU_ASSERT_FATAL(operator_change(&o, s, set_aside_and_restore, NULL, 0));
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/S/msgs/*", .error = -EMFILE});
+    start(s);
+    rig_run(&o.rig, 10 * RIG_SECOND);
+    sim_disk_heal(disk);
+    operator_end(&o, s, SIM_END_STOP);
+    start(s);
+    demand(other, INFO, "", "\"messages\":3,");
+    rig_close(&o.rig);
+}
+
 static void no_former_replica_is_adopted(void)
 {
     open_cluster("3", NULL);
@@ -368,6 +394,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_encrypted_stream_moves_although_the_power_fails),
     UNIT_TEST(a_former_member_that_rejoins_sets_its_copy_aside),
     UNIT_TEST(a_stream_whose_name_is_taken_can_be_restored),
+    UNIT_TEST(a_restored_stream_that_does_not_open_is_not_deleted),
     UNIT_TEST(no_former_replica_is_adopted),
     UNIT_TEST(the_only_copy_on_a_removed_server_is_set_aside),
     UNIT_TEST(a_delete_frees_the_files_of_a_server_that_was_down),

@@ -59,7 +59,8 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
         log_set_aside(n, r, id);
         return rc;
     }
-    if ((size_t)snprintf(beside, sizeof beside, "%s.kept-%lld", path, (long long)now) >= sizeof beside ||
+    if ((size_t)snprintf(beside, sizeof beside, "%s" JS_REMOVAL_KEPT "%lld", path, (long long)now) >=
+            sizeof beside ||
         root_move(&n->root, path, beside) != STORE_OK)
         return rc;
     log_err(n->options.log,

@@ -14,6 +14,9 @@
 struct hosted_stream;
 struct js_node;
 
+/* A directory that could not be set aside stays beside its stream's, with this and a time after its name. */
+#define JS_REMOVAL_KEPT ".kept-"
+
 enum js_removal_reason {
     /* These delete. */
     JS_REMOVAL_REQUESTED,  /* a delete, an account purge, a scale-down or a move */

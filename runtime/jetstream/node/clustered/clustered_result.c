@@ -65,7 +65,8 @@ static void stream_failed(struct js_clustered *c, const struct asset_stream *s, 
         js_clustered_publish(c, a->reply, SLICE_EMPTY,
                              r->create_response.len > 0 ? r->create_response : r->restore_response);
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    if (r->restore_response.len > 0 || (!r->is_update && is_young(a->created, now)))
+    /* An adopted stream has data and no request, and must outlive a failure to open it. */
+    if (r->restore_response.len > 0 || (!r->is_update && a->subject.len > 0 && is_young(a->created, now)))
         meta_lead_delete_stream(c->lead, &ask, r->stream, &why);
 }
 
