@@ -7,6 +7,7 @@
 #include <midge/base64.h>
 #include <midge/quote.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -554,6 +555,29 @@ void auth_work(struct auth *a)
     a->work_ok = signer != NULL;
     if (signer != NULL)
         memcpy(a->proxy, signer, sizeof a->proxy);
+}
+
+bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST])
+{
+    char both[sizeof a->hash + sizeof a->password];
+    if (a->kind != WORK_BCRYPT)
+        return false;
+    size_t len = strlen(a->hash) + 1;
+    memcpy(both, a->hash, len);
+    memcpy(both + len, a->password, a->password_len);
+    bool ok = EVP_Digest(both, len + a->password_len, digest, NULL, EVP_sha256(), NULL) == 1;
+    OPENSSL_cleanse(both, sizeof both);
+    return ok;
+}
+
+bool auth_work_passed(const struct auth *a)
+{
+    return a->work_ok;
+}
+
+void auth_pass_work(struct auth *a)
+{
+    a->work_ok = true;
 }
 
 bool auth_work_is_short(const struct auth *a)

@@ -125,6 +125,15 @@ void auth_work(struct auth *a);
 /* With AUTH_WORK: it is one signature, 0.06 ms, and a loop may do it itself now and then. */
 bool auth_work_is_short(const struct auth *a);
 
+enum { AUTH_DIGEST = 32 };
+/* With AUTH_WORK: if the work is a password hash, stores a digest of the hash and the password, which is
+ * equal for checks that must have the same result. Returns false for other work. */
+bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
+/* Returns whether auth_work has found the password right. */
+bool auth_work_passed(const struct auth *a);
+/* Replaces auth_work for a check whose digest has passed before. */
+void auth_pass_work(struct auth *a);
+
 /* [loop, online] After the work. `t` is the current table. */
 enum auth_verdict auth_finish(struct auth *a, const struct accounts *t, struct epoch_reader *r);
 

@@ -59,10 +59,27 @@ void client_err(struct client *c, const char *fmt, ...)
     client_send(c, slice_make(line, len + after.len));
 }
 
+enum { LOG_CLIENTS_BURST = 1000, LOG_CLIENTS_RATE = 20 };
+
+bool client_may_log(struct client *c, enum log_level level)
+{
+    if (level == LOG_DBG || level == LOG_TRC)
+        return true;
+    int64_t now = env_mono_ns(c->host->env);
+    if (log_budget_take(&c->log_budget, now, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE) &&
+        log_budget_take(&c->host->log_budget, now, LOG_CLIENTS_BURST, LOG_CLIENTS_RATE))
+        return true;
+    log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("client log"),
+                    "%s - Too many errors, some are not logged", c->label);
+    return false;
+}
+
 void client_log_at(struct client *c, enum log_level level, const char *fmt, ...)
 {
     char text[LOG_SHORT_LINE], *longer = NULL;
     va_list args;
+    if (!client_may_log(c, level))
+        return;
     va_start(args, fmt);
     int n = vsnprintf(text, sizeof text, fmt, args);
     va_end(args);

@@ -21,7 +21,9 @@ struct auth_attempt {
     bool parked;         /* the connection is */
     bool asked;          /* the auth callout service has decided */
     const char *refusal; /* what it said; NULL: it was not asked */
+    bool overloaded;     /* the auth callout service could not be asked */
     struct account_load_request wish;
+    struct login_entry entry;
 };
 
 /* What the client has said of itself until now, for a check. Its texts live until it says more. */

@@ -179,6 +179,7 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     t->loop = c->conn.loop;
     if (!ask_service(c, t, &said, &config)) {
         auth_cancel(&t->auth, &c->conn.loop->reader); /* nobody else may let it in */
+        t->overloaded = true;
         return false;
     }
     c->auth = t;
@@ -189,6 +190,16 @@ static bool call_out(struct client *c, struct auth_attempt *t)
 }
 
 static void attempt(struct client *c, struct auth_attempt *t);
+
+/* Ends the check and frees it. Overload is no verdict on the credentials: clients retry after a timeout. */
+static void conclude(struct client *c, struct auth_attempt *t)
+{
+    if (t->overloaded)
+        client_auth_timeout(c);
+    else
+        client_conclude(c, t);
+    free(t);
+}
 
 /* Checks of a reload leave room for who comes now. */
 static bool reserve_check(struct client *c, struct auth_attempt *t)
@@ -206,12 +217,6 @@ static void release_check(struct client_host *h, struct auth_attempt *t)
     if (t->reserved)
         atomic_fetch_sub(&h->reload_checks, 1);
     t->reserved = false;
-}
-
-static void auth_job_work(void *ctx)
-{
-    struct auth_attempt *t = ctx;
-    auth_work(&t->auth);
 }
 
 static void auth_job_done(void *ctx);
@@ -245,6 +250,13 @@ static void auth_job_done(void *ctx)
     }
     c->auth = NULL;
     t->parked = true;
+    if (t->entry.timed_out) {
+        auth_cancel(&t->auth, &l->reader);
+        client_auth_timeout(c);
+        free(t);
+        net_conn_resume(&c->conn);
+        return;
+    }
     enum auth_verdict verdict = auth_finish(&t->auth, accounts_now(&c->host->accounts), &l->reader);
     if (verdict == AUTH_FETCH) {
         c->auth = t;
@@ -263,8 +275,7 @@ static void auth_job_done(void *ctx)
     }
     if (call_out(c, t))
         return;
-    client_conclude(c, t);
-    free(t);
+    conclude(c, t);
     net_conn_resume(&c->conn);
 }
 
@@ -273,17 +284,13 @@ static void reload_again(void *ctx)
     client_reloaded(ctx);
 }
 
-/* Too many checks at once: whoever asks now is refused rather than queued without bound. Who was let in
- * before a reload has not asked, and waits for its turn. */
-static void too_many(struct client *c, struct auth_attempt *t)
+/* Too many checks of a reload are under way. The client goes on until it is checked a moment later. */
+static void recheck_later(struct client *c, struct auth_attempt *t)
 {
     struct net_loop *l = c->conn.loop;
-    release_check(c->host, t);
     auth_cancel(&t->auth, &l->reader);
-    if (!t->reload || !net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, reload_again, c)) {
-        client_log(c, LOG_WRN, "too many authentications at once");
-        client_refuse(c, &t->request, CLOSE_AUTH);
-    }
+    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, reload_again, c))
+        client_auth_timeout(c);
     free(t);
 }
 
@@ -317,15 +324,15 @@ static void attempt(struct client *c, struct auth_attempt *t)
     if (begin(c, t) != AUTH_WORK) {
         if (call_out(c, t))
             return;
-        client_conclude(c, t);
-        free(t);
+        conclude(c, t);
         return;
     }
-    struct env_job job = {.work = auth_job_work, .done = auth_job_done, .ctx = t};
-    if (!reserve_check(c, t) || env_job(c->conn.loop->el, &job) < 0) {
-        too_many(c, t);
+    if (!reserve_check(c, t)) {
+        recheck_later(c, t);
         return;
     }
+    t->entry = (struct login_entry){.auth = &t->auth, .done = auth_job_done, .ctx = t, .recheck = t->reload};
+    login_queue_add(&client_loop(c)->logins, t->loop, &t->entry);
     c->auth = t;
     if (!parked)
         net_conn_park(&c->conn);
@@ -334,8 +341,10 @@ static void attempt(struct client *c, struct auth_attempt *t)
 
 void client_auth_cancel(struct client *c)
 {
-    if (c->auth != NULL)
+    if (c->auth != NULL) {
         c->auth->client = NULL; /* the job's end frees it */
+        c->auth->entry.abandoned = true;
+    }
     c->auth = NULL;
 }
 

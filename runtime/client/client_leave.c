@@ -75,6 +75,7 @@ void client_loop_stop(struct client_loop *cl)
 {
     leave_some(cl, SIZE_MAX);
     client_callouts_stop(cl);
+    login_queue_stop(&cl->logins);
 }
 
 /* Let the set leave by and by. false when it must be taken out at once. */

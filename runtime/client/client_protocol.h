@@ -77,7 +77,8 @@ struct client {
     struct shadows shadows;         /* of its subscriptions in other accounts */
     struct cert_identity *cert;     /* of the peer's certificate, when it names the user */
     struct auth_attempt *auth;      /* a password hash is being computed elsewhere */
-    struct sub **expired;           /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
+    struct log_budget log_budget;
+    struct sub **expired; /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
     uint32_t expired_count, expired_cap;
     bool expired_lost;     /* there was no memory for one: look through all */
     _Atomic(char *) label; /* "127.0.0.1:5000 - cid:7" and what the first CONNECT adds; read by any loop */
@@ -127,6 +128,8 @@ static inline struct delivery *client_delivery(const struct client *c)
  */
 __attribute__((format(printf, 3, 4))) void client_log_at(struct client *c, enum log_level level,
                                                          const char *fmt, ...);
+/* Takes a line from the log budgets of the client and of all clients. Debug and trace lines are free. */
+bool client_may_log(struct client *c, enum log_level level);
 #define client_log(c, level, ...)                     \
     do {                                              \
         if (log_enabled((c)->host->log, (level)))     \

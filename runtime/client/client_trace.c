@@ -7,7 +7,7 @@
 
 void client_log_parts(struct client *c, enum log_level level, const slice *parts, size_t count)
 {
-    if (!log_enabled(c->host->log, level))
+    if (!log_enabled(c->host->log, level) || !client_may_log(c, level))
         return;
     const char *label = c->label;
     size_t room = strlen(label) + 3;

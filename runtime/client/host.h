@@ -11,6 +11,8 @@
 #include "account/loader.h"
 #include "base/ledger.h"
 #include "base/log.h"
+#include "base/log_budget.h"
+#include "client/login_queue.h"
 #include "delivery/delivery.h"
 #include "net/tls.h"
 #include <midge/info.h>
@@ -113,9 +115,10 @@ struct client_loop {
     struct leaving *leaving, *leaving_last; /* large sets of subscriptions being taken out, oldest first */
     struct net_timer leave_timer;
     struct client_callouts
-        *callouts;     /* questions to the auth callout service; made when the first is asked */
-    int64_t checks_at; /* the turn, by its `now`, of these: */
-    unsigned checks;   /* signatures that the loop has checked itself */
+        *callouts;             /* questions to the auth callout service; made when the first is asked */
+    int64_t checks_at;         /* the turn, by its `now`, of these: */
+    unsigned checks;           /* signatures that the loop has checked itself */
+    struct login_queue logins; /* of its clients and leaf nodes */
 };
 
 /* Kinds of connections to other servers. */
@@ -146,6 +149,7 @@ struct client_host {
     _Atomic int reload_checks;        /* password hashes under way because of a reload */
     _Atomic int64_t tls_window_start; /* the rate limit's fixed window */
     _Atomic int64_t tls_window_count, tls_rejected;
+    struct log_budget log_budget; /* of all clients together */
     struct client_loop *per_loop; /* one for each loop of the group */
     struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp/ocsp.h */
 };

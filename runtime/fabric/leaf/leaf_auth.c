@@ -266,11 +266,6 @@ static bool call_out(struct leaf_check *c, bool parked)
 
 static void attempt(struct leaf_check *c, bool parked);
 
-static void work(void *ctx)
-{
-    auth_work(&((struct leaf_check *)ctx)->auth);
-}
-
 static void done(void *ctx);
 
 static void fetched(struct net_task *task, struct net_loop *l)
@@ -294,9 +289,14 @@ static void done(void *ctx)
     struct leaf_check *c = ctx;
     struct leaf *f = c->leaf;
     net_enter(c->loop);
-    if (f == NULL) {
+    if (f == NULL || c->entry.timed_out) {
         auth_cancel(&c->auth, &c->loop->reader);
         free(c);
+        if (f != NULL) {
+            f->check = NULL;
+            link_refuse(&f->link, "Authentication Timeout", "Authentication Timeout");
+            net_conn_resume(&f->link.conn);
+        }
         return;
     }
     enum auth_verdict verdict = auth_finish(&c->auth, table_of(f), &c->loop->reader);
@@ -319,18 +319,15 @@ static void done(void *ctx)
 
 static void attempt(struct leaf_check *c, bool parked)
 {
-    const struct env_job job = {.work = work, .done = done, .ctx = c};
     if (begin(c) == AUTH_WORK) {
-        if (env_job(c->loop->el, &job) == 0) {
-            if (!parked)
-                net_conn_park(&c->leaf->link.conn);
-            return;
-        }
-        auth_cancel(&c->auth, &c->loop->reader);
-    } else if (call_out(c, parked)) {
-        return;
+        struct client_loop *clients = &leaf_nodes_of(c->leaf)->options.client_host->per_loop[c->loop->index];
+        c->entry = (struct login_entry){.auth = &c->auth, .done = done, .ctx = c, .recheck = c->again};
+        login_queue_add(&clients->logins, c->loop, &c->entry);
+        if (!parked)
+            net_conn_park(&c->leaf->link.conn);
+    } else if (!call_out(c, parked)) {
+        conclude(c);
     }
-    conclude(c);
 }
 
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
@@ -415,8 +412,10 @@ void leaf_store_certificate(struct leaf *f)
 
 void leaf_auth_cancel(struct leaf *f)
 {
-    if (f->check != NULL)
+    if (f->check != NULL) {
         f->check->leaf = NULL; /* the job's end frees it */
+        f->check->entry.abandoned = true;
+    }
     f->check = NULL;
     free(f->known);
     f->known = NULL;

@@ -8,6 +8,7 @@
 
 #include "account/auth.h"
 #include "client/host.h"
+#include "client/login_queue.h"
 #include <midge/connect.h>
 
 struct leaf;
@@ -19,6 +20,7 @@ struct leaf_check {
     struct auth auth;
     struct auth_request request;
     struct account_load_request wish;
+    struct login_entry entry;
     /* an account fetch, and an auth callout, have been started */
     bool fetched, asked;
     bool again;                        /* a reauthentication, which only keeps or closes the connection */

@@ -33,11 +33,22 @@ static void escape(const char *text, char *to)
     *to = '\0';
 }
 
+static bool may_log(const struct link *l, enum log_level level)
+{
+    struct log_budget *budget = (struct log_budget *)(uintptr_t)&l->log_budget; /* it is atomic */
+    if ((level != LOG_ERR && level != LOG_WRN) ||
+        log_budget_take(budget, env_mono_ns(l->params->env), LOG_CONNECTION_BURST, LOG_CONNECTION_RATE))
+        return true;
+    log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("link log"),
+                    "%s - Too many errors, some are not logged", l->label);
+    return false;
+}
+
 void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
 {
     char text[1024], escaped[4 * sizeof text];
     va_list args;
-    if (!log_enabled(l->params->log, level))
+    if (!log_enabled(l->params->log, level) || !may_log(l, level))
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);

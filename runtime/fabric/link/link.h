@@ -17,6 +17,7 @@
 #include "fabric/link/compression.h"
 #include "fabric/link/dial.h"
 #include "net/addr.h"
+#include "base/log_budget.h"
 #include "net/conn.h"
 #include "net/tls.h"
 #include <midge/fabric.h>
@@ -125,6 +126,7 @@ struct link {
     uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
     bool received_connect;                 /* the acceptor has received CONNECT */
     bool silent;                           /* no PING may be sent until link_may_ping */
+    struct log_budget log_budget;          /* for errors and warnings */
     bool auth_timeout_tls_only;            /* the authentication timeout covers only TLS; set by the kind */
     bool to_proxy;                         /* the TLS handshake is with a proxy; set by the kind */
     _Atomic(const char *) close_requested; /* the reason given to link_request_close, or NULL */

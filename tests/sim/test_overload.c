@@ -1,0 +1,125 @@
+/* A burst of logins waits and is served in turn for each account, and a flood of violations does not fill the
+ * log. */
+#include "base/log_budget.h"
+#include "client/login_queue.h"
+#include "sim/sim_server.h"
+#include "unit.h"
+
+#include <stdlib.h>
+
+#define SECOND   INT64_C(1000000000)
+#define HASH     "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW" /* of PASSWORD */
+#define PASSWORD "secret"
+
+enum { BURST = 400 }; /* more than the job pool takes */
+
+static const char config[] = "listen: \"10.0.0.1:4222\"\nauthorization { timeout: 50 }\naccounts {\n"
+                             "N { users: [{user: n, password: \"" HASH "\"}] }\n"
+                             "Q { users: [{user: q, password: \"" HASH "\"}] } }\n";
+
+static struct sim_client *burst[BURST];
+
+/* Jobs take up to `job_ns` each. */
+static struct sim_server *server_with_burst(int64_t job_ns)
+{
+    const struct sim_options nature = {.job_delay = job_ns};
+    struct sim_server *s = sim_server_new_in(1, 1, config, &nature);
+    for (size_t i = 0; i < BURST; i++)
+        burst[i] = sim_client_new(s, false);
+    return s;
+}
+
+static void log_in(struct sim_client *c, const char *user, const char *password)
+{
+    sim_client_send(c, "CONNECT {\"verbose\":false,\"user\":\"%s\",\"pass\":\"%s\"}\r\nPING\r\n", user,
+                    password);
+}
+
+static unsigned count_told(const char *text)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < BURST; i++)
+        n += strstr(sim_client_text(burst[i]), text) != NULL;
+    return n;
+}
+
+static void test_a_burst_gets_in_and_another_account_passes_it(void)
+{
+    struct sim_server *s = server_with_burst(SECOND / 10);
+    struct sim_client *other = sim_client_new(s, false), *wrong = sim_client_new(s, false);
+    for (size_t i = 0; i < BURST; i++)
+        log_in(burst[i], "n", PASSWORD);
+    sim_server_run(s, SECOND / 10);
+    log_in(other, "q", PASSWORD);
+    sim_client_expect(other, "PONG");
+    CU_ASSERT(count_told("PONG") < BURST / 8);
+    sim_server_run(s, 20 * SECOND);
+    CU_ASSERT_EQUAL(count_told("PONG"), BURST);
+    log_in(wrong, "n", PASSWORD "x"); /* the verified password vouches for no other */
+    sim_client_expect(wrong, "Authorization Violation");
+    sim_server_free(s);
+}
+
+static void test_who_waits_too_long_gets_an_error_that_clients_retry(void)
+{
+    struct sim_server *s = server_with_burst(2 * SECOND);
+    for (size_t i = 0; i < BURST; i++)
+        log_in(burst[i], "n", "wrong");
+    sim_server_run(s, 6 * LOGIN_WAIT_MAX_NS);
+    unsigned checked = count_told("Authorization Violation");
+    CU_ASSERT(checked > 0 && checked < BURST / 2);
+    CU_ASSERT_EQUAL(count_told("Authentication Timeout"), BURST - checked);
+    sim_server_free(s);
+}
+
+static void test_the_server_stops_while_logins_wait(void)
+{
+    struct sim_server *s = server_with_burst(SECOND);
+    for (size_t i = 0; i < BURST; i++)
+        log_in(burst[i], "n", PASSWORD);
+    sim_server_run(s, SECOND);
+    CU_ASSERT(count_told("PONG") < BURST);
+    sim_server_free(s); /* checks that nothing is left */
+}
+
+static unsigned occurrences(const char *text, const char *part)
+{
+    unsigned n = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        n++;
+    return n;
+}
+
+static void test_a_flood_of_violations_leaves_room_in_the_log(void)
+{
+    char *text = NULL;
+    size_t len = 0;
+    FILE *log = open_memstream(&text, &len);
+    struct sim_server *s = sim_server_new(
+        1, 1,
+        "listen: \"10.0.0.1:4222\"\nno_auth_user: u\nauthorization { users: [{user: u, password: p,"
+        "permissions: {publish: a, subscribe: a}}] }\n");
+    sim_server_log(s, log);
+    struct sim_client *flood = sim_client_new(s, true), *other = sim_client_new(s, true);
+    for (int i = 0; i < 1000; i++)
+        sim_client_send(flood, "PUB flood 0\r\n\r\nSUB flood 1\r\n");
+    CU_ASSERT_EQUAL(sim_client_count(flood, "Permissions Violation"), 2000);
+    sim_client_send(other, "PUB other 0\r\n\r\n");
+    sim_client_sync(other);
+    sim_server_free(s);
+    fclose(log);
+    unsigned lines = occurrences(text, "flood");
+    CU_ASSERT(lines >= LOG_CONNECTION_BURST && lines < 2 * LOG_CONNECTION_BURST);
+    CU_ASSERT_EQUAL(occurrences(text, "Subject \"other\""), 1);
+    CU_ASSERT(occurrences(text, "are not logged") > 0);
+    free(text);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_burst_gets_in_and_another_account_passes_it),
+    UNIT_TEST(test_who_waits_too_long_gets_an_error_that_clients_retry),
+    UNIT_TEST(test_the_server_stops_while_logins_wait),
+    UNIT_TEST(test_a_flood_of_violations_leaves_room_in_the_log),
+};
+
+UNIT_MAIN("overload", tests)
