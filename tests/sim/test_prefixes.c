@@ -68,7 +68,6 @@ static const struct row rows[] = {
     {"allow", NONE, TO_PEER, "", "_GR_.x", "x", false},
     {"allow", NONE, FROM_PEER, "", "$GR.x", "x", false},
     {"allow", NONE, TO_PEER, "", "$GR.x", "x", false},
-    {"deny", NONE, FROM_PEER, "", GATEWAY "$JS.API.CONSUMER.CREATE.S", "x", false},
     /* A request opens its own reply subject, in the opposite direction. */
     {"allow", TO_PEER, FROM_PEER, REPLY, REPLY, "x", true},
     {"allow", TO_PEER, FROM_PEER, REPLY, REPLY_2, "x", false},
@@ -100,7 +99,7 @@ static const struct row rows[] = {
     {"mqtt", NONE, TO_PEER, "", SESSION, "x", true},
 };
 
-static struct sim_client *join(struct sim_server *hub, const char *user)
+static struct sim_client *join_from(struct sim_server *hub, const char *user, const char *domain)
 {
     static unsigned id;
     struct sim_client *leaf = sim_peer_new(hub, 7422);
@@ -108,12 +107,17 @@ static struct sim_client *join(struct sim_server *hub, const char *user)
     id++;
     sim_client_send(leaf,
                     "CONNECT {\"user\":\"%s\",\"pass\":\"p\",\"name\":\"l%u\",\"cluster\":\"l%u\","
-                    "\"headers\":true}\r\n",
-                    user, id, id);
+                    "\"domain\":\"%s\",\"headers\":true}\r\n",
+                    user, id, id, domain);
     sim_client_expect(leaf, "LS+ $LDS.");
     sim_client_send(leaf, "LS+ >\r\n");
     sim_client_sync(leaf);
     return leaf;
+}
+
+static struct sim_client *join(struct sim_server *hub, const char *user)
+{
+    return join_from(hub, user, "");
 }
 
 /* Sends a message and returns whether it arrives. A violation may close the sender. */
@@ -204,6 +208,19 @@ static void test_an_extension_of_jetstream_shares_mqtt_sessions(void)
     CU_ASSERT_FALSE(crosses(peer, own, "", SESSION, "", "x"));
     join(hub, "sys");
     CU_ASSERT_TRUE(crosses(peer, own, "", SESSION, "", "x"));
+    CU_ASSERT_FALSE(crosses(join_from(hub, "allow", "other"), own, "", SESSION, "", "x"));
+    sim_server_free(hub);
+}
+
+/* A client observes this, because no leaf node is sent the API's subjects. */
+static void test_no_api_request_passes_behind_a_prefix(void)
+{
+    struct sim_server *hub = sim_server_new(1, 2, hub_config);
+    struct sim_client *client = sim_client_new(hub, false), *peer = join(hub, "open");
+    sim_client_send(client, "CONNECT {\"user\":\"open\",\"pass\":\"p\"}\r\nSUB > 1\r\n");
+    sim_client_sync(client);
+    for (size_t k = 0; k < COUNT(prefixes); k++)
+        CU_ASSERT_EQUAL(crosses(peer, client, prefixes[k], "$JS.API.CONSUMER.CREATE.S", "", "x"), k == 0);
     sim_server_free(hub);
 }
 
@@ -300,6 +317,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_refused_reply_keeps_the_connection_and_opens_nothing),
     UNIT_TEST(test_a_trace_destination_is_checked_like_a_subject),
     UNIT_TEST(test_an_extension_of_jetstream_shares_mqtt_sessions),
+    UNIT_TEST(test_no_api_request_passes_behind_a_prefix),
     UNIT_TEST(test_a_client_gets_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_a_route_exports_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_imported_services_work_through_restricted_links),
