@@ -19,7 +19,7 @@ import sys
 LAYERS = [
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "raft", "delivery", "websocket",
     "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
-    "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/node", "mqtt",
+    "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/directory", "jetstream/node", "mqtt",
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')
 PRIVATE = "_private.h"

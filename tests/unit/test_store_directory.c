@@ -53,8 +53,9 @@ static void test_second_process_is_refused(void)
         CU_ASSERT_EQUAL(api_number(&g, "STREAM.INFO", "S", "", "state", "messages"), 6);
     }
     go_stop(&g, SIGTERM);
-    CU_ASSERT_EQUAL(shell(out, "ls -A %s/jetstream", dir), 0);
-    CU_ASSERT_STRING_EQUAL(out, "$G\n");
+    CU_ASSERT_EQUAL(shell(out, "cd %s/jetstream && LC_ALL=C ls -A . .snap-staging", dir), 0);
+    /* The owner's record lies where the Go server takes nothing for an account. */
+    CU_ASSERT_STRING_EQUAL(out, ".:\n$G\n.snap-staging\n\n.snap-staging:\nmidge.owner\n");
     end();
 }
 

@@ -22,6 +22,7 @@
  *   repair.c         what a replica lacks             failure.c     whether the store can write
  *   repair_insert.c  stores a peer's messages         doubt.c       markers of failed fsyncs
  *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
+ *   tail.c           the last message after a start
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
