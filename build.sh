@@ -3,6 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
+[ "${MIDGE_REQUIRE_PEERS:-}" != 0 ] || unset MIDGE_REQUIRE_PEERS
+
 usage() {
     cat <<'TEXT'
 usage: ./build.sh COMMAND [arguments]
@@ -139,6 +141,7 @@ cmd_test() {
     tools/deps.sh build generate check test abi package
     if ! tests/prepare.sh; then
         [ -z "${MIDGE_REQUIRE_PEERS:-}" ] || die "a peer is missing, and MIDGE_REQUIRE_PEERS is set"
+        [ -z "${NATS_SERVER:-}" ] || tests/prepare.sh go || die "NATS_SERVER names no usable Go server: $NATS_SERVER"
         say "a peer is missing: the tests that need it are skipped"
     fi
     export_peers

@@ -9,7 +9,7 @@
 #   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json
 #
 # `./build.sh test` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
-# says how to get it, prepares the others and exits with 1.
+# says how to get it, prepares the others and exits with 1. With the argument "go", it prepares only the Go server.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
@@ -99,7 +99,7 @@ kept_package() { find "$packages/" -name "nats-server_$go_version-*.deb" 2>/dev/
 # peer_works PROGRAM: it is a Go server that is recent enough. midge prints a second line and does not count.
 peer_works() {
     local answer
-    answer=$("$1" --version 2>/dev/null) || return 1
+    answer=$("$1" --version 2>/dev/null) || { say "cannot run $1"; return 1; }
     if [[ $answer =~ ^nats-server:\ v([0-9][^[:space:]]*)$ ]] && is_recent "${BASH_REMATCH[1]}"; then
         say "the Go server is v${BASH_REMATCH[1]}"
         return 0
@@ -153,6 +153,7 @@ missing() {
 }
 prepare_peer || missing "the Go server $go_version is missing: get it from https://github.com/nats-io/nats-server/releases" \
     "and set NATS_SERVER to its path"
+[ "${1:-}" != go ] || exit $rc
 prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
 prepare_npm || missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
 exit $rc

@@ -12,6 +12,7 @@ import dataclasses
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -54,6 +55,8 @@ def read_result(case: ElementTree.Element, timed_out: set[str]) -> Result:
         failure = f"it did not run: {not_run}"
     elif report := SANITIZER.search(output):
         failure = f"a sanitizer reported: {report[0]}"
+    elif any(int(counts[1]) for counts in COUNTS.findall(output)):
+        failure = "it counted failed tests"
     elif os.environ.get("MIDGE_REQUIRE_PEERS") and (was_skipped or MISSING.search(output)):
         failure = "it skipped tests, and MIDGE_REQUIRE_PEERS is set"
     return Result(case.get("name", ""), output, failure, was_skipped)
@@ -123,6 +126,10 @@ def main() -> int:
     directory, options = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2:]
     env = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0", "UBSAN_OPTIONS": "print_stacktrace=1",
            "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1", **os.environ}
+    go = env.get("NATS_SERVER")
+    if go and not shutil.which(go):
+        print(f"NATS_SERVER names no program: {go}")
+        return 1
     budget = env.get("TEST_JOBS") or str(len(os.sched_getaffinity(0)) * PROCESSES_PER_CPU)
     status, results = run_ctest(directory, ["-j", budget, *options], "results.xml", env)
     if not results:
@@ -135,7 +142,7 @@ def main() -> int:
         print(f"\nFAILED {result.name}: {result.failure}", *excerpt(result.output), sep="\n  | ", flush=True)
         if number < REPEATED_TESTS_MAX:
             print(repeat_alone(directory, options, result, env), flush=True)
-    if go := env.get("NATS_SERVER"):
+    if go:
         print("Go server:", subprocess.run([go, "--version"], text=True, stdout=subprocess.PIPE).stdout.strip())
     passed, failed, skipped = count(results)
     failed = max(failed, status != 0)

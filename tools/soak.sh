@@ -14,10 +14,14 @@
 # appended to tests/sim/failed_seeds.txt. The logs are in build/soak. The last line is "N passed, N failed", in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-minutes=${1:-60} parts=" ${SOAK_PARTS:-tests platforms matrix jitter simulations faults fuzzers} "
+all_parts="tests platforms matrix jitter simulations faults fuzzers"
+minutes=${1:-60} parts=" ${SOAK_PARTS:-$all_parts} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
+for part in $parts; do
+    [[ " $all_parts " == *" $part "* ]] || { echo "soak: SOAK_PARTS has '$part'; the parts are: $all_parts" >&2 && exit 2; }
+done
 
 ./build.sh deps test abi package static-armv7 cross image && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
 export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server} NODE_PATH=$PWD/build/npm/node_modules
@@ -90,4 +94,4 @@ if [[ $parts == *" fuzzers "* ]]; then
     campaign fuzzers tools/fuzz.sh $((left / 4 / ${#harnesses[@]} + 1))
 fi
 echo "$passed passed, $failed failed"
-[ "$failed" = 0 ]
+[ "$failed" = 0 ] && [ "$passed" -gt 0 ]

@@ -75,6 +75,7 @@ if(MIDGE_SANITIZE)
     midge_scenario_test(scenarios_sanitized 16 ${on_midge} --loops 4 ${files})
 else()
     midge_scenario_test(scenarios_1loop 16 ${on_midge} --loops 1 tests/scenarios)
+    midge_scenario_test(scenarios_go 16 tests/scenarios/peers.sh only-go $<TARGET_FILE:scenario> - tests/scenarios)
     # A fixed sample of the topology matrix. The soak run also plays all of it.
     midge_scenario_test(matrix_sample 16 ${on_midge} --loops 2 --topologies cluster,operator,leaf,gateway --sample 6
         tests/scenarios)

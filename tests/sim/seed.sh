@@ -17,7 +17,11 @@ run_seed() {
 }
 
 [ "${1:-}" != --list ] || { printf '%s\n' "${names[@]}" && exit; }
-build=${1:?usage: seed.sh --list | BUILD [NAME SEED]}
+if [ $# -ne 1 ] && ! [[ $# -eq 3 && " ${names[*]} " == *" $2 "* && $3 =~ ^[0-9]+$ ]]; then
+    echo "usage: seed.sh --list | BUILD [NAME SEED]" >&2
+    exit 2
+fi
+build=$1
 if [ $# -eq 3 ]; then
     run_seed "$2" "$3"
     exit
@@ -30,6 +34,6 @@ while read -r name seed _; do
         failed=$((failed + 1))
         printf 'FAIL %s %s\n%s\n' "$name" "$seed" "$(tail -n 20 <<<"$output" | sed 's/^/  /')"
     fi
-done < <(grep -v '^#' tests/sim/failed_seeds.txt)
+done < <(grep -vE '^(#|$)' tests/sim/failed_seeds.txt)
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]
