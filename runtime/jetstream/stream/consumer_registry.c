@@ -357,7 +357,7 @@ void registry_rewound(struct stream *s, uint64_t last, int64_t now)
 void registry_notify(struct stream *s, int64_t now)
 {
     stream_report_removals(s, now);
-    /* Until recovery is over the store may hold messages that limits had evicted, or half a batch. */
+    /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
     s->view.visible = s->ready ? stream_visible(s) : 0;
     if (s->consumer_registry.with_matches != NULL)
         wake(&s->consumer_registry, s->view.visible);
