@@ -37,7 +37,6 @@ struct io_conn {
     size_t out_at;
     struct bytes info; /* the JSON of the last INFO */
     uint64_t counted;  /* messages that the last `total` or `drain` saw here */
-    unsigned requests; /* that `asks` has sent */
     char failure[200]; /* text of a TLS failure */
 };
 

@@ -85,6 +85,8 @@ struct play {
     struct port *ports;
     size_t port_count;
     uint64_t mark_ms;
+    /* Numbers the inboxes of `asks` across all connections, because those of one account see each reply. */
+    unsigned requests;
     bool crashed; /* see PLAY_CRASHED */
     struct publisher publisher;
     struct {

@@ -12,6 +12,7 @@
 #define ASK_PAUSE_MS 200
 
 struct request {
+    struct play *play;
     struct io_conn *conn;
     slice subject, body;
     slice wanted; /* the source of `regex`, for the report */
@@ -57,7 +58,7 @@ static void send_request(struct request *q)
 {
     char text[300];
     int len = snprintf(text, sizeof text, "PUB %.*s _ask.%u %zu\r\n", (int)q->subject.len,
-                       (const char *)q->subject.ptr, ++q->conn->requests, q->body.len);
+                       (const char *)q->subject.ptr, ++q->play->requests, q->body.len);
     io_send(q->conn, slice_make(text, (size_t)len));
     q->in_flight = true;
     io_send(q->conn, q->body);
@@ -168,7 +169,8 @@ static bool run_request(struct play *p, struct request *q)
 {
     if (!play_regex(p, q->wanted, &q->regex))
         return false;
-    q->first = q->conn->requests + 1;
+    q->play = p;
+    q->first = p->requests + 1;
     io_send(q->conn, SLICE_LIT("SUB _ask.* " ASK_SID "\r\n"));
     bool ok = await_reply(p, q) && end_subscription(p, q);
     regfree(&q->regex);
