@@ -267,8 +267,10 @@ static void open_consumer(struct group_server *s, unsigned number)
                                              .policy = {.ack = config->ack_policy}};
     if (consumer_store_open(&o, &c->state, why) != STORE_OK)
         abort();
+    static const struct consumer_stream one_clock = {.wall_offset = 0};
     const struct consumer_group_options g = {
         .sink = {c, propose, applied, snapshot, step_down, trouble, wake, lead, settled, NULL},
+        .stream = &one_clock,
         .state = c->state,
         .policy = o.policy,
         .keeps_interest = true};

@@ -108,14 +108,13 @@ static void no_wait_ends_at_the_ack_limit(void)
     rig_stop(r);
 }
 
-static void deadlines_follow_a_step_of_the_clock(void)
+static void deadlines_ignore_a_step_of_the_wall_clock(void)
 {
     for (int64_t step = -600 * SECOND; step <= 600 * SECOND; step += 1200 * SECOND) {
         struct rig *r = start(STREAM, EXPLICIT ONE_SECOND ",\"max_deliver\":2}", 1);
         fetch(r, "in", "{\"batch\":3,\"expires\":3000000000}");
         r->said[0] = 0;
-        r->now += step;
-        consumer_clock_stepped(r->c, step);
+        r->view.wall_offset += step;
         pass_time(r, SECOND * 9 / 10);
         says(r, "");
         pass_time(r, 2 * SECOND);
@@ -165,7 +164,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(ack_all_counts_after_the_ack_of_a_redelivery),
     UNIT_TEST(ack_all_releases_exhausted_messages),
     UNIT_TEST(no_wait_ends_at_the_ack_limit),
-    UNIT_TEST(deadlines_follow_a_step_of_the_clock),
+    UNIT_TEST(deadlines_ignore_a_step_of_the_wall_clock),
 };
 
 UNIT_MAIN("consumer redelivery", tests)

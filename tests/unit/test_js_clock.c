@@ -2,6 +2,8 @@
 #include "sim/sim_server.h"
 #include "unit.h"
 
+#include <time.h>
+
 #define SECOND INT64_C(1000000000)
 #define STEP   (600 * SECOND)
 #define CONFIG "listen: \"10.0.0.1:4222\"\njetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
@@ -105,10 +107,28 @@ static void test_max_age_follows_the_wall_clock(void)
     sim_server_free(w.server);
 }
 
+static void test_pause_follows_the_wall_clock(void)
+{
+    struct world w;
+    char until[32], members[160];
+    begin(&w, "{\"name\":\"S\"}");
+    struct tm tm;
+    time_t end = (time_t)((env_wall_ns(sim_env_base(sim_server_env(w.server))) + STEP / 2) / SECOND);
+    strftime(until, sizeof until, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&end, &tm));
+    snprintf(members, sizeof members, "\"deliver_subject\":\"out.c\",\"pause_until\":\"%s\"", until);
+    add_consumer(&w, members);
+    sim_client_send(w.api, "PUB S 3\r\njob\r\n");
+    CU_ASSERT_EQUAL(count_within(&w, 2, "job"), 0);
+    sim_env_skew(sim_server_env(w.server), STEP);
+    CU_ASSERT_EQUAL(count_within(&w, 2, "job"), 1);
+    sim_server_free(w.server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_heartbeats_go_on),
     UNIT_TEST(test_ack_wait_keeps_its_length),
     UNIT_TEST(test_duplicate_window_keeps_its_length),
+    UNIT_TEST(test_pause_follows_the_wall_clock),
     UNIT_TEST(test_max_age_follows_the_wall_clock),
 };
 UNIT_MAIN("js_clock", tests)

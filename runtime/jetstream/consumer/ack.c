@@ -53,7 +53,7 @@ void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
         settle(c, dseq, seq, true, now);
     else
         acknowledge_all(c, dseq, seq, now);
-    c->last_ack = now;
+    c->last_ack = wall_of(c, now);
     if (was_full)
         make_ready(c);
 }
@@ -77,7 +77,7 @@ static void sample(struct consumer *c, const struct codec_ack_reply *to, int64_t
 {
     const struct seqmap_entry *e = c->config.sample_freq.len > 0 ? awaits_ack(c, to->stream_seq) : NULL;
     if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT && e != NULL && is_sampled(c))
-        advise_acked(c, to->consumer_seq, to->stream_seq, to->delivered, now - e->b, now);
+        advise_acked(c, to->consumer_seq, to->stream_seq, to->delivered, now - delivered_at(c, e), now);
 }
 
 static void progress(struct consumer *c, uint64_t seq, int64_t now)
@@ -85,21 +85,21 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
     const struct seqmap_entry *e = awaits_ack(c, seq);
     if (e == NULL)
         return;
-    const struct consumer_entry waits = {CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, now};
+    const struct consumer_entry waits = {CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, stamp_of(c, now)};
     (void)decide(c, &waits, now);
 }
 
 /* It comes back at that time, wherever it stands now. */
 static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 {
-    int64_t then = now + span(wait) - ack_wait_of(c, seq);
+    int64_t then = stamp_of(c, now) + span(wait) - ack_wait_of(c, seq);
     if (then < CONSUMER_TIME_MIN)
         then = CONSUMER_TIME_MIN;
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
                                      1, then};
     seq_queue_remove(&c->again, seq);
     (void)decide(c, &e, now);
-    expect_ack(c, seq, then);
+    expect_ack(c, seq, then - c->stamp_offset);
 }
 
 static void refuse_message(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)

@@ -33,7 +33,7 @@ static bool begin(const struct consumer *c, struct advisory *a, const char *pref
     codec_json_object(&a->w);
     codec_json_put_string(&a->w, "type", slice_str(type));
     codec_json_put_string(&a->w, "id", slice_make(id, sizeof id));
-    js_time_put(&a->w, "timestamp", now);
+    js_time_put(&a->w, "timestamp", wall_of(c, now));
     if (account)
         codec_json_put_string(&a->w, "account", c->stream->account);
     codec_json_put_string(&a->w, "stream", c->stream->config->name);

@@ -5,12 +5,13 @@
 
 bool consumer_paused(const struct consumer *c, int64_t now)
 {
-    return c->config.has_pause_until && now < paused_until(c);
+    return c->config.has_pause_until && wall_of(c, now) < paused_until(c);
 }
 
 static void start_pause(struct consumer *c, int64_t now)
 {
-    set_timer(c, TIMER_PAUSE, consumer_paused(c, now) ? paused_until(c) : CONSUMER_IDLE);
+    set_timer(c, TIMER_PAUSE,
+              consumer_paused(c, now) ? monotonic_of(c->stream, paused_until(c)) : CONSUMER_IDLE);
     advise_pause(c, now);
     make_ready(c);
 }
@@ -151,41 +152,4 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     if (c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
         c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */
     return true;
-}
-
-/* ---- the wall clock ---- */
-
-/* Moves a time, unless it stands for "now", "never" or "none". */
-static void shift(int64_t *time, int64_t step)
-{
-    if (*time == CONSUMER_NOW || *time == CONSUMER_IDLE || *time == STORE_TIME_NONE)
-        return;
-    if (step > 0 && *time > CONSUMER_IDLE - step)
-        *time = CONSUMER_IDLE;
-    else
-        *time = *time + step > CONSUMER_NOW ? *time + step : CONSUMER_NOW + 1;
-}
-
-void consumer_clock_stepped(struct consumer *c, int64_t step)
-{
-    for (int i = 0; i < TIMERS; i++) {
-        if (i != TIMER_PAUSE)
-            shift(&c->timers[i], step);
-    }
-    for (struct request *r = c->waiting.first; r != NULL; r = r->next) {
-        shift(&r->expires, step);
-        shift(&r->heartbeat_at, step);
-    }
-    for (size_t i = 0; i < c->due.count; i++)
-        shift(&c->due.items[i].at, step);
-    consumer_store_shift_times(c->store, step);
-    if (c->dead != NULL)
-        dead_letters_clock_stepped(c, step);
-    shift(&c->waiting.swept, step);
-    shift(&c->last_use, step);
-    shift(&c->replay_at, step);
-    shift(&c->rate_at, step);
-    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
-        set_timer(c, TIMER_FLUSH, CONSUMER_NOW);
-    make_ready(c); /* that turn sets the owner's timer again */
 }

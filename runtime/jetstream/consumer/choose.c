@@ -14,7 +14,7 @@ static void give_pin(struct consumer *c, struct request *r, int64_t now)
     if (r->group.len == 0) /* a request without a group is served, and pins nobody */
         return;
     random_text(c, c->pin, PIN_ID);
-    c->pinned_at = now;
+    c->pinned_at = wall_of(c, now);
     memcpy(r->id, c->pin, PIN_ID);
     r->has_id = true;
     renew_pin(c, now);

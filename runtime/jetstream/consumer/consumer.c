@@ -66,23 +66,23 @@ struct consumer_policy consumer_policy_of(const struct consumer_config *c, const
                                     .work_queue = stream->retention == RETENTION_WORKQUEUE};
 }
 
-enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_entry *e, int64_t now)
+enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_entry *e, int64_t wall)
 {
     const struct consumer_delivery d = {e->consumer, e->stream, e->count, e->ts};
     if (e->count > 0 && (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET))
         consumer_store_set_lasts_through(s, e->count);
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
-        consumer_store_note_activity(s, false, now);
+        consumer_store_note_activity(s, false, wall);
         return consumer_store_delivered(s, &d);
     case CONSUMER_ENTRY_ACKED:
-        consumer_store_note_activity(s, true, now);
+        consumer_store_note_activity(s, true, wall);
         return consumer_store_acked(s, e->consumer, e->stream);
     case CONSUMER_ENTRY_SKIPPED:
         consumer_store_raise(s, e->stream - 1);
         return STORE_OK;
     case CONSUMER_ENTRY_RESET:
-        return consumer_store_reset(s, e->stream - 1, now);
+        return consumer_store_reset(s, e->stream - 1, wall);
     }
     return STORE_INVALID;
 }
@@ -103,7 +103,7 @@ void flush_soon(struct consumer *c, int64_t now)
 
 bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
-    enum store_rc rc = consumer_apply(c->store, e, now);
+    enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
@@ -137,10 +137,10 @@ static void warn_of_settings(const struct consumer *c)
 static void flush(struct consumer *c, int64_t now)
 {
     int64_t due = STORE_TIME_NONE;
-    enum store_rc rc = consumer_store_flush(c->store, now, &due);
+    enum store_rc rc = consumer_store_flush(c->store, wall_of(c, now), &due);
     if (rc != STORE_OK)
         consumer_log(c, 3, "could not write its state: %s", store_rc_text(rc));
-    set_timer(c, TIMER_FLUSH, due == STORE_TIME_NONE ? CONSUMER_IDLE : due);
+    set_timer(c, TIMER_FLUSH, due == STORE_TIME_NONE ? CONSUMER_IDLE : monotonic_of(c->stream, due));
 }
 
 /* ---- inactivity (semantics 13.15) ---- */
@@ -180,7 +180,7 @@ static int64_t last_wait(const struct consumer *c, int64_t now)
     int64_t last = 0;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && last < now;
          e = seqmap_after(pending, e->key)) {
-        int64_t until = e->b + ack_wait_of(c, e->key);
+        int64_t until = delivered_at(c, e) + ack_wait_of(c, e->key);
         last = until > last ? until : last;
     }
     return last < now ? last : now;
@@ -237,10 +237,24 @@ static void run_timers(struct consumer *c, int64_t now)
     }
 }
 
+/* After a step of the wall clock, converts the stored delivery times, because a restart or another leader
+ * reads them by the new clock. A pause ends at a time of day, so its timer is set again. */
+static void follow_wall_clock(struct consumer *c, int64_t now)
+{
+    if (c->stamp_offset == c->stream->wall_offset)
+        return;
+    consumer_store_shift_times(c->store, c->stream->wall_offset - c->stamp_offset);
+    c->stamp_offset = c->stream->wall_offset;
+    flush_soon(c, now);
+    if (c->timers[TIMER_PAUSE] != CONSUMER_IDLE || consumer_paused(c, now))
+        set_timer(c, TIMER_PAUSE, monotonic_of(c->stream, paused_until(c)));
+}
+
 void consumer_run(struct consumer *c, int64_t now, unsigned budget)
 {
     c->wake_requested = RUNNING;
     c->budget_spent = false;
+    follow_wall_clock(c, now);
     catch_up(c, now);
     run_timers(c, now);
     if (is_due(c, TIMER_DEAD_LETTERS, now))
@@ -303,6 +317,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->store = o->state;
     c->config = o->config;
     c->created = o->created;
+    c->stamp_offset = o->stream->wall_offset;
     c->name_len = o->name.len;
     memcpy(c->name, slice_ptr(o->name), o->name.len);
     c->wake_requested = RUNNING;
@@ -328,7 +343,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     set_inactive_after(c, now);
     reset_pace(c, now);
     if (consumer_paused(c, now))
-        set_timer(c, TIMER_PAUSE, paused_until(c));
+        set_timer(c, TIMER_PAUSE, monotonic_of(c->stream, paused_until(c)));
     if (c->config.flow_control)
         c->flow.window = FLOW_WINDOW_MIN;
     count_restart(c);

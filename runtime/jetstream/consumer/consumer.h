@@ -21,8 +21,8 @@
  * max_ack_pending messages await an ack. On allocation failure a pull request is refused as if the queue
  * were full.
  *
- * All calls and callbacks run on the stream's thread. Times are nanoseconds of the Unix epoch, and
- * durations are nanoseconds. */
+ * All calls and callbacks run on the stream's thread. `now` and sink->wake are nanoseconds of the
+ * monotonic clock. Timestamps, also those in the state and in entries, are nanoseconds of the Unix epoch. */
 #ifndef JETSTREAM_CONSUMER_H
 #define JETSTREAM_CONSUMER_H
 
@@ -44,6 +44,7 @@ struct consumer_stream {
     struct store *store;
     uint64_t visible;    /* the highest sequence that is durable or committed, and may be delivered */
     int64_t created;     /* the stream's creation time, which identifies it */
+    int64_t wall_offset; /* the wall clock minus the monotonic clock; a change needs a consumer_run */
     slice account;       /* the account's name */
     slice account_hash;  /* 8 characters (semantics 13.9); only needed with ack_v2 */
     slice domain;        /* empty: none */
@@ -54,6 +55,16 @@ struct consumer_stream {
     void (*report_removals)(void *owner, int64_t now);
     void *owner;
 };
+
+/* Returns the monotonic time at which the wall clock shows `wall`. The result is positive, so a time in the
+ * distant past is due and is not taken for a constant. */
+static inline int64_t monotonic_of(const struct consumer_stream *s, int64_t wall)
+{
+    int64_t at;
+    if (__builtin_sub_overflow(wall, s->wall_offset, &at))
+        return wall > 0 ? INT64_MAX : 1;
+    return at > 0 ? at : 1;
+}
 
 /* ---- effects ---- */
 
@@ -180,9 +191,6 @@ uint64_t consumer_floor(const struct consumer *);
 /* Returns the sequence up to which the consumer needs no message. It is below the floor if an exhausted
  * message lies there. */
 uint64_t consumer_needs_none_through(const struct consumer *);
-/* The wall clock has jumped by `step`. Moves every deadline along, except the end of a pause. Calls only
- * sink->wake. */
-void consumer_clock_stepped(struct consumer *, int64_t step);
 
 /* ---- inputs from clients ---- */
 
@@ -248,7 +256,7 @@ void consumer_monitor_info_write(struct codec_json_writer *, struct consumer *, 
  * `cluster` may be empty. */
 void consumer_follower_info_write(struct codec_json_writer *, slice stream, slice name, int64_t created,
                                   const struct consumer_config *, const struct consumer_state *,
-                                  slice cluster, int64_t now, bool config);
+                                  slice cluster, int64_t wall, bool config);
 
 /* Publishes the CREATED or DELETED advisory, except for a direct consumer. It also publishes PAUSE for a
  * consumer that is created paused. */
@@ -282,6 +290,6 @@ struct consumer_entry {
 
 /* Applies an entry to the durable state, with the same result on every replica. Returns the store's
  * result. */
-enum store_rc consumer_apply(struct consumer_store *, const struct consumer_entry *, int64_t now);
+enum store_rc consumer_apply(struct consumer_store *, const struct consumer_entry *, int64_t wall);
 
 #endif

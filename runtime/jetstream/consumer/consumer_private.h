@@ -124,6 +124,7 @@ struct consumer {
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
+    int64_t stamp_offset; /* the delivery times in the state minus their monotonic times */
     bool pending_checked; /* the pending messages were checked against the store since the start */
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
@@ -169,6 +170,19 @@ static inline bool keeps_interest(const struct consumer *c)
 static inline slice name_of(const struct consumer *c)
 {
     return slice_make(c->name, c->name_len);
+}
+static inline int64_t wall_of(const struct consumer *c, int64_t now)
+{
+    return now + c->stream->wall_offset;
+}
+/* Returns the delivery time that the state records for a monotonic time. delivered_at is the inverse. */
+static inline int64_t stamp_of(const struct consumer *c, int64_t at)
+{
+    return at + c->stamp_offset;
+}
+static inline int64_t delivered_at(const struct consumer *c, const struct seqmap_entry *pending)
+{
+    return wrap_add(pending->b, -c->stamp_offset);
 }
 /* Returns the end of the pause, which may have passed, or STORE_TIME_NONE. */
 static inline int64_t paused_until(const struct consumer *c)
@@ -320,7 +334,6 @@ void dead_letters_restart(struct consumer *);
 bool dead_letters_pending(const struct consumer *);
 /* These two functions require c->dead. */
 void dead_letters_forget(struct consumer *, uint64_t seq);
-void dead_letters_clock_stepped(struct consumer *, int64_t step);
 void dead_letters_free(struct consumer *);
 void dead_letters_write(struct codec_json_writer *, struct consumer *);
 
@@ -373,7 +386,7 @@ int64_t ack_wait_of(const struct consumer *, uint64_t seq);
 /* Returns how often a message was redelivered. */
 uint64_t redeliveries_of(const struct consumer *, uint64_t seq);
 /* Schedules the ack timeout of a message that was delivered or whose time has changed. */
-void expect_ack(struct consumer *, uint64_t seq, int64_t delivered_at);
+void expect_ack(struct consumer *, uint64_t seq, int64_t sent_at);
 /* Rebuilds all ack timeouts from the state, and schedules the first check for `at`. */
 void expect_all(struct consumer *, int64_t at);
 /* Retries a bounded number of messages whose ack has timed out. */

@@ -283,14 +283,15 @@ static const char *publish(struct consumer *c, const struct store_msg *m, bool t
 static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t now)
 {
     const struct consumer_entry exhausted = {CONSUMER_ENTRY_DELIVERED, e->a, e->key,
-                                             redeliveries_of(c, e->key) + 2, now};
+                                             redeliveries_of(c, e->key) + 2, stamp_of(c, now)};
     uint64_t seq = e->key;
     if (e->b == CONSUMER_TERMINATED) {
         acknowledge(c, 0, seq, now);
     } else if (c->config.max_deliver > 0 && exhausted.count > (uint64_t)c->config.max_deliver) {
         (void)decide(c, &exhausted, now);
     } else { /* max_deliver was raised meanwhile */
-        (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, now}, now);
+        (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, stamp_of(c, now)},
+                     now);
         queue_redelivery(c, seq);
     }
     dead_letters_forget(c, seq);
@@ -359,15 +360,6 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
         run_at(c, CONSUMER_NOW);
     else if (has_room(d) && seq_queue_count(&d->failed) > 0)
         run_at(c, d->retry_at);
-}
-
-void dead_letters_clock_stepped(struct consumer *c, int64_t step)
-{
-    struct dead_letters *d = c->dead;
-    for (size_t i = 0; i < d->flight_count; i++)
-        d->flights[i].deadline += step;
-    d->retry_at += d->retry_at != 0 ? step : 0;
-    d->report_at += d->report_at != 0 ? step : 0;
 }
 
 void dead_letters_write(struct codec_json_writer *w, struct consumer *c)

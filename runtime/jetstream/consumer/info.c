@@ -77,9 +77,9 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
         codec_json_put_bool(w, "push_bound", true);
     if (consumer_paused(c, now)) {
         codec_json_put_bool(w, "paused", true);
-        codec_json_put_int(w, "pause_remaining", paused_until(c) - now);
+        codec_json_put_int(w, "pause_remaining", paused_until(c) - wall_of(c, now));
     }
-    js_time_put(w, "ts", now);
+    js_time_put(w, "ts", wall_of(c, now));
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
     if (is_ordered(c))
@@ -107,7 +107,7 @@ void consumer_monitor_info_write(struct codec_json_writer *w, struct consumer *c
 
 void consumer_follower_info_write(struct codec_json_writer *w, slice stream, slice name, int64_t created,
                                   const struct consumer_config *c, const struct consumer_state *s,
-                                  slice cluster, int64_t now, bool config)
+                                  slice cluster, int64_t wall, bool config)
 {
     codec_json_put_string(w, "stream_name", stream);
     codec_json_put_string(w, "name", name);
@@ -123,5 +123,5 @@ void consumer_follower_info_write(struct codec_json_writer *w, slice stream, sli
     codec_json_put_int(w, "num_waiting", 0);
     codec_json_put_uint(w, "num_pending", s->waiting);
     put_cluster(w, cluster);
-    js_time_put(w, "ts", now);
+    js_time_put(w, "ts", wall);
 }

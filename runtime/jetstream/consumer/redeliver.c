@@ -35,18 +35,18 @@ void expect_all(struct consumer *c, int64_t at)
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
          e = seqmap_after(pending, e->key)) {
         if (!consumer_is_mark(e->b) && !seq_queue_has(&c->again, e->key) &&
-            !due_heap_append(&c->due, (struct due){e->b + ack_wait_of(c, e->key), e->key}))
+            !due_heap_append(&c->due, (struct due){delivered_at(c, e) + ack_wait_of(c, e->key), e->key}))
             consumer_log(c, 3, "out of memory: some messages are delivered again only after a restart");
     }
     due_heap_order(&c->due);
     look_at(c, at);
 }
 
-void expect_ack(struct consumer *c, uint64_t seq, int64_t delivered_at)
+void expect_ack(struct consumer *c, uint64_t seq, int64_t sent_at)
 {
     if (c->config.ack_wait <= 0)
         return;
-    const struct due d = {delivered_at + ack_wait_of(c, seq), seq};
+    const struct due d = {sent_at + ack_wait_of(c, seq), seq};
     /* Entries that acks have left behind are swept out as soon as they are the most. */
     if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE || !due_heap_push(&c->due, d))
         expect_all(c, d.at + SLACK);
@@ -77,7 +77,7 @@ static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
     if (e == NULL || seq_queue_has(&c->again, d.seq))
         return false;
     *seq = d.seq;
-    d.at = e->b + ack_wait_of(c, d.seq);
+    d.at = delivered_at(c, e) + ack_wait_of(c, d.seq);
     return d.at <= now || !due_heap_push(&c->due, d);
 }
 

@@ -49,7 +49,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
         settle(c, dseq, seq, false, now);
     }
     if (delivered && reason.len > 0) {
-        c->last_ack = now; /* it counts as one */
+        c->last_ack = wall_of(c, now); /* it counts as one */
         advise_terminated(c, dseq, seq, again > 0 ? again : 1, reason, now);
     }
     make_ready(c);

@@ -24,7 +24,8 @@ static bool strip(struct store_msg *m, struct header_room *room)
 /* What follows from a delivery that was taken. */
 static void record(struct consumer *c, const struct candidate *m, int64_t now)
 {
-    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count, now};
+    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
+                                     stamp_of(c, now)};
     bool kept = decide(c, &e, now);
     if (m->count == 1 && kept && c->order != NULL)
         order_delivered(c, m);
@@ -32,7 +33,7 @@ static void record(struct consumer *c, const struct candidate *m, int64_t now)
         dequeue(c, m->msg.seq);
     else if (!m->waited)
         pass(c, m->msg.seq, now);
-    c->last_delivery = now;
+    c->last_delivery = wall_of(c, now);
     used(c, now);
     if (!kept || c->config.ack_policy == CONSUMER_ACK_NONE)
         return;

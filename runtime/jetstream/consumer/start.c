@@ -86,5 +86,5 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET,
                                      .stream = c->next,
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
-    return consumer_apply(c->store, &e, now);
+    return consumer_apply(c->store, &e, wall_of(c, now));
 }

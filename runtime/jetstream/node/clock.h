@@ -1,12 +1,10 @@
-/* clock.h: the time that a shard gives to its engines.
+/* clock.h: the offset between a shard's two clocks.
  *
- * Engines take one time, in nanoseconds of the Unix epoch, for both timestamps and durations. A shard derives
- * it from the monotonic clock and an offset, so it never jumps between two calls. Once a second the shard
- * compares it with the wall clock. After a step (NTP, an operator, a resumed virtual machine) it adopts the
- * new offset and, in the same call, moves every deadline of its engines by the step. So heartbeats, ack waits
- * and the duplicate window keep their lengths, while timestamps, max_age and schedules follow the wall clock.
+ * Engines take the monotonic clock as `now`, so no deadline depends on the wall clock. They add the offset
+ * where they need a timestamp. Once a second the shard measures the offset. After a step (NTP, an operator, a
+ * resumed virtual machine) it gives the new one to its streams, and timestamps, max_age and schedules follow.
  *
- * Owner: the shard's loop. js_shard_now (shard.h) reads the time. */
+ * Owner: the shard's loop. js_shard_now and js_shard_wall (shard.h) read the clocks. */
 #ifndef JETSTREAM_CLOCK_H
 #define JETSTREAM_CLOCK_H
 

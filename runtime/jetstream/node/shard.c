@@ -1,6 +1,7 @@
 #include "jetstream/node/shard.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -15,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SECOND         INT64_C(1000000000)
 #define CACHE          ((size_t)64 << 20)
 #define MAINTAINED_MAX 64 /* streams looked after in one tick */
 
@@ -124,11 +124,8 @@ static void notify(void *ctx)
 void js_shard_arm(struct js_shard *s, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx)
 {
     JS_ASSERT_OWNER(s);
-    int64_t wait = at - js_shard_now(s);
-    int64_t now = env_mono_ns(s->loop->env);
-    if (wait < 0)
-        wait = 0;
-    net_arm(s->loop, t, wait > INT64_MAX - now ? INT64_MAX : now + wait, fn, ctx);
+    int64_t now = js_shard_now(s);
+    net_arm(s->loop, t, at > now ? at : now, fn, ctx);
 }
 
 static struct store_status status_of(const struct hosted_stream *h)
@@ -204,7 +201,7 @@ static void on_tick(void *ctx)
     retry_failed(s, now);
     queue_backlogs(s);
     store_cache_rest(s->host.cache);
-    js_shard_arm(s, &s->tick, now + SECOND, on_tick, s);
+    js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }
 
 void js_shard_begin(struct js_shard *s)

@@ -96,10 +96,15 @@ void js_shard_begin(struct js_shard *);
  * before it touches its stream. */
 void js_shard_stop(struct js_shard *);
 
-/* [any] Returns nanoseconds of the Unix epoch. clock.h says how they follow the wall clock. */
+/* [any] Returns the monotonic clock, which engines take as `now`. */
 static inline int64_t js_shard_now(const struct js_shard *s)
 {
-    return env_mono_ns(s->loop->env) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
+    return env_mono_ns(s->loop->env);
+}
+/* [any] Returns nanoseconds of the Unix epoch, for timestamps and stores; see clock.h. */
+static inline int64_t js_shard_wall(const struct js_shard *s)
+{
+    return js_shard_now(s) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
 }
 /* Arms the timer to call `fn` when js_shard_now reaches `at`. A time in the past fires as soon as possible.
  */

@@ -51,7 +51,7 @@ static bool has_engine(const struct js_node *n, const struct asset_stream *s)
     enum hosted_stream_state state = h->state;
     if (state == HOSTED_STREAM_NEW)
         return !s->now->recovered &&
-               llabs(js_shard_now(n->api_shard) - js_time_ns(s->now->created)) < CREATION_NS;
+               llabs(js_shard_wall(n->api_shard) - js_time_ns(s->now->created)) < CREATION_NS;
     return state == HOSTED_STREAM_PREPARED || state == HOSTED_STREAM_OPEN;
 }
 

@@ -1,7 +1,5 @@
 #include "jetstream/source/source_private.h"
 
-#include "jetstream/stream/clock_step.h"
-
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -465,19 +463,6 @@ void sourcing_run(struct sourcing *s, int64_t now)
     }
     if (next != STORE_TIME_NONE)
         wake(s, next);
-}
-
-void sourcing_clock_stepped(struct sourcing *s, int64_t step)
-{
-    time_shift(&s->wake_requested, step);
-    for (size_t i = 0; i < s->count; i++) {
-        struct upstream *in = s->slots[i];
-        if (in == NULL)
-            continue;
-        time_shift(&in->at, step);
-        time_shift(&in->requested_at, step);
-        time_shift(&in->last_received, step);
-    }
 }
 
 bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t now)

@@ -13,7 +13,7 @@
  * (stream_visible), because the reply lets a work queue origin remove them.
  *
  * The engine has no I/O, and runs only on the stream's leader. All calls and callbacks run on the stream's
- * thread, and a callback must not call the engine. Times are nanoseconds of the Unix epoch. The engine
+ * thread, and a callback must not call the engine. `now` and deadlines are monotonic times. The engine
  * copies the slices that it keeps. It supports at most 65535 upstreams. */
 #ifndef JETSTREAM_SOURCE_H
 #define JETSTREAM_SOURCE_H
@@ -67,9 +67,6 @@ void sourcing_free(struct sourcing *);
 /* Handles timeouts, retries and waiting flow control replies. Call it at the time that sink.wake_at
  * requested, and after each turn of the stream. */
 void sourcing_run(struct sourcing *, int64_t now);
-
-/* The wall clock has jumped by `step`. Moves every deadline along. */
-void sourcing_clock_stepped(struct sourcing *, int64_t step);
 
 /* A message that arrived on a subscription of the engine. */
 struct sourcing_msg {

@@ -90,7 +90,7 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
     s->last_id_lost = !out_set(&s->last_id, id);
     if (s->last_id_lost)
         stream_log(s, 3, "No memory for a message id");
-    if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->now))
+    if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->ts))
         stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
         source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE));
@@ -210,7 +210,7 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
         return refused(s, d);
     }
     struct store_append a = {.seq = d->entry->mirrored ? d->entry->seq : 0,
-                             .ts = d->now,
+                             .ts = d->ts,
                              .ttl_s = d->ttl,
                              .subject = d->subject,
                              .hdr = d->hdr,
@@ -222,16 +222,16 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     uint64_t last = 0;
     bool copied =
         republish_to(s, d->subject, now, &copy_to) && stream_last_of(s, d->subject, &last) == STORE_OK;
-    enum store_rc rc = store_append(s->store, &a, d->now, seq);
+    enum store_rc rc = store_append(s->store, &a, d->ts, seq);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
     accepted(s, d, *seq);
-    expiry_stored(s, d->ttl, d->now < now ? d->now : now);
+    expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     registry_stored(&s->consumer_registry, *seq, d->subject);
-    schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, now);
+    schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     roll_up(s, d, *seq);
     if (copied)
-        republish(s, copy_to, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, last);
+        republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last);
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }
@@ -240,14 +240,14 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
 static enum stream_applied skip_it(struct stream *s, const struct incoming *d, uint64_t *seq)
 {
     struct store_state st;
-    enum store_rc rc = store_pass_over(s->store, d->now);
+    enum store_rc rc = store_pass_over(s->store, d->ts);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
     store_state(s->store, &st);
     *seq = st.last;
     accepted(s, d, *seq);
     if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
-        schedules_stored(s, &(struct store_msg){*seq, d->now, d->subject, d->hdr, d->data}, d->now);
+        schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);
     roll_up(s, d, *seq);
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
@@ -307,7 +307,8 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
     struct js_failure why;
     struct incoming d = {.s = s,
                          .entry = e,
-                         .now = e->ts == STORE_TIME_NONE ? now : e->ts,
+                         .now = now,
+                         .ts = e->ts == STORE_TIME_NONE ? stream_wall(s, now) : e->ts,
                          .admitted = is_replicated(s) || e->mirrored || e->admitted,
                          .why = &why};
     why.error = JS_OK; /* a kilobyte that need not be cleared for each message */
@@ -318,7 +319,7 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
         return store_it(s, &d, now, seq);
     if (is_replicated(s)) {
         inflight_resolved(&d);
-        policy_expire_before(s, d.now);
+        policy_expire_before(s, d.ts);
         d.total = counter_total(&d);
     }
     enum stream_applied came = validate_and_store(&d, now, seq);
@@ -333,7 +334,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
 {
     struct js_failure why;
     struct store_msg m;
-    struct incoming d = {.s = s, .entry = e, .now = e->ts, .admitted = true, .why = &why};
+    struct incoming d = {.s = s, .entry = e, .ts = e->ts, .admitted = true, .why = &why};
     bool found = store_load(s->store, seq, &m) == STORE_OK, same = found && m.ts == e->ts;
     if (!incoming_begin(&d))
         return STREAM_BROKEN;
@@ -377,7 +378,7 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     case STREAM_STORE:
         return apply_store(s, e, now, seq);
     case STREAM_SKIP:
-        return changed(store_skip(s->store, e->seq, e->count, now));
+        return changed(store_skip(s->store, e->seq, e->count, stream_wall(s, now)));
     case STREAM_REMOVE:
         rc = remove_one(s, e->seq, e->erase, e->why, &removed);
         *seq = removed;
@@ -390,7 +391,7 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
 
 bool stream_submit(struct stream *s, const struct stream_entry *e, int64_t now)
 {
-    struct incoming d = {.s = s, .entry = e, .now = now};
+    struct incoming d = {.s = s, .entry = e, .now = now, .ts = stream_wall(s, now)};
     if (!is_replicated(s))
         stream_apply(s, e, now, NULL);
     else if (e->kind == STREAM_STORE)

@@ -4,7 +4,6 @@
  * earlier messages of the batch. Only then are they stored, within one call, so that no reader sees a
  * part. Limits and rollups remove nothing before the last message is stored. After a power cut, recovery
  * can therefore cut off the partial batch (recover.c) and leave the stream as it was. */
-#include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
@@ -93,13 +92,6 @@ void atomic_batches_drop(struct stream *s)
         drop(s, &s->atomic);
 }
 
-void atomic_batches_clock_stepped(struct stream *s, int64_t step)
-{
-    time_shift(&s->atomic_at, step);
-    for (struct atomic_batch *b = s->atomic; b != NULL; b = b->next)
-        b->touched += step;
-}
-
 void atomic_batches_expire(struct stream *s, int64_t now)
 {
     int64_t timeout = batch_timeout(s);
@@ -148,9 +140,10 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
     enum verdict v = VERDICT_PASS;
     while (v == VERDICT_PASS && reader_left(&r) > 0) {
         struct staged m = take_staged(&r);
-        const struct stream_entry e = {
-            .kind = STREAM_STORE, .ts = now, .message = {.subject = m.subject, .hdr = m.hdr, .data = m.data}};
-        struct incoming d = {.s = s, .entry = &e, .now = now, .why = why};
+        const struct stream_entry e = {.kind = STREAM_STORE,
+                                       .ts = stream_wall(s, now),
+                                       .message = {.subject = m.subject, .hdr = m.hdr, .data = m.data}};
+        struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = why};
         if (!incoming_begin(&d)) {
             js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_NO_MEMORY));
             v = VERDICT_REFUSED;
@@ -187,7 +180,7 @@ static slice marked(struct stream *s, slice hdr)
 
 static bool store_or_propose(struct stream *s, const struct stream_entry *e, int64_t now)
 {
-    struct incoming d = {.s = s, .entry = e, .now = now};
+    struct incoming d = {.s = s, .entry = e, .now = now, .ts = e->ts};
     if (!is_replicated(s))
         return stream_apply(s, e, now, NULL) == STREAM_APPLIED;
     return incoming_begin(&d) && propose_message(&d, e);
@@ -209,7 +202,7 @@ static void store_all(struct incoming *d, const struct atomic_batch *b, const st
                                  .admitted = true,
                                  .as_stored = !is_replicated(s),
                                  .more = !last,
-                                 .ts = d->now,
+                                 .ts = d->ts,
                                  .message = {.subject = m.subject,
                                              .reply = last ? reply : SLICE_EMPTY,
                                              .hdr = last && eob ? marked(s, m.hdr) : m.hdr,

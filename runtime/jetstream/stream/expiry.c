@@ -48,7 +48,7 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     struct stream_entry e = {.kind = STREAM_STORE,
                              .sourced = true,
                              .as_stored = true,
-                             .ts = now,
+                             .ts = stream_wall(s, now),
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
     return stream_ingest(s, &e, now) != STREAM_REFUSED;
 }
@@ -62,7 +62,7 @@ static void handle_expired(struct stream *s, int64_t now)
         uint64_t seq = take_u64(&r);
         bool marker = take_u8(&r) != 0;
         slice subject = take_bytes(&r, take_u32(&r));
-        struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = now};
+        struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = stream_wall(s, now)};
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
         marker = marker && inflight_find(&s->inflight, subject) == NULL;
         if (!marker || !store_marker(s, subject, now))
@@ -73,23 +73,24 @@ static void handle_expired(struct stream *s, int64_t now)
 
 bool expire(struct stream *s, size_t budget, int64_t now)
 {
-    if (s->expire_at == STORE_TIME_NONE || s->expire_at > now || !policy_expires_by_clock(s))
+    int64_t wall = stream_wall(s, now);
+    if (s->expire_at == STORE_TIME_NONE || s->expire_at > wall || !policy_expires_by_clock(s))
         return false;
-    if (store_expire(s->store, now, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
-        s->expire_at = now + NS_PER_S;
+    if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
+        s->expire_at = wall + NS_PER_S;
     if (s->expired.len > 0)
         handle_expired(s, now);
-    return s->expire_at != STORE_TIME_NONE && s->expire_at <= now;
+    return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;
 }
 
-void expiry_stored(struct stream *s, int64_t ttl_s, int64_t now)
+void expiry_stored(struct stream *s, int64_t ttl_s, int64_t ts)
 {
     int64_t due = STORE_TIME_NONE;
     const struct store_limits *limits = &s->policy.current.limits;
     if (limits->max_age_ns > 0)
-        due = time_after(now, limits->max_age_ns);
+        due = time_after(ts, limits->max_age_ns);
     if (limits->allow_ttl && ttl_s > 0)
-        due = sooner(due, msg_expires(now, ttl_s));
+        due = sooner(due, msg_expires(ts, ttl_s));
     if (due != STORE_TIME_NONE)
-        s->expire_at = sooner(s->expire_at, due < now + EXPIRE_APART ? now + EXPIRE_APART : due);
+        s->expire_at = sooner(s->expire_at, due < ts + EXPIRE_APART ? ts + EXPIRE_APART : due);
 }

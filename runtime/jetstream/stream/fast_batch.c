@@ -4,7 +4,6 @@
  * Each message is stored separately, and a batch records only its publisher's progress. On a replicated
  * stream, acks are sent when the messages are applied. Every replica tracks the batch, so that a new
  * leader can continue it. */
-#include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
@@ -58,13 +57,6 @@ void fast_batches_drop(struct stream *s)
 {
     while (s->fast != NULL)
         drop(s, &s->fast);
-}
-
-void fast_batches_clock_stepped(struct stream *s, int64_t step)
-{
-    time_shift(&s->fast_at, step);
-    for (struct fast_batch *b = s->fast; b != NULL; b = b->next)
-        b->touched += step;
 }
 
 void fast_batches_expire(struct stream *s, int64_t now)
@@ -265,7 +257,7 @@ static void repeated(const struct incoming *d, const struct fast_position *p, st
 static bool propose(struct incoming *d)
 {
     struct stream_entry e = {
-        .kind = STREAM_STORE, .admitted = true, .ts = d->now, .message = d->entry->message};
+        .kind = STREAM_STORE, .admitted = true, .ts = d->ts, .message = d->entry->message};
     struct codec_out *out = &d->s->copy_hdr;
     slice info;
     e.message.hdr = d->hdr;
@@ -398,7 +390,7 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .admitted = true,
                                    .as_stored = true,
-                                   .ts = d->now,
+                                   .ts = d->ts,
                                    .message = {.subject = d->subject, .hdr = d->hdr, .data = d->data},
                                    .why = d->why};
     d->reveals_state = true;

@@ -168,8 +168,8 @@ static enum store_rc begin_change(struct stream *s, const struct store_limits *l
     struct limit_change *c = &s->policy.change;
     size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : LONG_STEP_BUDGET / REMOVAL_COST;
     continue_change(s, STORE_AT_ONCE);
-    *c = (struct limit_change){.began = now};
-    enum store_rc rc = store_update_piece(s->store, limits, meta, now, budget, &c->cursor);
+    *c = (struct limit_change){.began = stream_wall(s, now)};
+    enum store_rc rc = store_update_piece(s->store, limits, meta, c->began, budget, &c->cursor);
     c->running = rc == STORE_MORE;
     return c->running ? STORE_OK : rc;
 }

@@ -50,7 +50,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
                                        .hdr = d->hdr,
                                        .data = d->data};
     struct stream_entry timed = *e;
-    timed.ts = e->ts == STORE_TIME_NONE ? d->now : e->ts;
+    timed.ts = e->ts == STORE_TIME_NONE ? d->ts : e->ts;
     timed.decision = (struct stream_decision){
         .made = s->options.log.decides, .no_interest = policy_skips(d), .subject = d->subject};
     if (!inflight_add(&s->inflight, &m))
@@ -86,7 +86,8 @@ static enum stream_applied take_message(struct incoming *d)
 enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e, int64_t now)
 {
     struct js_failure why = {0};
-    struct incoming d = {.s = s, .entry = e, .now = now, .why = e->why != NULL ? e->why : &why};
+    struct incoming d = {
+        .s = s, .entry = e, .now = now, .ts = stream_wall(s, now), .why = e->why != NULL ? e->why : &why};
     if (!s->leads)
         return STREAM_LATER;
     /* A mirror skips the stream's rules, but not the quota. */
@@ -131,7 +132,7 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
     inflight_free(&s->inflight);
     atomic_batches_drop(s);
     fast_batches_lead(s, now);
-    s->expire_at = now;
+    s->expire_at = stream_wall(s, now);
     if (leads)
         stream_check_interest(s);
     if (s->schedules != NULL)
@@ -158,12 +159,12 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
     if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
-                                   .ts = now,
+                                   .ts = stream_wall(s, now),
                                    .message = p->message,
                                    .trace = p->trace,
                                    .trace_only = p->trace_only};
     struct js_failure why;
-    struct incoming d = {.s = s, .entry = &e, .now = now, .why = &why};
+    struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
     char text[FAST_REPLY_MAX];
     struct fast_position place;
     why.error = JS_OK;

@@ -25,7 +25,8 @@ static void find_window(struct stream *s, int64_t now)
     store_state(s->store, &st);
     s->recover_from = st.last + 1;
     if (s->config.duplicate_window > 0 && st.msgs > 0 &&
-        store_seq_from_time(s->store, now - s->config.duplicate_window, &s->recover_from) != STORE_OK)
+        store_seq_from_time(s->store, stream_wall(s, now) - s->config.duplicate_window, &s->recover_from) !=
+            STORE_OK)
         s->recover_from = st.first;
     msg_ids_undo(&s->ids, st.last);
     if (s->recover_from <= s->ids_through)
@@ -79,7 +80,7 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
         return STORE_OK;
     stream_log(s, 1, "Stream '%.*s' drops %" PRIu64 " messages of a batch that was not committed",
                (int)s->config.name.len, (const char *)s->config.name.ptr, number);
-    return store_truncate(s->store, st.last - number, now);
+    return store_truncate(s->store, st.last - number, stream_wall(s, now));
 }
 
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
@@ -103,7 +104,7 @@ void stream_open(struct stream *s, struct store *store, int64_t now)
 {
     s->store = store;
     s->view.store = store;
-    s->expire_at = s->config.max_age > 0 || s->config.allow_msg_ttl ? now : STORE_TIME_NONE;
+    s->expire_at = s->config.max_age > 0 || s->config.allow_msg_ttl ? stream_wall(s, now) : STORE_TIME_NONE;
     restore_limits(s, now);
     stream_turn(s, now);
 }

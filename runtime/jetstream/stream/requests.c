@@ -209,7 +209,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     mappings_free(&s->mappings);
     s->mappings = mappings;
     s->forget_at = STORE_TIME_NONE;
-    s->expire_at = now;
+    s->expire_at = stream_wall(s, now);
     if (other_retention)
         registry_retention_changed(s);
     s->schedules_scan |= config.allow_msg_schedules && s->schedules == NULL;

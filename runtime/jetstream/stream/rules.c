@@ -128,7 +128,7 @@ enum verdict rule_duplicate(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror)
         return VERDICT_PASS;
-    d->duplicate_of = msg_ids_find(&s->ids, id, d->now, s->config.duplicate_window);
+    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, s->config.duplicate_window);
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 

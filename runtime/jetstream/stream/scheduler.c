@@ -35,7 +35,7 @@ static bool find_zone(const struct stream *s, const struct headers *h, struct sc
 }
 
 /* When a message with these headers is due first; JS_OK and STORE_TIME_NONE: it is no schedule. */
-static enum js_error read_schedule(const struct stream *s, const struct headers *h, int64_t ts, int64_t now,
+static enum js_error read_schedule(const struct stream *s, const struct headers *h, int64_t ts, int64_t wall,
                                    int64_t *due)
 {
     struct schedule p;
@@ -47,7 +47,7 @@ static enum js_error read_schedule(const struct stream *s, const struct headers 
     if (pattern.len == 0)
         return JS_OK;
     if (!schedule_read(pattern, &p) || (p.kind != SCHEDULE_CRON && header_found(h, HEADER_SCHEDULE_ZONE)) ||
-        !schedule_next(&p, &zone, ts, now, due))
+        !schedule_next(&p, &zone, ts, wall, due))
         return JS_ERR_MESSAGE_SCHEDULES_PATTERN_INVALID;
     return JS_OK;
 }
@@ -88,7 +88,7 @@ static enum js_error check_schedule(const struct incoming *d)
 static bool expires_unfired(const struct incoming *d, int64_t due)
 {
     const struct stream_config *c = &d->s->config;
-    return c->max_age > 0 && due >= time_after(d->now, c->max_age) &&
+    return c->max_age > 0 && due >= time_after(d->ts, c->max_age) &&
            !(c->allow_msg_ttl && msg_ttl_parse(header_value(&d->headers, HEADER_TTL)) == STORE_TTL_NEVER);
 }
 
@@ -97,7 +97,7 @@ enum verdict rule_schedule(struct incoming *d)
     int64_t due;
     bool allowed = d->s->config.allow_msg_schedules;
     slice rollup = header_value(&d->headers, HEADER_ROLLUP);
-    enum js_error error = read_schedule(d->s, &d->headers, d->now, d->now, &due);
+    enum js_error error = read_schedule(d->s, &d->headers, d->ts, d->ts, &due);
     if (error == JS_OK && due == STORE_TIME_NONE)
         return VERDICT_PASS;
     if (!allowed)
@@ -172,7 +172,7 @@ static int64_t keep_unreadable(struct stream *s, const struct store_msg *m, enum
     buf_free(&s->unreadable_subject);
     buf_slice(&s->unreadable_subject, m->subject);
     s->unreadable_seq = m->seq;
-    return (now + UNREADABLE) / NS_PER_S * NS_PER_S + 1;
+    return (stream_wall(s, now) + UNREADABLE) / NS_PER_S * NS_PER_S + 1;
 }
 
 static void read_message(void *ctx, const struct store_msg *m, struct schedule_message *out)
@@ -183,7 +183,7 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     headers_read(&h, m->hdr);
     slice next = header_value(&h, HEADER_SCHEDULE_NEXT);
     *out = (struct schedule_message){.seq = m->seq, .subject = m->subject, .move_to = STORE_TIME_NONE};
-    enum js_error error = read_schedule(r->s, &h, m->ts, r->now, &out->next);
+    enum js_error error = read_schedule(r->s, &h, m->ts, stream_wall(r->s, r->now), &out->next);
     if (error != JS_OK && header_value(&h, HEADER_SCHEDULE).len > 0)
         out->next = keep_unreadable(r->s, m, error, r->now);
     out->scheduler = header_value(&h, HEADER_SCHEDULER);
@@ -220,11 +220,11 @@ bool schedule_may_be_needed(const struct stream *s, slice subject, uint64_t seq)
 /* Never later than what is planned already, or those who keep storing schedules would put it off for ever. */
 void schedules_plan(struct stream *s, int64_t now)
 {
-    int64_t due, planned = s->schedule_at;
+    int64_t due, planned = s->schedule_at, earliest = stream_wall(s, now) + APART;
     s->schedule_at = STORE_TIME_NONE;
     if (s->schedules == NULL || s->schedules_scan || !schedule_table_due(s->schedules, &due))
         return;
-    s->schedule_at = due < now + APART ? now + APART : due;
+    s->schedule_at = due < earliest ? earliest : due;
     if (planned != STORE_TIME_NONE && planned < s->schedule_at && due <= planned)
         s->schedule_at = planned;
 }
@@ -395,7 +395,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
         return STORE_NO_MEMORY;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .sourced = true,
-                                   .ts = now,
+                                   .ts = stream_wall(s, now),
                                    .message = {.subject = header_value(h, HEADER_SCHEDULE_TARGET),
                                                .hdr = codec_out_slice(&s->copy_hdr),
                                                .data = codec_out_slice(&s->fired)},
@@ -403,7 +403,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
     enum stream_applied came = stream_ingest(s, &e, now);
     if (came == STREAM_REFUSED) { /* by a limit or the quota, which may have room later */
         warn_kept(s, schedule->subject, "could not fire", why.text, now);
-        put_back(s, schedule->subject, schedule->seq, (now + REFUSED) / NS_PER_S * NS_PER_S);
+        put_back(s, schedule->subject, schedule->seq, (stream_wall(s, now) + REFUSED) / NS_PER_S * NS_PER_S);
     }
     return came == STREAM_LATER || came == STREAM_BROKEN ? STORE_WRITE_FAILED : STORE_OK;
 }
@@ -424,7 +424,7 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
     if (pattern.len == 0) /* a file told of one */
         return STORE_NOT_FOUND;
     bool once = slice_starts(pattern, SLICE_LIT("@at "));
-    enum js_error error = read_schedule(s, &h, due, now, &next);
+    enum js_error error = read_schedule(s, &h, due, stream_wall(s, now), &next);
     if (error == JS_OK && seq == s->unreadable_seq)
         s->unreadable_seq = 0;
     bool was_unreadable = header_found(&h, HEADER_SCHEDULE_ZONE) && due % NS_PER_S != 0;
@@ -447,13 +447,13 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
 {
     slice subject;
     uint64_t seq;
-    int64_t due;
-    if (!schedule_table_due(s->schedules, &due) || !schedule_table_fire(s->schedules, now, &subject, &seq))
+    int64_t due, wall = stream_wall(s, now);
+    if (!schedule_table_due(s->schedules, &due) || !schedule_table_fire(s->schedules, wall, &subject, &seq))
         return STORE_EOF;
     /* Its message would follow a write in flight, and move or purge the schedule that replaces this one. */
     bool replaced = inflight_find(&s->inflight, subject) != NULL;
     if (replaced)
-        put_back(s, subject, seq, (now / NS_PER_S + 1) * NS_PER_S);
+        put_back(s, subject, seq, (wall / NS_PER_S + 1) * NS_PER_S);
     enum store_rc rc = replaced ? STORE_OK : fire(s, seq, due, now);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND || rc == STORE_EOF)
         return STORE_OK;
@@ -471,7 +471,8 @@ static bool fire_step(struct stream *s, size_t budget, int64_t now)
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; i < budget / FIRE_COST && rc == STORE_OK && !s->rewound; i++)
         rc = fire_next(s, now);
-    s->schedule_at = rc == STORE_OK ? now : rc == STORE_EOF ? STORE_TIME_NONE : now + TRY_AGAIN;
+    s->schedule_at =
+        rc == STORE_EOF ? STORE_TIME_NONE : stream_wall(s, now) + (rc == STORE_OK ? 0 : TRY_AGAIN);
     if (rc == STORE_EOF)
         schedules_plan(s, now);
     if (rc == STORE_AGAIN)
@@ -490,7 +491,7 @@ bool schedules_fire(struct stream *s, size_t budget, int64_t now)
         s->schedules_stale = false;
         schedules_plan(s, now);
     }
-    if (s->schedule_at == STORE_TIME_NONE || s->schedule_at > now)
+    if (s->schedule_at == STORE_TIME_NONE || s->schedule_at > stream_wall(s, now))
         return false;
     if (s->schedules == NULL || !s->leads) {
         s->schedule_at = STORE_TIME_NONE; /* stream_set_leader plans again */
@@ -498,6 +499,6 @@ bool schedules_fire(struct stream *s, size_t budget, int64_t now)
     }
     if (s->inflight.msgs < PROPOSED_MAX)
         return fire_step(s, budget, now);
-    s->schedule_at = now + PROPOSED_PAUSE;
+    s->schedule_at = stream_wall(s, now) + PROPOSED_PAUSE;
     return false;
 }

@@ -217,6 +217,7 @@ struct stream *stream_new(const struct stream_options *o)
     make_chores(s);
     s->view = (struct consumer_stream){.config = &s->config,
                                        .created = o->created,
+                                       .wall_offset = o->wall_offset,
                                        .account = codec_out_slice(&s->account),
                                        .account_hash = codec_out_slice(&s->account_hash),
                                        .domain = codec_out_slice(&s->domain),
@@ -371,7 +372,7 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
 
 enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
-    enum store_rc rc = store_truncate(s->store, last, now);
+    enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
     s->rewound = s->schedules_void = true;
     if (rc != STORE_OK || !stream_roll_back(s, now))
         return rc != STORE_OK ? rc : STORE_NO_MEMORY;
@@ -393,16 +394,16 @@ enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
     return rc;
 }
 
-static void forget_ids(struct stream *s, int64_t now)
+static void forget_ids(struct stream *s, int64_t wall)
 {
     if (s->ids.count == 0) /* An undo may have taken the id that the time was set for. */
         s->forget_at = STORE_TIME_NONE;
-    if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > now))
+    if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, now, s->config.duplicate_window, FORGET_STEP, &s->forget_at);
+    msg_ids_expire(&s->ids, wall, s->config.duplicate_window, FORGET_STEP, &s->forget_at);
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
-    if (s->forget_at > now && s->forget_at < now + FORGET_APART)
-        s->forget_at = now + FORGET_APART;
+    if (s->forget_at > wall && s->forget_at < wall + FORGET_APART)
+        s->forget_at = wall + FORGET_APART;
 }
 
 /* With a log nobody waits for the store, and what a crash takes from it comes again: it is written in large
@@ -433,7 +434,7 @@ static void maintain(struct stream *s, int64_t now)
     if (s->maintain_at == STORE_TIME_NONE || s->maintain_at > now)
         return;
     store_commit(s->store);
-    store_maintain(s->store, now); /* what fails is tried again, and has been logged */
+    store_maintain(s->store, stream_wall(s, now)); /* what fails is tried again, and has been logged */
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     s->maintain_at = now + s->maintain_every;
 }
@@ -472,6 +473,32 @@ static void notify_fetched(struct stream *s)
     registry_fetched(&s->consumer_registry);
 }
 
+int64_t stream_wall(const struct stream *s, int64_t now)
+{
+    return now + s->view.wall_offset;
+}
+
+void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
+{
+    /* Ids bear their messages' timestamps, which snapshots carry to other servers. A follower has those of
+     * its leader, whose clock may have been right all along. */
+    if (s->leads)
+        msg_ids_shift(&s->ids, offset - s->view.wall_offset, now + offset);
+    s->view.wall_offset = offset;
+    if (s->store == NULL)
+        return;
+    s->forget_at = STORE_TIME_NONE;
+    s->expire_at = sooner(s->expire_at, now + offset);
+    s->schedule_at = sooner(s->schedule_at, now + offset);
+}
+
+/* Returns the monotonic time at which a message or an id expires or a schedule fires next. */
+static int64_t next_by_wall_clock(const struct stream *s)
+{
+    int64_t at = sooner(sooner(s->expire_at, s->forget_at), s->schedule_at);
+    return at == STORE_TIME_NONE || at == STREAM_NOW ? at : monotonic_of(&s->view, at);
+}
+
 void stream_turn(struct stream *s, int64_t now)
 {
     s->wake_requested = NO_WAKE_REQUEST;
@@ -479,7 +506,7 @@ void stream_turn(struct stream *s, int64_t now)
     stream_roll_back(s, now);
     bool more = !s->ready && recover_step(s, now);
     notify_fetched(s);
-    forget_ids(s, now);
+    forget_ids(s, stream_wall(s, now));
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
     more |= run_long_work(s, now);
@@ -492,8 +519,7 @@ void stream_turn(struct stream *s, int64_t now)
     maintain(s, now);
     show_safe(s);
     s->in_turn = false;
-    int64_t due = sooner(sooner(s->expire_at, s->forget_at),
-                         sooner(sooner(s->atomic_at, s->fast_at), sooner(s->schedule_at, s->maintain_at)));
+    int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
         stream_wake(s, more ? STREAM_NOW : s->ready ? due : STORE_TIME_NONE);
 }

@@ -26,8 +26,9 @@
  * Threads. A stream, its store and its consumers belong to one thread, where all calls and callbacks run.
  * A callback must not call the stream unless its comment allows it.
  *
- * Times are nanoseconds of the Unix epoch, and STORE_TIME_NONE means no time. The stream copies the slices
- * that it keeps. Slices passed to a callback are valid only during the call. */
+ * `now` and sink.wake_at are nanoseconds of the monotonic clock. Timestamps are nanoseconds of the Unix
+ * epoch, and stream_wall converts. STORE_TIME_NONE means no time. The stream copies the slices that it keeps.
+ * Slices passed to a callback are valid only during the call. */
 #ifndef JETSTREAM_STREAM_H
 #define JETSTREAM_STREAM_H
 
@@ -207,6 +208,7 @@ struct stream_log {
 struct stream_options {
     const struct stream_config *config; /* validated; copied */
     int64_t created;
+    int64_t wall_offset;   /* the wall clock minus the monotonic clock */
     slice domain;          /* the JetStream domain; may be empty */
     slice account;         /* the account's name */
     slice account_hash;    /* for consumer_stream.account_hash */
@@ -248,6 +250,11 @@ bool stream_ready(const struct stream *);
 /* Returns the subject of a stored schedule that the leader cannot read and therefore cannot fire, or an empty
  * slice. The slice is valid until the stream's next turn. */
 slice stream_unreadable_schedule(const struct stream *);
+
+/* Returns the time of the wall clock at the monotonic time `now`. */
+int64_t stream_wall(const struct stream *, int64_t now);
+/* Replaces stream_options.wall_offset. The caller then gives the stream and its consumers a turn. */
+void stream_set_wall_offset(struct stream *, int64_t offset, int64_t now);
 
 /* Commits the turn's writes, sends the replies that have become durable, wakes consumers, and continues
  * long work. Call it at the end of a turn and at the time that sink.wake_at requested. */

@@ -88,7 +88,7 @@ struct stream {
     bool schedules_stale;             /* a bulk removal may have removed schedules */
     bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
     bool schedules_scan;              /* the table is being rebuilt */
-    int64_t schedule_at;
+    int64_t schedule_at;              /* of the wall clock, like expire_at and forget_at */
     struct source_table *sources;
     struct byte_buf source_names; /* a u32 length before each */
 
@@ -168,6 +168,7 @@ struct incoming {
     struct stream *s;
     const struct stream_entry *entry;
     int64_t now;
+    int64_t ts;    /* the message's timestamp */
     slice subject; /* after the stream's transform */
     slice hdr;     /* as it will be stored */
     slice data;
@@ -264,7 +265,6 @@ bool atomic_publish(struct incoming *);
 void atomic_batches_expire(struct stream *, int64_t now);
 /* Discards all open batches without a reply or an advisory. */
 void atomic_batches_drop(struct stream *);
-void atomic_batches_clock_stepped(struct stream *, int64_t step);
 /* Returns the inactivity timeout of both kinds of batch, in nanoseconds. */
 int64_t batch_timeout(const struct stream *);
 
@@ -299,7 +299,6 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-void fast_batches_clock_stepped(struct stream *, int64_t step);
 
 /* ---- publish.c ---- */
 
@@ -351,7 +350,7 @@ void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
-void expiry_stored(struct stream *, int64_t ttl_s, int64_t now);
+void expiry_stored(struct stream *, int64_t ttl_s, int64_t ts);
 
 /* ---- policy.c ---- */
 

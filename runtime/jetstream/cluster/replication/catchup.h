@@ -8,7 +8,7 @@
  *           <--messages, gaps, an empty end-- $JSC.R.<8>
  *           --an empty ack, or an error-->    $JSC.ACK.<8>.<bytes>
  *
- * Both engines run on the stream's thread. Times are nanoseconds of the Unix epoch. The engines copy the
+ * Both engines run on the stream's thread. `now` and deadlines are monotonic times. The engines copy the
  * slices that they keep. */
 #ifndef JETSTREAM_CLUSTER_CATCHUP_H
 #define JETSTREAM_CLUSTER_CATCHUP_H
@@ -106,8 +106,6 @@ void catchup_feed_free(struct catchup_feed *);
 bool catchup_feed_turn(struct catchup_feed *, uint64_t index, int64_t now, bool *more);
 /* Returns the latest time for the next catchup_feed_turn. */
 int64_t catchup_feed_deadline(const struct catchup_feed *);
-/* Moves the feed's deadlines after a step of the wall clock. */
-void catchup_feed_clock_stepped(struct catchup_feed *, int64_t step);
 /* Handles an ack or an error from the replica. Returns false if the subject is not this feed's. */
 bool catchup_feed_on_ack(struct catchup_feed *, slice subject, slice body, int64_t now);
 /* Returns the id of the replica that is being fed. */

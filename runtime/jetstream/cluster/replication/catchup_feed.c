@@ -74,12 +74,6 @@ uint64_t catchup_feed_lag(const struct catchup_feed *f)
     return f->next > f->last ? f->msgs : f->last - f->next + 1 + f->msgs;
 }
 
-void catchup_feed_clock_stepped(struct catchup_feed *f, int64_t step)
-{
-    f->turned += step;
-    f->heard += step;
-}
-
 int64_t catchup_feed_deadline(const struct catchup_feed *f)
 {
     return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;

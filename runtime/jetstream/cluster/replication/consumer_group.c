@@ -96,14 +96,14 @@ static bool open_ahead(struct consumer_group *g, int64_t now)
     if (!consumer_store_has_state(g->options.state))
         return true; /* the consumer chooses where it starts */
     bool good = consumer_state_copy(&copy, consumer_store_state(g->options.state)) &&
-                consumer_store_update(g->ahead, &copy, true, now, why) == STORE_OK;
+                consumer_store_update(g->ahead, &copy, true, group_wall(g, now), why) == STORE_OK;
     consumer_state_free(&copy);
     return good;
 }
 
 static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
 {
-    consumer_state_encode(consumer_store_state(g->options.state), now, b);
+    consumer_state_encode(consumer_store_state(g->options.state), group_wall(g, now), b);
     return b->failed ? SLICE_EMPTY : buf_view(b);
 }
 

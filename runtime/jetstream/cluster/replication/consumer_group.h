@@ -18,7 +18,7 @@
  *   - In sink.lead with NULL, it ends and frees the consumer. Effects are no longer held then.
  *
  * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue, and
- * consumer_group_turn does the work. Times are nanoseconds of the Unix epoch. The group copies the slices
+ * consumer_group_turn does the work. `now` and deadlines are monotonic times. The group copies the slices
  * that it keeps. */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_H
@@ -57,6 +57,7 @@ struct consumer_group_sink {
 
 struct consumer_group_options {
     struct consumer_group_sink sink;
+    const struct consumer_stream *stream; /* for its wall_offset; borrowed like `state` */
     struct consumer_store *state; /* the consumer's durable state; borrowed until consumer_group_free */
     struct consumer_policy policy;
     bool keeps_interest; /* the stream has interest or work queue retention */

@@ -43,7 +43,7 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
     if (e->kind == CONSUMER_ENTRY_ACKED ||
         (e->kind == CONSUMER_ENTRY_DELIVERED && g->options.policy.ack == CONSUMER_ACK_NONE))
         settle(g, e->stream);
-    enum store_rc rc = consumer_apply(g->options.state, e, now);
+    enum store_rc rc = consumer_apply(g->options.state, e, group_wall(g, now));
     if (g->options.keeps_interest &&
         (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET || e->ts == CONSUMER_DROPPED))
         g->sink.settled(g->sink.ctx, 0); /* it may have passed over some */
@@ -125,7 +125,7 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
     char why[64];
     enum store_rc rc = consumer_state_decode(&state, bytes, why, sizeof why);
     if (rc == STORE_OK)
-        rc = consumer_store_update(g->options.state, &state, true, now, why);
+        rc = consumer_store_update(g->options.state, &state, true, group_wall(g, now), why);
     consumer_state_free(&state);
     if (rc != STORE_OK)
         consumer_group_stop(g, rc == STORE_BAD_STATE || rc == STORE_INVALID ? why : store_rc_text(rc));

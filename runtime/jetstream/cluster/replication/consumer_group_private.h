@@ -51,6 +51,11 @@ struct consumer_group {
     bool behind; /* the first held delivery has met backpressure */
 };
 
+static inline int64_t group_wall(const struct consumer_group *g, int64_t now)
+{
+    return now + g->options.stream->wall_offset;
+}
+
 /* ---- consumer_group.c ---- */
 /* Stops applying entries and calls sink.trouble, once. */
 void consumer_group_stop(struct consumer_group *, const char *why);

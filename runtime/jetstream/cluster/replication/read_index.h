@@ -16,7 +16,7 @@
  * If no leader is known after READ_LEADERLESS_TICKS ticks, the engine reports READ_STALE until one is
  * elected.
  *
- * The engine has no I/O and runs on the stream's thread. Times are nanoseconds of the Unix epoch. */
+ * The engine has no I/O and runs on the stream's thread. `now` and deadlines are monotonic times. */
 #ifndef JETSTREAM_CLUSTER_READ_INDEX_H
 #define JETSTREAM_CLUSTER_READ_INDEX_H
 

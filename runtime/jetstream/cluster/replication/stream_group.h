@@ -20,7 +20,7 @@
  * stream_group_join. It frees the group before it ends the stream.
  *
  * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue. stream_group_turn
- * does the work, and the owner calls it instead of stream_turn. Times are nanoseconds of the Unix epoch.
+ * does the work, and the owner calls it instead of stream_turn. `now` and deadlines are monotonic times.
  * The group copies the slices that it keeps. */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_H
 #define JETSTREAM_CLUSTER_STREAM_GROUP_H

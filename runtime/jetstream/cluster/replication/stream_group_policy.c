@@ -117,10 +117,11 @@ static bool has_changes(const struct stream_group *g, const struct stream_policy
 static bool propose(struct stream_group *g, int64_t now)
 {
     struct byte_buf bytes = {0};
+    int64_t wall = stream_wall(g->stream, now);
     buf_u8(&bytes, VERSION);
     put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
-    buf_sv(&bytes, now);
-    buf_uv(&bytes, stream_age_bound(g->stream, &g->policy.proposed, now));
+    buf_sv(&bytes, wall);
+    buf_uv(&bytes, stream_age_bound(g->stream, &g->policy.proposed, wall));
     const struct entry_remove e = {.requester = {.stream = stream_config(g->stream)->name},
                                    .no_erase = true,
                                    .policy = buf_view(&bytes)};

@@ -70,7 +70,7 @@ static enum store_rc copy_end(struct js_refill *f)
 static void close_source(struct hosted_stream *h)
 {
     if (h->refill->from != NULL)
-        store_close(h->refill->from, js_shard_now(h->shard)); /* whoever restores removes the directory */
+        store_close(h->refill->from, js_shard_wall(h->shard)); /* whoever restores removes the directory */
     h->refill->from = NULL;
 }
 
@@ -114,7 +114,7 @@ static enum store_rc open_source(struct hosted_stream *h, const struct stream_co
                                    .keys = node->keys,
                                    .block_size = hosted_block_size(node, c),
                                    .sync = STORE_SYNC_NEVER,
-                                   .now = js_shard_now(h->shard)};
+                                   .now = js_shard_wall(h->shard)};
     o.keys.info = h->account->name;
     return file_store_open(&o, out);
 }
@@ -167,7 +167,7 @@ void js_refill_end(struct hosted_stream *h)
         f->fn(f->ctx);
     close_source(h);
     if (f->to != NULL)
-        store_close(f->to, js_shard_now(h->shard));
+        store_close(f->to, js_shard_wall(h->shard));
     free(f);
     h->refill = NULL;
 }
@@ -191,7 +191,7 @@ enum store_rc js_refill_consumer(struct hosted_stream *h, slice name, struct con
         return rc;
     if (consumer_store_has_state(from)) {
         rc = consumer_state_copy(&state, consumer_store_state(from))
-                 ? consumer_store_update(to, &state, true, js_shard_now(h->shard), why)
+                 ? consumer_store_update(to, &state, true, js_shard_wall(h->shard), why)
                  : STORE_NO_MEMORY;
         consumer_state_free(&state);
     }

@@ -454,7 +454,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->run.fn = run;
     s->chunk = (size_t)r->chunk_size;
     s->slots = (uint64_t)(r->window_size / r->chunk_size);
-    s->start = js_shard_now(h->shard);
+    s->start = js_shard_wall(h->shard);
     s->messages = state.msgs;
     s->client = js_out();
     s->deliver = js_out();

@@ -257,11 +257,11 @@ static struct hosted_consumer *open_alone(const struct order *o, struct js_failu
 {
     struct hosted_stream *h = o->stream;
     struct consumer_instance instance = {.state = NULL};
-    int64_t now = js_shard_now(h->shard);
+    int64_t wall = js_shard_wall(h->shard);
     if (consumer_instance_open(&instance, h, o->consumer_name, &o->consumer, o->created, why) &&
-        consumer_instance_set_initial_state(&instance, o->replica.state, now, why))
+        consumer_instance_set_initial_state(&instance, o->replica.state, wall, why))
         return hosted_consumer_attach(h, o->consumer_name, &o->consumer, o->created, &instance, why);
-    (void)consumer_instance_close(&instance, true, now); /* it has told why */
+    (void)consumer_instance_close(&instance, true, wall); /* it has told why */
     return NULL;
 }
 
@@ -343,7 +343,7 @@ static bool is_writable(const struct order *o)
     if (!hosted_stream_is_open(h))
         return true;
     struct store *store = stream_store(h->engine);
-    return store_maintain(store, js_shard_now(o->shard)) == STORE_OK && store_sync_now(store) == STORE_OK;
+    return store_maintain(store, js_shard_wall(o->shard)) == STORE_OK && store_sync_now(store) == STORE_OK;
 }
 
 static struct js_preload *consumer_preload(struct order *o)

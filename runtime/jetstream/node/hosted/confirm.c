@@ -61,7 +61,7 @@ static bool save_consumer(const struct confirmation *c)
     struct hosted_consumer *consumer =
         hosted_consumer_find(c->stream, slice_make(c->to + c->len, c->consumer_len));
     return consumer != NULL && consumer->replica == NULL &&
-           consumer_store_sync_now(consumer->instance.state, js_shard_now(c->stream->shard)) == STORE_OK;
+           consumer_store_sync_now(consumer->instance.state, js_shard_wall(c->stream->shard)) == STORE_OK;
 }
 
 void js_confirm_turn(struct hosted_stream *h)

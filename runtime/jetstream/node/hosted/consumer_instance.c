@@ -90,7 +90,7 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
     return true;
 }
 
-bool consumer_instance_set_initial_state(struct consumer_instance *c, slice state, int64_t now,
+bool consumer_instance_set_initial_state(struct consumer_instance *c, slice state, int64_t wall,
                                          struct js_failure *why)
 {
     struct consumer_state s = {0};
@@ -99,7 +99,7 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, slice stat
         return true;
     if (!consumer_state_read_json(&s, state))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "the initial state cannot be read");
-    enum store_rc rc = consumer_store_update(c->state, &s, true, now, reason);
+    enum store_rc rc = consumer_store_update(c->state, &s, true, wall, reason);
     consumer_state_free(&s);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
                                           reason[0] != '\0' ? reason : store_rc_text(rc));
@@ -163,10 +163,10 @@ void consumer_instance_choose_sync(struct consumer_instance *c, const struct hos
 }
 
 enum store_rc consumer_instance_drop_log(struct consumer_instance *c, const struct hosted_stream *s,
-                                         int64_t now)
+                                         int64_t wall)
 {
     c->logged = false;
-    enum store_rc rc = consumer_store_sync_now(c->state, now);
+    enum store_rc rc = consumer_store_sync_now(c->state, wall);
     consumer_instance_choose_sync(c, s);
     return rc;
 }
@@ -181,11 +181,11 @@ void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *
     c->lent = NULL;
 }
 
-enum store_rc consumer_instance_close(struct consumer_instance *c, bool deleted, int64_t now)
+enum store_rc consumer_instance_close(struct consumer_instance *c, bool deleted, int64_t wall)
 {
     struct consumer_store *state = c->state;
     c->state = NULL;
     if (state == NULL)
         return STORE_OK;
-    return deleted ? consumer_store_destroy(state) : consumer_store_close(state, now);
+    return deleted ? consumer_store_destroy(state) : consumer_store_close(state, wall);
 }

@@ -34,7 +34,7 @@ bool consumer_instance_open(struct consumer_instance *, struct hosted_stream *, 
                             const struct consumer_config *, int64_t created, struct js_failure *);
 /* Stores the state from a backup, given as JSON (consumer_state_json.h). Does nothing if `state` is empty or
  * the store already has a state. */
-bool consumer_instance_set_initial_state(struct consumer_instance *, slice state, int64_t now,
+bool consumer_instance_set_initial_state(struct consumer_instance *, slice state, int64_t wall,
                                          struct js_failure *);
 /* Registers with the stream, which calls the operations with `ctx` until the instance leaves. */
 bool consumer_instance_join(struct consumer_instance *, struct hosted_stream *,
@@ -51,10 +51,10 @@ bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *
 void consumer_instance_choose_sync(struct consumer_instance *, const struct hosted_stream *);
 /* Makes the state durable in its own file, before the consumer's Raft log is deleted. */
 enum store_rc consumer_instance_drop_log(struct consumer_instance *, const struct hosted_stream *,
-                                         int64_t now);
+                                         int64_t wall);
 /* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
 void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
 /* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */
-enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, int64_t now);
+enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, int64_t wall);
 
 #endif

@@ -77,7 +77,7 @@ static void run_remove(struct net_task *t, struct net_loop *l)
     struct hosted_consumer *c =
         h->shard->stopped || !hosted_stream_is_open(h) ? NULL : hosted_consumer_find(h, name_of(e));
     if (c != NULL && consumer_created(c->engine) == e->created) {
-        consumer_advise_action(c->engine, false, env_wall_ns(l->env));
+        consumer_advise_action(c->engine, false, l->now);
         hosted_consumer_close(c, CONSUMER_DELETED);
     }
     free(e);

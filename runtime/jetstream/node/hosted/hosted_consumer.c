@@ -207,9 +207,8 @@ static void run_engine(struct net_task *task, struct net_loop *l)
         call_waiters(c, c);
 }
 
-static void queue_run(void *ctx)
+void hosted_consumer_wake(struct hosted_consumer *c)
 {
-    struct hosted_consumer *c = ctx;
     if (c->run_queued)
         return;
     c->run_queued = true;
@@ -217,6 +216,11 @@ static void queue_run(void *ctx)
         net_post(c->stream->shard->loop, &c->run);
     else
         net_soon(c->stream->shard->loop, &c->run);
+}
+
+static void queue_run(void *ctx)
+{
+    hosted_consumer_wake(ctx);
 }
 
 static void stream_is_current(struct hosted_stream *h, const struct stream_message *m, int64_t now)
@@ -638,7 +642,7 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     if (consumer_config_equal(consumer_config(c->engine), config))
         return true;
     enum store_rc rc = alone && consumer_note_skipped(c->engine, config, now)
-                           ? consumer_store_sync_now(c->instance.state, now)
+                           ? consumer_store_sync_now(c->instance.state, js_shard_wall(c->stream->shard))
                            : STORE_OK;
     if (rc != STORE_OK)
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
@@ -701,7 +705,8 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
         c->engine = NULL;
     }
     set_state(c, HOSTED_CONSUMER_CLOSED);
-    enum store_rc rc = consumer_instance_close(&c->instance, why == CONSUMER_DELETED, now_of(c));
+    enum store_rc rc =
+        consumer_instance_close(&c->instance, why == CONSUMER_DELETED, js_shard_wall(s->shard));
     net_disarm(l, &c->timer);
     net_disarm(l, &c->retry);
     early_pulls_close(c);

@@ -296,18 +296,19 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     s->who.tell = tell;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
     read_identity(s);
-    const struct sourcing_options o = {.stream = h->engine,
-                                       .account = h->account->name,
-                                       .domain = h->shard->node->options.domain,
-                                       .mirrored = slice_make(s->identity, s->identity_len),
-                                       .at_once = h->just_created || now - stream_created(h->engine) < YOUNG,
-                                       .sink = {.ctx = s,
-                                                .send = send_message,
-                                                .subscribe = subscribe,
-                                                .unsubscribe = unsubscribe,
-                                                .wake_at = wake_at,
-                                                .random = random_bytes,
-                                                .log = log_line}};
+    const struct sourcing_options o = {
+        .stream = h->engine,
+        .account = h->account->name,
+        .domain = h->shard->node->options.domain,
+        .mirrored = slice_make(s->identity, s->identity_len),
+        .at_once = h->just_created || stream_wall(h->engine, now) - stream_created(h->engine) < YOUNG,
+        .sink = {.ctx = s,
+                 .send = send_message,
+                 .subscribe = subscribe,
+                 .unsubscribe = unsubscribe,
+                 .wake_at = wake_at,
+                 .random = random_bytes,
+                 .log = log_line}};
     struct byte_buf positions = {0};
     read_positions(h, &positions);
     stream_set_saved_sources(h->engine, buf_view(&positions));
@@ -393,15 +394,6 @@ bool hosted_source_update(struct hosted_stream *h, int64_t now)
         stand_back(s);
     s->configured = h->shard->loop->now;
     return sourcing_update(s->engine, now);
-}
-
-void hosted_source_clock_stepped(struct hosted_stream *h, int64_t step)
-{
-    struct hosted_source *s = h->source;
-    if (s == NULL || s->engine == NULL)
-        return;
-    s->saved += step;
-    sourcing_clock_stepped(s->engine, step);
 }
 
 void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, struct codec_out *sources)

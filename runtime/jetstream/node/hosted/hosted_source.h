@@ -33,8 +33,6 @@ bool hosted_source_track(struct hosted_stream *);
 /* Writes sources.db, unless some messages are not durable yet. That file is the only record of a position
  * whose message was removed. A failure is logged. */
 void hosted_source_save(struct hosted_stream *);
-/* Moves the engine's deadlines by `step` nanoseconds; see clock.h. */
-void hosted_source_clock_stepped(struct hosted_stream *, int64_t step);
 /* Asks the origins to delete this stream's consumers. Call it before closing a stream that is deleted. */
 void hosted_source_leave(struct hosted_stream *);
 /* Saves the positions and stops the engine. A later hosted_source_turn starts a new one. */

@@ -386,6 +386,17 @@ void hosted_stream_reload(struct hosted_stream *h)
     hosted_source_reload(h);
 }
 
+void hosted_stream_set_wall_offset(struct hosted_stream *h, int64_t offset)
+{
+    JS_ASSERT_OWNER(h->shard);
+    if (h->engine == NULL)
+        return;
+    stream_set_wall_offset(h->engine, offset, js_shard_now(h->shard));
+    for (size_t i = 0; i < h->consumers.count; i++)
+        hosted_consumer_wake(h->consumers.items[i].value);
+    hosted_stream_wake(h);
+}
+
 /* ---- lifecycle ---- */
 
 struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a, slice name)
@@ -443,7 +454,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
                                    .track_subjects = true,
                                    .allow_schedules = c->allow_msg_schedules,
                                    .has_peers = h->replica != NULL,
-                                   .now = js_shard_now(h->shard)};
+                                   .now = js_shard_wall(h->shard)};
     o.keys.info = h->account->name;
     return o;
 }
@@ -486,6 +497,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
     hash_name8(h->account->name, hash);
     struct stream_options o = {.config = c,
                                .created = created,
+                               .wall_offset = atomic_load(&h->shard->clock_offset),
                                .domain = node->options.domain,
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),
@@ -591,7 +603,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     if (!hosted_stream_is_open(h))
         return;
-    store_maintain(stream_store(h->engine), now);
+    store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
     resume_waiting(h); /* No event marks the end of a shortage of memory or disk space. */
 }
 
@@ -629,7 +641,6 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
 {
     JS_ASSERT_OWNER(h->shard);
     enum store_rc rc = STORE_OK;
-    int64_t now = js_shard_now(h->shard);
     struct byte_buf schedules = {0};
     if (h->engine == NULL)
         return rc;
@@ -660,7 +671,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL)
-        rc = destroy ? store_destroy(store) : store_close(store, now);
+        rc = destroy ? store_destroy(store) : store_close(store, js_shard_wall(h->shard));
     hosted_schedules_write(h, &schedules);
     stream_free(h->engine);
     h->engine = NULL;

@@ -168,6 +168,8 @@ void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *,
 
 /* Applies a reload: the batch limits, and the account's current imports. */
 void hosted_stream_reload(struct hosted_stream *);
+/* Gives the engines the shard's new clock offset (clock.h), and a turn. */
+void hosted_stream_set_wall_offset(struct hosted_stream *, int64_t offset);
 /* Lets the store of an open stream do one step of maintenance. */
 void hosted_stream_maintain(struct hosted_stream *, int64_t now);
 /* Schedules one hosted_stream_run for the end of the loop's turn. */

@@ -50,7 +50,7 @@ static void free_preload(struct js_preload *p)
 {
     struct js_shard *s = p->job.shard;
     if (p->store != NULL)
-        (void)consumer_store_close(p->store, js_shard_now(s)); /* Nobody has used it. */
+        (void)consumer_store_close(p->store, js_shard_wall(s)); /* Nobody has used it. */
     js_group_load_free(p->group);
     account_unref(p->account, &s->loop->reader);
     arena_free(p->arena);

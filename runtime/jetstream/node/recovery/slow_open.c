@@ -34,7 +34,7 @@ struct js_store_opening {
 static void let_go(struct js_store_opening *f)
 {
     if (f->store != NULL)
-        store_close(f->store, js_shard_now(f->shard));
+        store_close(f->store, js_shard_wall(f->shard));
     if (f->host.port != NULL)
         storage_port_free(f->host.port);
     if (f->host.cache != NULL)

@@ -126,12 +126,12 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
         complain(r, why.text);
         return false;
     }
-    r->since = js_shard_now(r->stream->shard);
+    r->since = js_shard_wall(r->stream->shard);
     log_inf(r->log, "JetStream cluster new consumer leader for '%.*s > %s > %s'",
             LOG_SLICE(r->stream->account->name), r->stream->name, r->name);
     group_advise(r->stream, r->name, r->group, GROUP_LEADER_ELECTED);
     if (is_new && r->waiters.count > 0)
-        consumer_advise_action(c->engine, true, r->since);
+        consumer_advise_action(c->engine, true, js_shard_now(r->stream->shard));
     consumer_replica_reply(r);
     return true;
 }
@@ -298,6 +298,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .lead = on_lead,
                  .settled = on_settled,
                  .notes_requests = notes_requests},
+        .stream = stream_for_consumers(r->stream->engine),
         .state = r->instance.state,
         .policy = consumer_policy_of(c, stream_config(r->stream->engine)),
         .keeps_interest = stream_config(r->stream->engine)->retention != RETENTION_LIMITS,
@@ -332,7 +333,7 @@ static void free_parts(struct consumer_replica *r, bool destroy)
     consumer_instance_leave(&r->instance, r->stream, destroy);
     if (r->engine != NULL)
         consumer_group_free(r->engine);
-    enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_now(r->stream->shard));
+    enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_wall(r->stream->shard));
     if (rc != STORE_OK)
         complain(r, store_rc_text(rc));
     js_waiters_free(&r->waiters);
@@ -353,7 +354,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->shard = h->shard;
     r->log = h->shard->node->options.log;
     r->created = created;
-    r->young_until = h->shard->loop->now + (llabs(js_shard_now(h->shard) - created) < TIMEOUT ? TIMEOUT : 0);
+    r->young_until = h->shard->loop->now + (llabs(js_shard_wall(h->shard) - created) < TIMEOUT ? TIMEOUT : 0);
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
     r->instance.logged = true;
@@ -367,7 +368,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         consumer_instance_choose_sync(&r->instance, h);
     }
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
-        !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_now(h->shard), why) ||
+        !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_wall(h->shard), why) ||
         !make_engine(r, why) ||
         !consumer_instance_join(&r->instance, h, config, &consumer_group_ops, r->engine, why) ||
         !join(r, c, why)) {
@@ -484,7 +485,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     memcpy(name, r->name, sizeof name);
     consumer_group_leave(r->engine);
     consumer_instance_leave(&r->instance, h, false);
-    enum store_rc rc = consumer_instance_drop_log(&r->instance, h, js_shard_now(h->shard));
+    enum store_rc rc = consumer_instance_drop_log(&r->instance, h, js_shard_wall(h->shard));
     if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
         complain(r, store_rc_text(rc));
     struct consumer_instance instance = r->instance;
@@ -522,7 +523,7 @@ void consumer_replica_view(const struct consumer_replica *r, struct codec_json_w
 {
     consumer_follower_info_write(w, slice_str(r->stream->name), slice_str(r->name), r->created, &r->config,
                                  consumer_store_state(r->instance.state), SLICE_EMPTY,
-                                 js_shard_now(r->stream->shard), config);
+                                 js_shard_wall(r->stream->shard), config);
 }
 
 const char *consumer_replica_health_error(const struct consumer_replica *r)

@@ -2,7 +2,6 @@
 
 #include "base/container_of.h"
 #include "jetstream/api/api.h"
-#include "jetstream/cluster/replication/clock_step.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/checks.h"
@@ -367,7 +366,7 @@ static void follow_lead(struct replica *r, bool leads, int64_t now)
         hosted_source_close(h);
         return;
     }
-    r->since = now;
+    r->since = stream_wall(r->stream->engine, now);
     log_inf(node_of(r)->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
     group_advise(h, NULL, r->group, GROUP_LEADER_ELECTED);
@@ -436,15 +435,6 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         net_disarm(h->shard->loop, &r->timer);
     else
         js_shard_arm(h->shard, &r->timer, at, on_time, r);
-}
-
-void replica_clock_stepped(struct hosted_stream *h, int64_t step)
-{
-    struct replica *r = h->replica;
-    r->consumers_deadline += step;
-    r->reads.point.again += step;
-    if (r->engine != NULL)
-        stream_group_clock_stepped(r->engine, step);
 }
 
 void replica_updated(struct replica *r, uint64_t meta_index)

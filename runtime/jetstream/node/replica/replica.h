@@ -71,8 +71,6 @@ void replica_promote(struct replica *);
 void replica_allow_leadership(struct replica *, bool on);
 /* Reports that the stream's configuration changes at that index of the meta group's log. */
 void replica_updated(struct replica *, uint64_t meta_index);
-/* Moves the replica's deadlines by `step` nanoseconds; see clock.h. */
-void replica_clock_stepped(struct hosted_stream *, int64_t step);
 
 /* ---- requests ---- */
 

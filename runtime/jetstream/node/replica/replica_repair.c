@@ -140,7 +140,7 @@ static struct repair_view look(struct replica_repair *r)
         repair_recheck(r->engine);
     r->was_catching_up = g.catching_up;
     return (struct repair_view){.now = loop_of(r)->now,
-                                .wall = js_shard_now(stream_of(r)->shard),
+                                .wall = js_shard_wall(stream_of(r)->shard),
                                 .leader = s.leader,
                                 .members = s.peers.ids,
                                 .member_count = s.peers.count,
