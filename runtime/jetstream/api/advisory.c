@@ -131,6 +131,11 @@ void advise_stream(const struct js_call *call, const char *event, const char *ac
     advise_action(call->api, call->r.account, call->stream, event, action, call->now);
 }
 
+void js_api_stream_deleted(struct js_api *api, slice account, slice stream, int64_t now)
+{
+    advise_action(api, account, stream, "DELETED", "delete", now);
+}
+
 void advise_stream_restored(struct js_api *api, const struct js_transfer *t, int64_t now)
 {
     advise_action(api, t->account, t->stream, "CREATED", "create", now);

@@ -115,6 +115,7 @@ struct js_task {
     struct consumer_config consumer_config;
     int64_t created;
     bool unanswered; /* no client waits for the reply: the task replays an entry of the meta group's log */
+    bool quiet;      /* a stream's consumers go without advisories: it moves, or the deletion is an old one */
     union {
         struct js_info_request info;
         struct js_purge_request purge;
@@ -263,6 +264,9 @@ void js_message_write(struct codec_json_writer *, const struct store_msg *, bool
 /* Completes a task. Call it exactly once for each task, which is invalid afterwards. */
 void js_api_done(struct js_task *, const struct js_task_result *, int64_t now);
 
+/* Publishes the DELETED advisory of a stream that was deleted without a request of its own, as by an account
+ * purge. */
+void js_api_stream_deleted(struct js_api *, slice account, slice stream, int64_t now);
 /* Publishes the BATCH_ABANDONED advisory in the account and in the system account. */
 void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice batch, const char *reason,
                             int64_t now);

@@ -3,20 +3,16 @@
 #include "jetstream/meta/meta.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/node_state.h"
-#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/removal.h"
 
 #include <stdlib.h>
 
 struct closing {
     struct net_task post; /* first */
-    struct js_account *account;
-    struct js_shard *shard;
-    struct hosted_stream *stream;
-    bool destroy;
-    enum store_rc rc;
+    struct js_goal goal;
+    char name[JS_NAME_MAX + 1];
 };
 
 static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc rc)
@@ -52,25 +48,21 @@ static void one_closed(struct js_account *a, enum store_rc rc)
 static void run_closed(struct net_task *t, struct net_loop *l)
 {
     struct closing *c = (struct closing *)t;
-    (void)l;
-    one_closed(c->account, c->rc);
+    const struct js_account *a = c->goal.account;
+    js_goal_finish(&c->goal);
+    if (c->goal.want == JS_WANT_REMOVED && c->goal.result == JS_GOAL_ENDED)
+        js_api_stream_deleted(a->node->api, a->account->name, c->goal.name, env_wall_ns(l->env));
+    one_closed(c->goal.account, c->goal.rc);
     free(c);
 }
 
 /* [stream's loop] */
-static void run_close(struct net_task *t, struct net_loop *l)
+static void closed(struct js_goal *g, enum js_goal_result result)
 {
-    struct closing *c = (struct closing *)t;
-    (void)l;
-    if (!c->shard->stopped && hosted_stream_defer(c->stream, t))
-        return;
-    if (!c->shard->stopped) { /* which has closed them all */
-        c->rc = c->destroy ? js_remove_hosted(c->stream, JS_REMOVAL_REQUESTED)
-                           : hosted_stream_close(c->stream, false);
-        hosted_stream_release(c->stream);
-    }
+    struct closing *c = CONTAINER_OF(g, struct closing, goal);
+    (void)result;
     c->post.fn = run_closed;
-    net_post(c->account->node->api_loop, &c->post);
+    net_post(g->account->node->api_loop, &c->post);
 }
 
 static void close_all(struct js_account *a, bool destroy)
@@ -78,16 +70,20 @@ static void close_all(struct js_account *a, bool destroy)
     a->closing = 1;
     a->closing_rc = STORE_OK;
     while (a->streams.count > 0) {
-        struct hosted_stream *h = names_take(&a->streams, a->streams.items[a->streams.count - 1].name);
+        slice name = a->streams.items[a->streams.count - 1].name;
         struct closing *c = calloc(1, sizeof *c);
         if (c == NULL) {
-            log_err(a->node->options.log, "out of memory: JetStream stream %s stays open", h->name);
+            log_err(a->node->options.log, "out of memory: JetStream stream %.*s stays open", LOG_SLICE(name));
+            names_take(&a->streams, name);
             continue;
         }
-        *c = (struct closing){
-            .post = {.fn = run_close}, .account = a, .shard = h->shard, .stream = h, .destroy = destroy};
-        a->closing++;
-        net_post(h->shard->loop, &c->post);
+        c->goal = (struct js_goal){.want = destroy ? JS_WANT_REMOVED : JS_WANT_CLOSED,
+                                   .name = slice_make(memcpy(c->name, name.ptr, name.len), name.len),
+                                   .advises = destroy,
+                                   .last = true,
+                                   .why = JS_REMOVAL_REQUESTED,
+                                   .reached = closed};
+        a->closing += js_goal_post(&c->goal, a);
     }
     one_closed(a, STORE_OK);
 }

@@ -3,18 +3,21 @@
 #include "jetstream/config/document.h"
 #include "jetstream/directory/owner.h"
 #include "jetstream/directory/set_aside.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/set_aside_watch.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 static const struct {
     const char *word, *text;
 } reasons[] = {
     [JS_REMOVAL_REQUESTED] = {"requested", "that was requested"},
+    [JS_REMOVAL_INACTIVE] = {"inactive", "it has reached its inactive_threshold"},
     [JS_REMOVAL_DIVERGED] = {"diverged", "the replica is fetched again"},
     [JS_REMOVAL_LEFT_GROUP] = {"left_group", "this server has left the group"},
     [JS_REMOVAL_UNASSIGNED] = {"unassigned", "the cluster has no assignment for it"},
@@ -97,10 +100,32 @@ static void leave_groups(struct hosted_stream *h)
         (void)replica_release(h);
 }
 
+/* A consumer that is not open is left alone, because a preload may have its directory. */
+static enum store_rc delete_consumer(struct js_node *n, const struct js_removal *r)
+{
+    struct consumer_replica *replica = consumer_replica_find(r->hosted, r->name.consumer);
+    struct hosted_consumer *c = hosted_consumer_find(r->hosted, r->name.consumer);
+    enum store_rc rc = STORE_OK;
+    assert(js_removal_deletes(r->why));
+    if (replica != NULL)
+        consumer_replica_close(replica, true);
+    else if (c != NULL)
+        rc = hosted_consumer_close(c, CONSUMER_DELETED);
+    else
+        return rc;
+    log_at(n->options.log, rc == STORE_OK ? LOG_DBG : LOG_ERR,
+           "JetStream deletes consumer '%.*s > %.*s > %.*s', because %s%s%s", ROOT_TEXT(r->name.account),
+           ROOT_TEXT(r->name.stream), ROOT_TEXT(r->name.consumer), reasons[r->why].text,
+           rc == STORE_OK ? "" : ": ", rc == STORE_OK ? "" : store_rc_text(rc));
+    return rc;
+}
+
 enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
 {
     char path[DISK_PATH_MAX];
     bool deletes = js_removal_deletes(r->why);
+    if (r->hosted != NULL && r->name.consumer.len > 0)
+        return delete_consumer(n, r);
     if (r->hosted != NULL) {
         bool has_store = hosted_stream_is_open(r->hosted);
         bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;
@@ -122,10 +147,4 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
         log_err(n->options.log, "JetStream could not %s \"%s\": %s", deletes ? "delete" : "set aside", path,
                 store_rc_text(rc));
     return rc == STORE_NOT_FOUND && r->hosted != NULL ? STORE_OK : rc;
-}
-
-enum store_rc js_remove_hosted(struct hosted_stream *h, enum js_removal_reason why)
-{
-    const struct asset_name name = {.account = h->account->name, .stream = slice_str(h->name)};
-    return js_remove(h->shard->node, &(struct js_removal){.why = why, .name = name, .hosted = h});
 }

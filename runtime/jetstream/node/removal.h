@@ -1,8 +1,8 @@
-/* removal.h: the one way in which a server takes a stream's files out of service.
+/* removal.h: the one way in which a server takes the files of a stream or consumer out of service.
  *
  * The caller gives the reason, and the reason decides. Files are deleted if a request stands behind that, or
  * if they are a copy that the peers replace. Files that only look obsolete are set aside (set_aside.h) and
- * logged with the way back. The same holds for an account, a Raft group, and a consumer that is not open.
+ * logged with the way back. The same holds for an account and a Raft group.
  *
  * Call it on the stream's loop if the stream is hosted, and otherwise on the API loop. It waits for the disk.
  */
@@ -20,6 +20,7 @@ struct js_node;
 enum js_removal_reason {
     /* These delete. */
     JS_REMOVAL_REQUESTED,  /* a delete, an account purge, a scale-down or a move */
+    JS_REMOVAL_INACTIVE,   /* a consumer has reached its inactive_threshold */
     JS_REMOVAL_DIVERGED,   /* a replica does not match its log, and is fetched again */
     JS_REMOVAL_LEFT_GROUP, /* this server is no longer a member of the Raft group */
     /* These set aside. */
@@ -33,7 +34,7 @@ enum js_removal_reason {
 struct js_removal {
     enum js_removal_reason why;
     struct asset_name name;
-    struct hosted_stream *hosted; /* the stream, which is then closed first; or NULL */
+    struct hosted_stream *hosted; /* the stream, if it or its consumer is to be closed first; or NULL */
     slice group;                  /* a Raft group that is not open, instead of `name` */
 };
 
@@ -47,7 +48,5 @@ const char *js_removal_word(enum js_removal_reason);
 /* Returns STORE_OK if the directory's name is free afterwards, and STORE_NOT_FOUND if there was neither a
  * directory nor a hosted stream. It logs other failures. */
 enum store_rc js_remove(struct js_node *, const struct js_removal *);
-/* Calls js_remove for a hosted stream. */
-enum store_rc js_remove_hosted(struct hosted_stream *, enum js_removal_reason);
 
 #endif

@@ -11,19 +11,18 @@
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/clustered/clustered_system.h"
+#include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
-#include "jetstream/node/recovery/preload.h"
 #include "jetstream/node/removal.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/shard.h"
-#include "jetstream/node/hosted/stream_goal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -41,13 +40,12 @@ struct work {
     bool elsewhere; /* the leader replies, or the server that applies the log entry */
     struct codec_out state, mirror, sources, object, cluster;
     uint64_t count;
-    struct stream_goal goal; /* of a JS_STREAM_CREATE */
+    struct js_goal goal; /* if `goal.reached` is set */
     struct consumer_waiter counted;
     struct leader_waiter checked;
     bool stale;                 /* no quorum has confirmed that the info is current */
     struct js_restore *restore; /* gets the result instead of the API; or NULL */
     struct found_consumer *consumers;
-    struct js_preload *preload;      /* of a consumer that it creates; or NULL */
     struct js_saved_consumer *saved; /* for a backup */
     uint64_t known; /* consumers of the stream on all servers; 0: it is asked how many it has */
     /* In the list of the stream's while it is carried out there: it ends with the stream at the latest. */
@@ -61,35 +59,6 @@ static struct work *work_of(struct net_task *t)
 }
 
 /* ---- returning the result ---- */
-
-struct release {
-    struct net_task post; /* first */
-    struct hosted_stream *stream;
-    struct js_shard *shard;
-};
-
-static void run_release(struct net_task *t, struct net_loop *l)
-{
-    const struct release *r = (struct release *)t;
-    (void)l;
-    if (!r->shard->stopped) /* which releases them all */
-        hosted_stream_release(r->stream);
-    free(t);
-}
-
-/* The name is free again, unless it is to have the next stream of that name. */
-static void forget_stream(const struct work *w)
-{
-    struct hosted_stream *h = names_get(&w->account->streams, w->task->stream);
-    if (h != w->stream || h->pending_creates > 0)
-        return;
-    names_take(&w->account->streams, w->task->stream);
-    struct release *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return; /* its memory stays until the end */
-    *r = (struct release){.post = {.fn = run_release}, .stream = h, .shard = w->shard};
-    net_post(r->shard->loop, &r->post);
-}
 
 static void free_work(struct work *w)
 {
@@ -130,12 +99,10 @@ static void run_done(struct net_task *t, struct net_loop *l)
                                           .stale = w->stale,
                                           .count = w->count};
     enum js_task_kind kind = w->task->kind;
-    if (kind == JS_STREAM_CREATE && names_get(&w->account->streams, w->task->stream) == w->stream)
-        w->stream->pending_creates--;
+    if (w->goal.reached != NULL)
+        js_goal_finish(&w->goal);
     if (kind == JS_STREAM_CREATE && !w->failed)
         js_load_mark_recovered(w->account, w->task->stream);
-    if (kind == JS_STREAM_DELETE || (kind == JS_STREAM_CREATE && w->failed))
-        forget_stream(w);
     if (w->restore != NULL)
         js_restore_opened(w->restore, &answer, w->consumers);
     else
@@ -255,76 +222,6 @@ static void stream_made(void *ctx)
     const struct stream_info_options plain = {0};
     write_state(w, &plain);
     finish_as(w, true);
-}
-
-static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
-{
-    struct work *w = CONTAINER_OF(g, struct work, goal);
-    struct hosted_stream *h = w->stream;
-    if (result == STREAM_GOAL_STOPPED) {
-        give_up(w);
-    } else if (result == STREAM_GOAL_FAILED) {
-        w->failure = g->failure;
-        finish_as(w, false);
-    } else {
-        enlist(w);
-        hosted_group_set(&h->group, w->task->group);
-        h->just_created = true;
-        hosted_stream_run(h);
-        hosted_source_when_settled(h, stream_made, w);
-    }
-}
-
-static void create_stream(struct work *w)
-{
-    strike(w); /* The goal reports it if the stream closes. */
-    w->goal = (struct stream_goal){.stream = w->stream,
-                                   .shard = w->shard,
-                                   .config = &w->task->stream_config,
-                                   .created = w->task->created,
-                                   .consumers = w->consumers,
-                                   .restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL,
-                                   .done = stream_opened};
-    stream_goal_reach(&w->goal);
-}
-
-static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
-{
-    struct work *w = ctx;
-    (void)count;
-    if (failure != NULL) {
-        w->failure = *failure;
-        finish_as(w, false);
-        return;
-    }
-    bool ok = (hosted_source_update(w->stream, now_of(w)) && hosted_stream_subscribe(w->stream)) ||
-              js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (ok)
-        hosted_source_when_settled(w->stream, stream_made, w);
-    else
-        finish_as(w, false);
-}
-
-static void update_stream(struct work *w)
-{
-    struct codec_out meta = js_out();
-    hosted_group_set(&w->stream->group, w->task->group);
-    stream_meta_write(&meta, stream_created(w->stream->engine), &w->task->stream_config);
-    if (codec_out_ok(&meta))
-        stream_update(w->stream->engine, &w->task->stream_config, codec_out_slice(&meta), stream_updated, w,
-                      now_of(w));
-    else
-        finish_as(w, js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES));
-    free(meta.ptr);
-}
-
-static void delete_stream(struct work *w)
-{
-    if (!w->task->unanswered) /* Otherwise the stream moves, or the deletion is an old one. */
-        hosted_consumers_advise_deleted(w->stream);
-    strike(w); /* it does not end with the stream, it is the end */
-    enum store_rc rc = js_remove_hosted(w->stream, JS_REMOVAL_REQUESTED);
-    finish_as(w, rc == STORE_OK || js_fail_text(&w->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc)));
 }
 
 static void stream_listed(void *ctx, const struct js_failure *failure, const struct stream_lists *lists)
@@ -491,87 +388,71 @@ static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
     hosted_consumer_when_counted(c, &w->counted);
 }
 
-static void create_consumer(struct work *w)
-{
-    struct js_task *t = w->task;
-    struct hosted_consumer *c = hosted_consumer_find(w->stream, t->consumer);
-    if (c != NULL) { /* a backup has brought it, and the cluster knows it now */
-        hosted_group_set(&c->group, t->group);
-        finish_as(w, hosted_consumer_update(c, &t->consumer_config, &w->failure));
-        return;
-    }
-    c = hosted_consumer_open(w->stream, t->consumer, &t->consumer_config, t->created, &w->failure);
-    if (c == NULL) {
-        finish_as(w, false);
-        return;
-    }
-    hosted_group_set(&c->group, t->group);
-    consumer_advise_action(c->engine, true, now_of(w));
-    answer_consumer_info(w, c);
-}
-
-/* What is asked of a consumer that is there. */
-static bool change_consumer(struct work *w, struct hosted_consumer *c)
-{
-    struct js_task *t = w->task;
-    int64_t now = now_of(w);
-    enum store_rc rc;
-    switch (t->kind) {
-    case JS_CONSUMER_UPDATE:
-        hosted_group_set(&c->group, t->group);
-        return hosted_consumer_update(c, &t->consumer_config, &w->failure);
-    case JS_CONSUMER_PAUSE:
-        return hosted_consumer_update(c, &t->consumer_config, &w->failure);
-    case JS_CONSUMER_DELETE:
-        consumer_advise_action(c->engine, false, now);
-        rc = hosted_consumer_close(c, CONSUMER_DELETED);
-        return rc == STORE_OK ||
-               js_fail_text(&w->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
-    case JS_CONSUMER_UNPIN:
-        consumer_unpin(c->engine, now);
-        return true;
-    case JS_CONSUMER_INFO:
-    case JS_STEP_DOWN:
-        return true; /* they change nothing here */
-    case JS_STREAM_CREATE:
-    case JS_STREAM_UPDATE:
-    case JS_STREAM_DELETE:
-    case JS_STREAM_INFO:
-    case JS_STREAM_PURGE:
-    case JS_STREAM_SNAPSHOT:
-    case JS_STREAM_RESTORE:
-    case JS_MSG_GET:
-    case JS_MSG_DELETE:
-    case JS_CONSUMER_CREATE:
-    case JS_ACCOUNT_PURGE:
-    case JS_REPLACE_PEER:
-    case JS_CANCEL_MOVE:
-    case JS_MOVE:
-    case JS_SERVER_REMOVE:
-        break;
-    }
-    return js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "task %d is not one for a consumer",
-                        (int)t->kind);
-}
-
+/* Serves an info, an unpin or a step-down. */
 static void ask_consumer(struct work *w)
 {
     struct hosted_consumer *c = hosted_consumer_find(w->stream, w->task->consumer);
-    if (c == NULL && consumer_replica_find(w->stream, w->task->consumer) != NULL) {
-        w->elsewhere = true;
-        finish(w);
-        return;
-    }
-    bool done = c != NULL ? change_consumer(w, c) : js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND);
-    enum js_task_kind kind = w->task->kind;
-    if (c != NULL && done && kind == JS_STEP_DOWN) {
+    if (c == NULL) {
+        w->elsewhere = consumer_replica_find(w->stream, w->task->consumer) != NULL;
+        finish_as(w, w->elsewhere || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
+    } else if (w->task->kind == JS_STEP_DOWN) {
         step_down(w, consumer_replica_group(c->replica));
+    } else if (w->task->kind == JS_CONSUMER_UNPIN) {
+        consumer_unpin(c->engine, now_of(w));
+        finish(w);
+    } else {
+        answer_consumer_info(w, c);
+    }
+}
+
+/* ---- tasks that are goals ---- */
+
+/* [stream's loop] Adds what the reply needs. */
+static void goal_reached(struct js_goal *g, enum js_goal_result result)
+{
+    struct work *w = CONTAINER_OF(g, struct work, goal);
+    enum js_task_kind kind = w->task->kind;
+    w->stream = g->stream;
+    w->shard = g->shard;
+    w->failure = g->failure;
+    w->elsewhere = result == JS_GOAL_INTERRUPTED;
+    if (result != JS_GOAL_OPENED && result != JS_GOAL_UPDATED) {
+        finish_as(w, result == JS_GOAL_ENDED);
         return;
     }
-    if (c != NULL && done && (kind == JS_CONSUMER_INFO || kind == JS_CONSUMER_UPDATE))
-        answer_consumer_info(w, c);
+    enlist(w);
+    if (g->consumer.len == 0)
+        hosted_source_when_settled(w->stream, stream_made, w);
+    else if (result == JS_GOAL_OPENED || kind == JS_CONSUMER_UPDATE)
+        ask_consumer(w);
     else
-        finish_as(w, done);
+        finish(w); /* It is a pause, or the cluster has learned of a consumer that a backup brought. */
+}
+
+/* Fills in the goal, if the task creates, updates or deletes something. Returns whether it does. */
+static bool make_goal(struct work *w)
+{
+    const struct js_task *t = w->task;
+    bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
+    bool updates =
+        t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE || t->kind == JS_CONSUMER_PAUSE;
+    if (!creates && !updates && t->kind != JS_STREAM_DELETE && t->kind != JS_CONSUMER_DELETE)
+        return false;
+    w->goal = (struct js_goal){.want = creates   ? JS_WANT_RUNNING
+                                       : updates ? JS_WANT_UPDATED
+                                                 : JS_WANT_REMOVED,
+                               .name = t->stream,
+                               .consumer = t->consumer,
+                               .config = &t->stream_config,
+                               .consumer_config = &t->consumer_config,
+                               .created = t->created,
+                               .group = t->group,
+                               .advises = !t->quiet,
+                               .why = JS_REMOVAL_REQUESTED,
+                               .consumers = w->consumers,
+                               .restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL,
+                               .reached = goal_reached};
+    return true;
 }
 
 /* ---- info requests ---- */
@@ -621,15 +502,6 @@ static void check_leader_for_info(struct work *w)
 static void carry_out(struct work *w)
 {
     switch (w->task->kind) {
-    case JS_STREAM_CREATE:
-        create_stream(w);
-        return;
-    case JS_STREAM_UPDATE:
-        update_stream(w);
-        return;
-    case JS_STREAM_DELETE:
-        delete_stream(w);
-        return;
     case JS_STREAM_INFO:
     case JS_CONSUMER_INFO:
         check_leader_for_info(w);
@@ -652,29 +524,26 @@ static void carry_out(struct work *w)
     case JS_MSG_DELETE:
         delete_message(w);
         return;
-    case JS_CONSUMER_CREATE:
-        create_consumer(w);
+    case JS_CONSUMER_UNPIN:
+        ask_consumer(w);
         return;
+    case JS_STREAM_CREATE:
+    case JS_STREAM_UPDATE:
+    case JS_STREAM_DELETE:
+    case JS_CONSUMER_CREATE:
     case JS_STREAM_RESTORE:
     case JS_CONSUMER_UPDATE:
     case JS_CONSUMER_DELETE:
     case JS_CONSUMER_PAUSE:
-    case JS_CONSUMER_UNPIN:
     case JS_ACCOUNT_PURGE:
     case JS_REPLACE_PEER:
     case JS_CANCEL_MOVE:
     case JS_MOVE:
     case JS_SERVER_REMOVE:
-        ask_consumer(w);
+        break;
     }
-}
-
-static struct js_preload *preload_of(struct work *w)
-{
-    const struct js_task *t = w->task;
-    if (w->preload == NULL && t->kind == JS_CONSUMER_CREATE)
-        w->preload = js_preload_consumer(w->stream, t->consumer, &t->consumer_config, t->created, NULL);
-    return w->preload;
+    finish_as(w, js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "task %d is not one for a stream's loop",
+                              (int)w->task->kind));
 }
 
 static bool only_reads(const struct work *w)
@@ -690,21 +559,14 @@ static void run_work(struct net_task *t, struct net_loop *l)
     struct hosted_stream *h = w->stream;
     (void)l;
     if (w->shard->stopped) {
-        js_preload_end(&w->preload);
         give_up(w);
-    } else if (hosted_stream_defer(h, t) || js_preload_await(preload_of(w), t) ||
-               (!only_reads(w) && hosted_stream_throttle(h, t))) {
-        if (w->task->kind == JS_CONSUMER_CREATE) /* The task runs again later. */
-            hosted_consumer_prepare(h, w->task->consumer, &w->task->consumer_config);
-    } else if (h->engine == NULL && w->task->kind != JS_STREAM_CREATE) {
+    } else if (hosted_stream_defer(h, t) || (!only_reads(w) && hosted_stream_throttle(h, t))) {
+        /* The task runs again later. */
+    } else if (h->engine == NULL) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else {
-        struct js_preload *preload = w->preload; /* The API loop may free `w` before carry_out returns. */
-        w->preload = NULL;
-        js_preload_offer(preload);
         enlist(w);
         carry_out(w);
-        js_preload_end(&preload);
         if (hosted_stream_is_open(h))
             hosted_stream_wake(h);
     }
@@ -712,25 +574,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
 
 bool js_task_look_ahead(struct net_task *t)
 {
-    return t->fn == run_work && (only_reads(work_of(t)) || preload_of(work_of(t)) != NULL);
-}
-
-static struct hosted_stream *stream_for(struct js_node *n, struct js_account *a, const struct js_task *t)
-{
-    struct hosted_stream *h = names_get(&a->streams, t->stream);
-    if (t->kind != JS_STREAM_CREATE)
-        return h;
-    if (h == NULL) { /* else one of that name is still being removed, and its directory, too */
-        h = hosted_stream_new(js_node_next_shard(n), a, t->stream);
-        if (h == NULL)
-            return NULL;
-        if (!names_put(&a->streams, slice_str(h->name), h)) {
-            hosted_stream_release(h);
-            return NULL;
-        }
-    }
-    h->pending_creates++;
-    return h;
+    return t->fn == run_work && only_reads(work_of(t));
 }
 
 /* In a cluster some may run on other servers alone. */
@@ -753,20 +597,16 @@ struct attachments {
     struct js_saved_consumer *saved;
 };
 
-/* Posts the task to its stream, which takes ownership of the attachments. Returns NULL if there is no such
+/* Posts the task to its stream, which takes ownership of the attachments. Returns false if there is no such
  * stream, or on allocation failure. */
-static struct work *start(struct js_node *n, struct js_account *a, struct js_task *t,
-                          const struct attachments *with)
+static bool start(struct js_node *n, struct js_account *a, struct js_task *t, const struct attachments *with)
 {
-    struct hosted_stream *h = a != NULL ? stream_for(n, a, t) : NULL;
-    struct work *w = h != NULL ? calloc(1, sizeof *w) : NULL;
+    struct work *w = a != NULL ? malloc(sizeof *w) : NULL;
     if (w == NULL)
-        return NULL;
+        return false;
     *w = (struct work){.post = {.fn = run_work},
                        .node = n,
                        .task = t,
-                       .stream = h,
-                       .shard = h->shard,
                        .account = a,
                        .state = js_out(),
                        .mirror = js_out(),
@@ -777,8 +617,16 @@ static struct work *start(struct js_node *n, struct js_account *a, struct js_tas
                        .consumers = with->consumers,
                        .saved = with->saved,
                        .known = count_consumers(n, t)};
-    net_post(h->shard->loop, &w->post);
-    return w;
+    if (make_goal(w)) {
+        if (js_goal_post(&w->goal, a))
+            return true;
+    } else if ((w->stream = names_get(&a->streams, t->stream)) != NULL) {
+        w->shard = w->stream->shard;
+        net_post(w->shard->loop, &w->post);
+        return true;
+    }
+    free(w);
+    return false;
 }
 
 void js_task_run(void *ctx, struct js_task *t)
@@ -796,7 +644,7 @@ void js_task_run(void *ctx, struct js_task *t)
         js_restore_begin(n, a, t);
         return;
     }
-    if (start(n, a, t, &(struct attachments){.restore = NULL}) != NULL)
+    if (start(n, a, t, &(struct attachments){.restore = NULL}))
         return;
     const struct js_removal offline = {JS_REMOVAL_REQUESTED, .name = {t->account, t->stream, SLICE_EMPTY}};
     if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&
@@ -815,7 +663,7 @@ void js_task_create_restored(struct js_node *n, struct js_task *t, struct js_res
     struct js_failure f = {0};
     const struct js_task_result refused = {.failure = &f};
     const struct attachments with = {.restore = restore, .consumers = consumers};
-    if (start(n, js_account_find(n, t->account), t, &with) != NULL)
+    if (start(n, js_account_find(n, t->account), t, &with))
         return;
     js_load_free_consumers(consumers);
     js_fail(&f, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -827,7 +675,7 @@ void js_task_snapshot(struct js_node *n, struct js_task *t, struct js_saved_cons
     JS_ASSERT_API_LOOP(n);
     struct js_failure f = {0};
     const struct attachments with = {.saved = saved};
-    if (start(n, js_account_find(n, t->account), t, &with) != NULL)
+    if (start(n, js_account_find(n, t->account), t, &with))
         return;
     js_saved_free(saved);
     js_fail(&f, JS_ERR_STREAM_NOT_FOUND);

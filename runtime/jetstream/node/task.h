@@ -2,7 +2,8 @@
  *
  * A task is a checked request, or an R1 assignment of the meta group. The API loop posts it to the stream's
  * loop, where the tasks of one stream start in order. The result returns to the API loop, which completes the
- * task exactly once, unless the server stops first. A task must stay valid until then. If its stream does
+ * task exactly once, unless the server stops first. One that creates, updates or deletes becomes a goal
+ * (hosted/goal.h). A task must stay valid until then. If its stream does
  * not exist or memory is short, the task is completed with an error before the call returns. */
 #ifndef JETSTREAM_NODE_TASK_H
 #define JETSTREAM_NODE_TASK_H
@@ -31,7 +32,7 @@ void js_task_snapshot(struct js_node *, struct js_task *, struct js_saved_consum
  * shard has stopped, it frees them without a reply. */
 void js_task_abandon(struct hosted_stream *);
 /* [stream's loop] Examines a deferred task for preload.h. Returns true if it is a task of this file that
- * cannot disturb the preloads of later tasks. Starts the task's own preload if it needs one. */
+ * cannot disturb the preloads of later tasks. */
 bool js_task_look_ahead(struct net_task *);
 
 #endif

@@ -1,9 +1,8 @@
 /* clustered_replicas.h: creates, updates, deletes and reopens the replicated streams and consumers of this
  * server.
  *
- * An "order" is one such change. The API loop copies the assignment into it and posts it to the stream's
- * loop. The client gets its reply from the asset's leader. An order is logged and dropped on allocation
- * failure.
+ * An "order" is a goal (hosted/goal.h) with its copy of the assignment. The client gets its reply from the
+ * asset's leader. An order is logged and dropped on allocation failure.
  *
  * Owner thread: the API loop, unless a function names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_REPLICAS_H
@@ -17,8 +16,6 @@
 void js_replicas_stream(struct js_clustered *, const struct meta_change *, enum js_removal_reason);
 /* Does the same for a consumer, if its stream is on this server. */
 void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
-/* Orders a stream to leave its Raft group and continue as R1. */
-void js_replicas_leave_group(struct js_account *, slice stream);
 /* Tests whether a failed replica can write again. If so, it is closed and opened. Otherwise another probe is
  * scheduled (clustered_reopen.h). */
 void js_replicas_probe(struct js_account *, slice stream);
@@ -29,8 +26,5 @@ void js_replicas_reset(struct hosted_stream *);
 /* [stream's loop] Reports that the stream or one of its consumers could not write. When the disk works again,
  * they are opened as after a restart, and the log supplies what is missing. */
 void js_replicas_reopen(struct hosted_stream *);
-/* [stream's loop] Examines a deferred task for preload.h. Returns true if it is an order that creates a
- * consumer and has a preload, which this call starts if necessary. */
-bool js_order_look_ahead(struct net_task *);
 
 #endif

@@ -13,6 +13,7 @@
 #include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/clustered/clustered_restored.h"
 #include "jetstream/node/clustered/clustered_stored.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/task.h"
@@ -127,7 +128,7 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
 /* ---- tasks of our own ---- */
 
 /* What js_task_run needs until it is done, and whom to answer then. */
-struct order {
+struct assigned_task {
     struct js_task task; /* first; without a call */
     bool answer;
     uint8_t bytes[];
@@ -140,14 +141,14 @@ struct whose {
     bool answer;
 };
 
-static struct order *order_new(enum js_task_kind kind, const struct whose *w)
+static struct assigned_task *task_new(enum js_task_kind kind, const struct whose *w)
 {
     struct codec_out client = js_out();
     struct codec_json_writer json = codec_json_writer_on(&client);
     codec_json_write(&json, &client_info_table, w->client);
     size_t room = w->account.len + w->stream.len + w->consumer.len + w->subject.len + w->reply.len +
                   w->group.len + client.len;
-    struct order *o = codec_out_ok(&client) ? calloc(1, sizeof(*o) + room) : NULL;
+    struct assigned_task *o = codec_out_ok(&client) ? calloc(1, sizeof(*o) + room) : NULL;
     if (o != NULL) {
         uint8_t *to = o->bytes;
         o->answer = w->answer && w->reply.len > 0;
@@ -206,7 +207,7 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
 void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     JS_ASSERT_API_LOOP(n);
-    struct order *o = (struct order *)t;
+    struct assigned_task *o = (struct assigned_task *)t;
     bool removal = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     struct js_task_result told = *answer;
     const struct js_api_request r = {.account = t->account,
@@ -225,6 +226,8 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
         js_clustered_failed(n->clustered, t, answer->failure);
     } else if (o->answer) {
         js_api_reply_applied(n->api, &r, t->consumer, &told, env_wall_ns(n->options.env));
+    } else if (t->kind == JS_STREAM_DELETE && answer->failure == NULL && !t->quiet) {
+        js_api_stream_deleted(n->api, t->account, t->stream, env_wall_ns(n->options.env));
     }
     stream_config_free(&t->stream_config);
     consumer_config_free(&t->consumer_config);
@@ -233,7 +236,7 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
 
 /* ---- what runs ---- */
 
-static void run_order(struct js_clustered *c, struct order *o, bool complete)
+static void run_task(struct js_clustered *c, struct assigned_task *o, bool complete)
 {
     const struct js_failure why = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
     if (o == NULL)
@@ -256,10 +259,10 @@ static void take_backup(struct js_clustered *c, const struct whose *w, const str
 {
     struct meta_account *a = meta_account(c->node->meta, w->account);
     struct meta_stream *m = a == NULL ? NULL : meta_stream(a, w->stream);
-    struct order *o = order_new(JS_STREAM_RESTORE, w);
+    struct assigned_task *o = task_new(JS_STREAM_RESTORE, w);
     if (m != NULL)
         m->hidden = true;
-    run_order(c, o, o != NULL && m != NULL && stream_config_copy(&o->task.stream_config, &s->config));
+    run_task(c, o, o != NULL && m != NULL && stream_config_copy(&o->task.stream_config, &s->config));
 }
 
 /* Cancels a restore of this name whose assignment the change removes or replaces. Returns true if the change
@@ -288,7 +291,8 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
     struct js_account *a = js_account_find(c->node, m->account);
-    bool here = a != NULL && names_get(&a->streams, s->config.name) != NULL, runs = m->effect == META_RUN;
+    const struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->config.name);
+    bool here = h != NULL, runs = m->effect == META_RUN;
     const struct whose w = {.client = &s->client,
                             .account = m->account,
                             .stream = s->config.name,
@@ -313,12 +317,16 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         js_replicas_stream(c, m, why);
         return;
     }
-    if (runs && here && m->old_stream != NULL && group_has_log(&m->old_stream->group))
-        js_replicas_leave_group(a, s->config.name);
     if (!runs && !here && !(m->effect == META_REMOVED && w.answer))
         return;
-    struct order *o = order_new(!runs ? JS_STREAM_DELETE : here ? JS_STREAM_UPDATE : JS_STREAM_CREATE, &w);
-    run_order(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->task.stream_config)));
+    bool updates = here && !h->unwanted; /* An earlier stream of this name may be on its way out. */
+    struct assigned_task *o = task_new(!runs     ? JS_STREAM_DELETE
+                                       : updates ? JS_STREAM_UPDATE
+                                                 : JS_STREAM_CREATE,
+                                       &w);
+    if (o != NULL)
+        o->task.quiet = m->effect != META_REMOVED || s->recovered;
+    run_task(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->task.stream_config)));
 }
 
 static void run_consumer(struct js_clustered *c, const struct meta_change *m)
@@ -348,11 +356,11 @@ static void run_consumer(struct js_clustered *c, const struct meta_change *m)
         return;
     }
     bool known = m->old_consumer != NULL && asset_group_has(&m->old_consumer->group, slice_str(c->self));
-    struct order *o = order_new(!runs   ? JS_CONSUMER_DELETE
-                                : known ? JS_CONSUMER_UPDATE
-                                        : JS_CONSUMER_CREATE,
-                                &w);
-    run_order(c, o, o != NULL && (!runs || consumer_config_copy(&o->task.consumer_config, &a->config)));
+    struct assigned_task *o = task_new(!runs   ? JS_CONSUMER_DELETE
+                                       : known ? JS_CONSUMER_UPDATE
+                                               : JS_CONSUMER_CREATE,
+                                       &w);
+    run_task(c, o, o != NULL && (!runs || consumer_config_copy(&o->task.consumer_config, &a->config)));
 }
 
 /* What had no log has nothing that the others could get from it. */

@@ -1,7 +1,8 @@
 /* clustered_run.h: acts on changes of the table. It updates the view, and creates, updates or deletes the
  * assets of this server (clustered.h defines these terms).
  *
- * An R1 asset is changed by a task (task.h), and a replicated one by an order (clustered_replicas.h). What
+ * An R1 asset is changed by a task (task.h), and a replicated one by an order (clustered_replicas.h).
+ * Both set a goal (hosted/goal.h). What
  * becomes of files that are there already, clustered_stored.h decides. A `void *clustered` is a struct
  * js_clustered, and callers keep their meta_change.
  *

@@ -3,6 +3,7 @@
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
@@ -14,7 +15,6 @@
 struct event {
     struct net_task post; /* first */
     struct js_account *account;
-    struct hosted_stream *stream;
     int64_t created; /* of the consumer */
     const char *reason;
     size_t stream_len, len;
@@ -69,17 +69,37 @@ void js_event_batch_abandoned(struct hosted_stream *h, slice batch, const char *
 
 /* ---- a consumer ---- */
 
-/* [stream's loop] Nobody asks for it by its name any more, but for the one that may have it next. */
-static void run_remove(struct net_task *t, struct net_loop *l)
+/* The deletion of an inactive consumer. It owns the event, which has the names. */
+struct expiry {
+    struct js_goal goal; /* first */
+    struct event *event;
+};
+
+/* A consumer's goal needs no js_goal_finish, and no client waits for it. */
+static void expired(struct js_goal *g, enum js_goal_result result)
 {
-    struct event *e = (struct event *)t;
-    struct hosted_stream *h = e->stream;
-    struct hosted_consumer *c =
-        h->shard->stopped || !hosted_stream_is_open(h) ? NULL : hosted_consumer_find(h, name_of(e));
-    if (c != NULL && consumer_created(c->engine) == e->created) {
-        consumer_advise_action(c->engine, false, l->now);
-        hosted_consumer_close(c, CONSUMER_DELETED);
+    (void)result;
+    free(((struct expiry *)g)->event);
+    free(g);
+}
+
+/* Takes ownership of the event. After an allocation failure the consumer reports its inactivity again. */
+static void expire_here(struct event *e, struct meta_consumer *c)
+{
+    struct expiry *x = malloc(sizeof *x);
+    if (x != NULL) {
+        *x = (struct expiry){.goal = {.want = JS_WANT_REMOVED,
+                                      .name = stream_of(e),
+                                      .consumer = name_of(e),
+                                      .why = JS_REMOVAL_INACTIVE,
+                                      .reached = expired},
+                             .event = e};
+        if (js_goal_post(&x->goal, e->account)) {
+            meta_consumer_drop(c);
+            return;
+        }
     }
+    free(x);
     free(e);
 }
 
@@ -97,8 +117,8 @@ static void run_inactive(struct net_task *t, struct net_loop *l)
     const struct meta_stream *s = account == NULL ? NULL : meta_stream(account, stream_of(e));
     struct meta_consumer *c = s == NULL ? NULL : meta_consumer(s, name_of(e));
     (void)l;
-    e->stream = names_get(&a->streams, stream_of(e));
-    if (c == NULL || c->created != e->created || e->stream == NULL || refuses_clients(a->node)) {
+    if (c == NULL || c->created != e->created || names_get(&a->streams, stream_of(e)) == NULL ||
+        refuses_clients(a->node)) {
         free(e);
         return;
     }
@@ -107,9 +127,7 @@ static void run_inactive(struct net_task *t, struct net_loop *l)
         free(e);
         return;
     }
-    meta_consumer_drop(c);
-    e->post.fn = run_remove;
-    net_post(e->stream->shard->loop, &e->post);
+    expire_here(e, c);
 }
 
 void js_event_consumer_inactive(struct hosted_consumer *c)

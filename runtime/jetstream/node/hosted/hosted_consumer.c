@@ -519,6 +519,7 @@ struct past {
     struct consumer_replica *replica;
     struct consumer_store *state;
     struct consumer_instance *instance;
+    slice initial; /* the state of a backup */
 };
 
 /* Returns a STARTING consumer without subscriptions, or NULL on allocation failure. */
@@ -583,22 +584,26 @@ static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
     if (past->instance != NULL)
         c->instance = *past->instance;
     internal_sub_resume(&c->box);
-    if ((past->replica != NULL || past->instance != NULL ||
-         consumer_instance_open(&c->instance, s, name, config, created, why)) &&
+    bool opens = past->replica == NULL && past->instance == NULL;
+    bool ok = !opens || consumer_instance_open(&c->instance, s, name, config, created, why);
+    /* A failure deletes only a consumer that this call has created. */
+    bool existed = c->instance.state != NULL && consumer_store_has_state(c->instance.state);
+    if (ok &&
+        consumer_instance_set_initial_state(&c->instance, past->initial, js_shard_wall(s->shard), why) &&
         start_engine(c, name, config, created, past->replica != NULL ? past->state : c->instance.state,
                      why) &&
         (names_put(&s->consumers, consumer_name(c->engine), c) ||
          js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
         return c;
-    hosted_consumer_close(c, CONSUMER_DELETED);
+    hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
     return NULL;
 }
 
 struct hosted_consumer *hosted_consumer_open(struct hosted_stream *s, slice name,
                                              const struct consumer_config *config, int64_t created,
-                                             struct js_failure *why)
+                                             slice state, struct js_failure *why)
 {
-    return begin(s, name, config, created, &(struct past){.replica = NULL}, why);
+    return begin(s, name, config, created, &(struct past){.initial = state}, why);
 }
 
 struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *s, slice name,

@@ -68,9 +68,10 @@ struct hosted_consumer {
 void hosted_consumer_prepare(struct hosted_stream *, slice name, const struct consumer_config *);
 /* Closes the prepared consumers that were not opened, and drops their messages. */
 void hosted_consumers_drop_prepared(struct hosted_stream *);
-/* Creates an R1 consumer, or recovers it from its directory. */
+/* Creates an R1 consumer, or recovers it from its directory. `state` is as for
+ * consumer_instance_set_initial_state. */
 struct hosted_consumer *hosted_consumer_open(struct hosted_stream *, slice name,
-                                             const struct consumer_config *, int64_t created,
+                                             const struct consumer_config *, int64_t created, slice state,
                                              struct js_failure *);
 /* Starts the consumer of a replica that has become the leader. It borrows `state` until it is closed. */
 struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *, slice name,

@@ -10,6 +10,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/confirm.h"
 #include "jetstream/node/hosted/events.h"
+#include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_ids.h"
 #include "jetstream/node/hosted/hosted_schedules.h"
@@ -677,6 +678,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     h->engine = NULL;
     set_state(h, HOSTED_STREAM_CLOSED);
     js_confirm_close(h);
+    js_goals_abandon(h);
     js_task_abandon(h);
     internal_sub_resume(&h->box);
     hosted_stream_unpark(h);

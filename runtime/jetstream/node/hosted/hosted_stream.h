@@ -113,8 +113,13 @@ struct hosted_stream {
 
     const char *restored;     /* while it opens from a backup: the directory of that; else NULL */
     struct js_refill *refill; /* refill.h */
-    bool just_created;        /* a task has created it since the server started */
-    unsigned pending_creates; /* [API loop] tasks and orders in flight that may create it again */
+    bool just_created;        /* a goal has opened it as R1 since the server started */
+
+    /* goal.h */
+    unsigned pending_creates; /* [API loop] goals in flight that may open it again */
+    bool unwanted;            /* [API loop] its latest goal removes it */
+    uint64_t goals_started;   /* of those for the stream itself */
+    struct js_goal *updating; /* those whose update is not durable yet */
 
     /* Orders (clustered_replicas.h) that the API loop has posted, and that this loop has finished. */
     _Atomic uint64_t orders_posted;

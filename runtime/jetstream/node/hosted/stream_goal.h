@@ -1,5 +1,5 @@
-/* stream_goal.h: the one place that opens a stream. A create, a restore, an assignment, a reopening and the
- * start of a server each fill in a goal, and these steps take a NEW or CLOSED stream there:
+/* stream_goal.h: the one place that opens a stream. A goal (goal.h) and the start of a standalone server use
+ * these steps to take a NEW or CLOSED stream there:
  *
  *     step        does                                               may wait for
  *     SUBSCRIBE   makes the engine, the replica and subscriptions    nothing

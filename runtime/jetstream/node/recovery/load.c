@@ -133,7 +133,8 @@ void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
     JS_ASSERT_OWNER(h->shard);
     struct js_failure why = {0};
     for (; c != NULL; c = c->next) {
-        const struct hosted_consumer *opened = hosted_consumer_open(h, c->name, &c->config, c->created, &why);
+        const struct hosted_consumer *opened =
+            hosted_consumer_open(h, c->name, &c->config, c->created, SLICE_EMPTY, &why);
         if (opened == NULL)
             warn(h, c->name, why.text);
         if (opened != NULL && opened->engine != NULL)

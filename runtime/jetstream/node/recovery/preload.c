@@ -4,8 +4,8 @@
 #include "jetstream/cluster/groups/group_load.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/hosted/consumer_instance.h"
+#include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/hosted/open_job.h"
@@ -162,7 +162,7 @@ struct js_preload *js_preload_group(struct hosted_stream *h, const struct replic
 void js_preload_look_ahead(struct hosted_stream *h)
 {
     struct net_task *t = hosted_stream_is_open(h) ? h->deferred.first : NULL;
-    for (int i = 0; i < LOOK_AHEAD && t != NULL && (js_task_look_ahead(t) || js_order_look_ahead(t)); i++)
+    for (int i = 0; i < LOOK_AHEAD && t != NULL && (js_task_look_ahead(t) || js_goal_look_ahead(t)); i++)
         t = t->next;
 }
 

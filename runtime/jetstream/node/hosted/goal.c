@@ -1,0 +1,391 @@
+#include "jetstream/node/hosted/goal.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_source.h"
+#include "jetstream/node/hosted/task_queue.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/preload.h"
+#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+static bool opens_stream(const struct js_goal *g)
+{
+    return g->want == JS_WANT_RUNNING && g->consumer.len == 0;
+}
+
+static bool opens_consumer(const struct js_goal *g)
+{
+    return g->want == JS_WANT_RUNNING && g->consumer.len > 0;
+}
+
+/* The API loop may free the goal before this returns. */
+static void reach(struct js_goal *g, enum js_goal_result result)
+{
+    js_preload_end(&g->preload);
+    g->result = result;
+    g->reached(g, result);
+}
+
+static void fail(struct js_goal *g, enum js_goal_result result, enum js_error error)
+{
+    js_fail(&g->failure, error);
+    reach(g, result);
+}
+
+static void log_regroup(const struct js_goal *g, const char *what, const struct js_failure *why)
+{
+    log_err(g->shard->node->options.log, "JetStream could not %s '%.*s > %.*s%s%.*s': %s", what,
+            LOG_SLICE(g->stream->account->name), LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "",
+            ROOT_TEXT(g->consumer), why->text);
+}
+
+/* ---- streams ---- */
+
+static void stream_opened(struct stream_goal *opening, enum stream_goal_result result)
+{
+    struct js_goal *g = CONTAINER_OF(opening, struct js_goal, opening);
+    if (result == STREAM_GOAL_STOPPED) {
+        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+        return;
+    }
+    g->failure = opening->failure;
+    if (result == STREAM_GOAL_REACHED) {
+        hosted_group_set(&g->stream->group, g->group);
+        g->stream->just_created = g->replica == NULL;
+        hosted_stream_run(g->stream);
+        hosted_stream_wake(g->stream);
+    }
+    reach(g, result == STREAM_GOAL_REACHED ? JS_GOAL_OPENED : JS_GOAL_NOT_OPENED);
+}
+
+static void open_stream(struct js_goal *g)
+{
+    g->opening = (struct stream_goal){.stream = g->stream,
+                                      .shard = g->shard,
+                                      .config = g->config,
+                                      .created = g->created,
+                                      .replica = g->replica,
+                                      .consumers = g->consumers,
+                                      .restored = g->restored,
+                                      .done = stream_opened};
+    stream_goal_reach(&g->opening);
+}
+
+/* Takes an open stream into the wanted Raft group, or out of any. Returns false if it cannot leave its old
+ * group yet. */
+static bool regroup_stream(const struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    struct js_failure why = {0};
+    if (g->replica != NULL && h->replica != NULL && replica_is_in_group(h->replica, g->replica->group)) {
+        if (!g->replica->learner)
+            replica_promote(h->replica);
+        return true;
+    }
+    if (g->replica != NULL && !g->founds) { /* The stream has run on other servers meanwhile. */
+        js_replicas_reset(h);
+        return true;
+    }
+    if (h->replica != NULL && !replica_release(h))
+        return false;
+    if (g->replica == NULL)
+        return true;
+    struct replica_config group = *g->replica;
+    group.waiter = NULL; /* The client waits for the update, too. */
+    if (!replica_adopt(h, &group, &why))
+        log_regroup(g, "replicate", &why);
+    return true;
+}
+
+/* Returns whether the update changes more than where the stream runs. */
+static bool changes_rules(const struct stream_config *old, const struct stream_config *next)
+{
+    struct stream_config moved = *next;
+    moved.num_replicas = old->num_replicas;
+    moved.placement = old->placement;
+    moved.has_placement = old->has_placement;
+    return !stream_config_equal(old, &moved);
+}
+
+static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    struct js_goal *g = ctx, **at = &g->stream->updating;
+    struct hosted_stream *h = g->stream;
+    (void)count;
+    while (*at != g)
+        at = &(*at)->next_updating;
+    *at = g->next_updating;
+    if (failure != NULL) {
+        g->failure = *failure;
+        reach(g, JS_GOAL_FAILED);
+        return;
+    }
+    if (!hosted_source_update(h, js_shard_now(h->shard)) || !hosted_stream_subscribe(h)) {
+        fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
+        return;
+    }
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+        consumer_replica_stream_updated(r);
+    reach(g, JS_GOAL_UPDATED);
+}
+
+static void update_stream(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    struct codec_out meta = js_out();
+    if (g->replica == NULL)
+        hosted_group_set(&h->group, g->group);
+    else if (h->replica != NULL && changes_rules(stream_config(h->engine), g->config))
+        replica_updated(h->replica, g->replica->meta_index);
+    stream_meta_write(&meta, stream_created(h->engine), g->config);
+    if (codec_out_ok(&meta)) {
+        g->next_updating = h->updating;
+        h->updating = g;
+        stream_update(h->engine, g->config, codec_out_slice(&meta), stream_updated, g,
+                      js_shard_now(h->shard));
+    } else {
+        fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
+    }
+    free(meta.ptr);
+}
+
+void js_goals_abandon(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    while (h->updating != NULL) {
+        struct js_goal *g = h->updating;
+        h->updating = g->next_updating;
+        fail(g, h->shard->stopped ? JS_GOAL_INTERRUPTED : JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
+    }
+}
+
+static enum store_rc remove_asset(const struct js_goal *g, enum js_removal_reason why)
+{
+    const struct asset_name name = {g->stream->account->name, g->name, g->consumer};
+    return js_remove(g->shard->node, &(struct js_removal){.why = why, .name = name, .hosted = g->stream});
+}
+
+static void end_stream(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    const struct raft_group *group = h->replica == NULL ? NULL : replica_group(h->replica);
+    g->led = atomic_load(&h->leads) || group == NULL || !js_group_has_live_leader(group);
+    if (g->advises)
+        hosted_consumers_advise_deleted(h);
+    g->rc = g->want == JS_WANT_REMOVED ? remove_asset(g, g->why) : hosted_stream_close(h, false);
+    if (g->rc != STORE_OK)
+        js_fail_text(&g->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(g->rc));
+    reach(g, g->rc == STORE_OK ? JS_GOAL_ENDED : JS_GOAL_FAILED);
+}
+
+static void reconcile_stream(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    bool open = hosted_stream_is_open(h);
+    if (g->serial == 0)
+        g->serial = ++h->goals_started;
+    bool replaced = g->serial != h->goals_started;
+    if (g->want == JS_WANT_CLOSED || g->want == JS_WANT_REMOVED)
+        end_stream(g);
+    else if (!open && (replaced || g->want == JS_WANT_UPDATED))
+        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
+    else if (!open)
+        open_stream(g);
+    else if (replaced)
+        reach(g, JS_GOAL_UPDATED);
+    else if (regroup_stream(g))
+        update_stream(g);
+    else
+        hosted_stream_park(h, &g->post);
+}
+
+/* ---- consumers ---- */
+
+/* Takes the consumer out of a Raft group that is not the wanted one. Deletes its state unless it goes on as
+ * R1, or this server founds the new group. */
+static void regroup_consumer(const struct js_goal *g)
+{
+    struct js_failure why = {0};
+    struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
+    if (r != NULL && g->replica != NULL && consumer_replica_is_in_group(r, g->replica->group)) {
+        if (!g->replica->learner)
+            consumer_replica_promote(r);
+    } else if (g->replica != NULL && !g->founds) {
+        (void)remove_asset(g, JS_REMOVAL_LEFT_GROUP); /* It logs a failure, and the log replaces the state. */
+    } else if (r != NULL && !consumer_replica_release(r, &why)) {
+        log_regroup(g, "scale down to one replica", &why);
+    }
+}
+
+static enum js_goal_result run_replicated(struct js_goal *g)
+{
+    struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
+    if (r != NULL)
+        consumer_replica_update(r, g->consumer_config, g->replica);
+    else if (!consumer_replica_open(g->stream, g->consumer, g->consumer_config, g->created, g->replica,
+                                    &g->failure))
+        return JS_GOAL_NOT_OPENED;
+    g->replica->waiter = NULL;
+    return r != NULL ? JS_GOAL_UPDATED : JS_GOAL_OPENED;
+}
+
+static enum js_goal_result run_alone(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
+    if (c != NULL) {
+        hosted_group_set(&c->group, g->group);
+        return hosted_consumer_update(c, g->consumer_config, &g->failure) ? JS_GOAL_UPDATED : JS_GOAL_FAILED;
+    }
+    c = hosted_consumer_open(h, g->consumer, g->consumer_config, g->created, g->state, &g->failure);
+    if (c == NULL)
+        return JS_GOAL_NOT_OPENED;
+    hosted_group_set(&c->group, g->group);
+    if (g->advises)
+        consumer_advise_action(c->engine, true, js_shard_now(h->shard));
+    return JS_GOAL_OPENED;
+}
+
+static void reconcile_consumer(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    const struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
+    const struct consumer_replica *r = consumer_replica_find(h, g->consumer);
+    assert(g->want != JS_WANT_CLOSED);
+    if (!hosted_stream_is_open(h)) {
+        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
+    } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING) {
+        fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
+    } else if (g->want == JS_WANT_REMOVED) {
+        g->led = c != NULL || !js_group_has_live_leader(consumer_replica_group(r));
+        if (c != NULL)
+            consumer_advise_action(c->engine, false, js_shard_now(h->shard));
+        enum store_rc rc = remove_asset(g, g->why);
+        if (rc != STORE_OK)
+            js_fail_text(&g->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
+        reach(g, rc == STORE_OK ? JS_GOAL_ENDED : JS_GOAL_FAILED);
+    } else {
+        js_preload_offer(g->preload);
+        regroup_consumer(g);
+        reach(g, g->replica != NULL ? run_replicated(g) : run_alone(g));
+    }
+}
+
+/* ---- the order of goals ---- */
+
+static struct js_preload *preload_of(struct js_goal *g)
+{
+    if (g->preload == NULL && opens_consumer(g))
+        g->preload = js_preload_consumer(g->stream, g->consumer, g->consumer_config, g->created, g->replica);
+    return g->preload;
+}
+
+/* Returns true if the goal is in the stream's queue, and runs again when its wait has ended. */
+static bool is_queued(struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    return hosted_stream_defer(h, &g->post) || (g->reopens && hosted_stream_await_groups(h, &g->post)) ||
+           js_preload_await(preload_of(g), &g->post) || hosted_stream_throttle(h, &g->post);
+}
+
+/* [stream's loop] */
+static void reconcile(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    struct hosted_stream *h = g->stream;
+    (void)l;
+    if (g->shard->stopped) {
+        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+        return;
+    }
+    if (is_queued(g)) {
+        if (opens_consumer(g) && g->replica == NULL) /* Its pulls and acks wait, too. */
+            hosted_consumer_prepare(h, g->consumer, g->consumer_config);
+        return;
+    }
+    (g->consumer.len > 0 ? reconcile_consumer : reconcile_stream)(g);
+    if (hosted_stream_is_open(h))
+        hosted_stream_wake(h);
+}
+
+bool js_goal_look_ahead(struct net_task *task)
+{
+    return task->fn == reconcile && preload_of(CONTAINER_OF(task, struct js_goal, post)) != NULL;
+}
+
+/* ---- on the API loop ---- */
+
+static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a)
+{
+    if (!names_reserve(&a->streams))
+        return NULL;
+    struct hosted_stream *h = hosted_stream_new(js_node_next_shard(a->node), a, g->name);
+    if (h != NULL)
+        (void)names_put(&a->streams, slice_str(h->name), h); /* The room is reserved. */
+    return h;
+}
+
+bool js_goal_post(struct js_goal *g, struct js_account *a)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    struct hosted_stream *h = g->last ? names_take(&a->streams, g->name) : names_get(&a->streams, g->name);
+    if (h == NULL && opens_stream(g))
+        h = add_stream(g, a);
+    if (h == NULL)
+        return false;
+    h->pending_creates += opens_stream(g);
+    if (opens_stream(g) || (g->consumer.len == 0 && g->want == JS_WANT_REMOVED))
+        h->unwanted = g->want == JS_WANT_REMOVED;
+    if (g->counted)
+        atomic_fetch_add(&h->orders_posted, 1);
+    g->account = a;
+    g->stream = h;
+    g->shard = h->shard;
+    g->post.fn = reconcile;
+    net_post(h->shard->loop, &g->post);
+    return true;
+}
+
+struct release {
+    struct net_task post; /* first */
+    struct hosted_stream *stream;
+    struct js_shard *shard;
+};
+
+static void run_release(struct net_task *task, struct net_loop *l)
+{
+    const struct release *r = (struct release *)task;
+    (void)l;
+    if (!r->shard->stopped) /* A shard that stops releases all its streams. */
+        hosted_stream_release(r->stream);
+    free(task);
+}
+
+void js_goal_finish(struct js_goal *g)
+{
+    JS_ASSERT_API_LOOP(g->account->node);
+    struct hosted_stream *h = g->stream;
+    if (g->consumer.len > 0 || g->result == JS_GOAL_INTERRUPTED)
+        return;
+    if (!g->last) {
+        if (names_get(&g->account->streams, g->name) != h)
+            return;
+        h->pending_creates -= opens_stream(g);
+        bool gone = g->want == JS_WANT_REMOVED || (g->result == JS_GOAL_NOT_OPENED && g->replica == NULL);
+        if (!gone || h->pending_creates > 0)
+            return;
+        names_take(&g->account->streams, g->name);
+    }
+    struct release *r = malloc(sizeof *r);
+    if (r == NULL)
+        return; /* The stream's memory stays until the shard stops. */
+    *r = (struct release){.post = {.fn = run_release}, .stream = h, .shard = g->shard};
+    net_post(r->shard->loop, &r->post);
+}

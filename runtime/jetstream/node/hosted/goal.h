@@ -1,0 +1,86 @@
+/* goal.h: the one way to create, update, close or remove a stream or a consumer.
+ *
+ * The API loop posts a *goal*, which says what is wanted. On the stream's loop one function compares it with
+ * what is there and takes the next step; docs/internals/jetstream.md has the table. It makes no difference
+ * whether a request, an assignment, a restore, a reopening or a reload has set the goal.
+ *
+ * The goals and tasks of one stream start in the order in which they were posted (task_queue.h). A goal that
+ * has to wait for its stream to leave a Raft group lets later ones pass, and a later goal for the stream
+ * replaces it. */
+#ifndef JETSTREAM_NODE_GOAL_H
+#define JETSTREAM_NODE_GOAL_H
+
+#include "jetstream/node/hosted/stream_goal.h"
+#include "jetstream/node/removal.h"
+
+enum js_want {
+    JS_WANT_RUNNING, /* It runs with this configuration, and is opened or created if necessary. */
+    JS_WANT_UPDATED, /* The same, but only if it is open already. */
+    JS_WANT_CLOSED,  /* The stream is closed, and its files stay. */
+    JS_WANT_REMOVED, /* It is closed, and js_remove has dealt with its files. */
+};
+
+/* The last four come with a failure. */
+enum js_goal_result {
+    JS_GOAL_OPENED,
+    JS_GOAL_UPDATED,
+    JS_GOAL_ENDED,       /* It is closed or removed. */
+    JS_GOAL_NOT_OPENED,  /* Its files stay, if it had any. */
+    JS_GOAL_FAILED,      /* An update or a removal has failed. */
+    JS_GOAL_ABSENT,      /* The stream or consumer to be changed is not open. */
+    JS_GOAL_INTERRUPTED, /* The shard has stopped, so the stream must not be touched. */
+};
+
+/* The caller zeroes a goal and fills in the fields up to `reached`. The goal and all that it points to must
+ * stay valid until js_goal_finish. */
+struct js_goal {
+    enum js_want want;
+    slice name;     /* of the stream */
+    slice consumer; /* empty: the goal is for the stream */
+    const struct stream_config *config;
+    const struct consumer_config *consumer_config;
+    int64_t created;
+    slice group; /* the group's name in a cluster's assignment of an R1 asset */
+    /* NULL for an R1 asset. Its waiter is set to NULL when a replica has taken ownership of that. */
+    struct replica_config *replica;
+    slice state;                      /* a restored consumer's initial state, or empty */
+    bool founds;                      /* the group's log begins with what this server has */
+    bool reopens;                     /* the Raft groups that were closed before must release their files */
+    bool advises;                     /* consumers that are created, or go with the stream, send advisories */
+    bool counted;                     /* it counts in hosted_stream.orders_posted */
+    bool last;                        /* the stream's name is free as soon as the goal is posted */
+    enum js_removal_reason why;       /* of JS_WANT_REMOVED */
+    struct found_consumer *consumers; /* these two as in struct stream_goal */
+    const char *restored;
+    /* [stream's loop] Is called once. The caller then returns to the API loop and calls js_goal_finish. */
+    void (*reached)(struct js_goal *, enum js_goal_result);
+
+    struct js_account *account; /* js_goal_post sets these three */
+    struct hosted_stream *stream;
+    struct js_shard *shard;
+    enum js_goal_result result;
+    struct js_failure failure;
+    enum store_rc rc; /* of closing or removing a stream */
+    bool led;         /* This server led what it has removed, or nobody did, so it replies to the client. */
+
+    struct net_task post; /* private, like the rest */
+    struct stream_goal opening;
+    struct js_preload *preload;
+    uint64_t serial; /* among the goals for the stream itself; 0: it has not started */
+    struct js_goal *next_updating;
+};
+
+/* [API loop] Posts the goal to its stream. JS_WANT_RUNNING for a stream that is not hosted also chooses its
+ * shard. Returns false, and keeps nothing, if there is no such stream or memory is short. */
+bool js_goal_post(struct js_goal *, struct js_account *);
+/* [API loop] Ends a goal that was reached. It releases a stream that was removed, or an R1 stream that could
+ * not be opened, unless a later goal is to open it again. A consumer's goal does not need this call. */
+void js_goal_finish(struct js_goal *);
+
+/* [stream's loop] Ends the updates in progress of a stream that has closed. */
+void js_goals_abandon(struct hosted_stream *);
+/* [stream's loop] Examines a deferred task for preload.h. Returns true if it is a goal that opens a consumer
+ * and has a preload, which this call starts if necessary. */
+bool js_goal_look_ahead(struct net_task *);
+
+#endif
