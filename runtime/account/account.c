@@ -25,6 +25,7 @@ struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, 
     answers_init(&a->answers);
     atomic_init(&a->refs, 1);
     a->id = id;
+    a->rates.users.seed = seed;
     a->slots = slots;
     memcpy(a->bytes, name.ptr, name.len);
     a->name = slice_make(a->bytes, name.len);
@@ -123,6 +124,7 @@ static void account_dead(struct epoch_node *node)
     struct account *a = CONTAINER_OF(node, struct account, dead);
     sublist_free(a->sublist);
     answers_free(&a->answers);
+    rate_buckets_free(&a->rates);
     for (struct account_place *p; (p = a->places) != NULL; free(p))
         a->places = p->next;
     free(a->cells);

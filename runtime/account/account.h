@@ -10,6 +10,7 @@
 #define ACCOUNT_ACCOUNT_H
 
 #include "account/answers.h"
+#include "account/rate.h"
 #include "base/ledger.h"
 #include "interest/sublist.h"
 
@@ -69,6 +70,7 @@ struct account {
     _Atomic int64_t max_subscriptions; /* limits of each connection; -1: unlimited */
     _Atomic int64_t max_payload;
     _Atomic int64_t clients_ever; /* connections that were ever bound */
+    struct rate_buckets rates;
     _Atomic bool system;
     unsigned slots; /* cells */
     struct account_cell *cells;

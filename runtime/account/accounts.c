@@ -22,6 +22,8 @@ struct accounts {
     struct account **accounts; /* $G, the configured ones, $SYS when it was made */
     struct account_limits *limits;
     struct account_jetstream *jetstream;
+    struct rate_limit *rates;
+    struct rate_limit default_rate;
     struct jwt **claims; /* or NULL each */
     struct trust *trust;
     struct callout_config *callout;
@@ -137,8 +139,10 @@ static bool add_accounts(struct builder *b)
     t->limits = calloc(max, sizeof(*t->limits));
     t->jetstream = calloc(max, sizeof(*t->jetstream));
     t->claims = calloc(max, sizeof(struct jwt *));
-    if (t->accounts == NULL || t->limits == NULL || t->jetstream == NULL || t->claims == NULL ||
-        !name_index_init(&t->account_index, max, random64(b)))
+    t->rates = calloc(max, sizeof(*t->rates));
+    t->default_rate = cfg->default_rate;
+    if (t->accounts == NULL || t->rates == NULL || t->limits == NULL || t->jetstream == NULL ||
+        t->claims == NULL || !name_index_init(&t->account_index, max, random64(b)))
         return no_memory(b);
     if (!add_account(b, SLICE_LIT(ACCOUNT_GLOBAL), SLICE_EMPTY, &unlimited))
         return false;
@@ -149,6 +153,7 @@ static bool add_accounts(struct builder *b)
     for (size_t i = 0; i < cfg->account_count; i++) {
         struct jwt *claims = cfg->accounts[i].claims;
         t->jetstream[t->account_count] = cfg->accounts[i].jetstream;
+        t->rates[t->account_count] = cfg->accounts[i].rate;
         t->claims[t->account_count] = claims == NULL ? NULL : jwt_ref(claims);
         if (!add_account(b, cfg->accounts[i].name, cfg->accounts[i].nkey, &cfg->accounts[i].limits))
             return false;
@@ -321,6 +326,7 @@ static bool add_user(struct builder *b, const struct user_config *uc)
     u->password = keep(t, uc->password);
     u->bcrypt = accounts_is_bcrypt(u->password);
     u->proxy_required = uc->proxy_required;
+    u->rate = uc->rate;
     u->connection_types = uc->connection_types == 0 ? ALL_CONN_TYPES : uc->connection_types;
     u->cert_only = !u->is_nkey && u->password.len == 0 && (u->connection_types & b->cfg->tls_map_types) != 0;
     u->account = accounts_find(t, account);
@@ -449,6 +455,7 @@ static void table_dead(struct epoch_node *node)
     free(t->accounts);
     free(t->limits);
     free(t->jetstream);
+    free(t->rates);
     free(t->users);
     free(t->bytes);
     proxies_unref(t->proxies);
@@ -545,6 +552,22 @@ const struct account_jetstream *accounts_jetstream_of(const struct accounts *t, 
     return e != NULL ? &t->jetstream[e->at] : NULL;
 }
 
+struct rate_limit accounts_rate_of(const struct accounts *t, slice name)
+{
+    const struct name_entry *e = name_index_at(&t->account_index, name);
+    struct rate_limit limit = {.given = false};
+    if (e != NULL && t->claims[e->at] != NULL)
+        rate_tags_read(&t->claims[e->at]->tags, &limit); /* check_jwt has refused unreadable tags */
+    else if (e != NULL)
+        limit = t->rates[e->at];
+    return limit;
+}
+
+const struct rate_limit *accounts_default_rate(const struct accounts *t)
+{
+    return &t->default_rate;
+}
+
 const struct sharing *accounts_sharing(const struct accounts *t)
 {
     return t->sharing;
@@ -586,6 +609,11 @@ const struct user *accounts_user_at(const struct accounts *t, size_t i)
 const struct user *accounts_no_auth(const struct accounts *t)
 {
     return t->no_auth;
+}
+
+bool accounts_is_hidden_user(const struct accounts *t, slice name)
+{
+    return t->no_auth_hidden && slice_eq(t->no_auth->name, name);
 }
 
 const struct accounts_single *accounts_single(const struct accounts *t)

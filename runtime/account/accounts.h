@@ -44,6 +44,7 @@ struct account_config {
     slice name; /* not $G */
     slice nkey; /* may be empty */
     struct account_limits limits;
+    struct rate_limit rate; /* in operator mode the tags of `claims` hold it */
     struct account_jetstream jetstream;
     const struct export_config *exports;
     size_t export_count;
@@ -64,6 +65,7 @@ struct user_config {
     const struct permissions_config *permissions; /* NULL: everything allowed. Equal pointers are shared */
     unsigned connection_types;                    /* ACCOUNT_CONN_*; 0: all */
     bool proxy_required;                          /* only through a trusted proxy */
+    struct rate_limit rate;
 };
 
 struct accounts_config {
@@ -83,8 +85,9 @@ struct accounts_config {
     slice no_auth_user;   /* name or nkey of one of the users */
     slice system_account; /* empty: $SYS, made when not configured */
     bool no_system_account;
-    bool authorization_block; /* the file has one: anonymous access is not kept up (22.3) */
-    unsigned tls_map_types;   /* ACCOUNT_CONN_* of the listeners that have verify_and_map */
+    struct rate_limit default_rate; /* of each user that has no limit, in an account that has none */
+    bool authorization_block;       /* the file has one: anonymous access is not kept up (22.3) */
+    unsigned tls_map_types;         /* ACCOUNT_CONN_* of the listeners that have verify_and_map */
     /* Operator mode: users bring tokens, and what accounts give each other in vain is left out. NULL: none.
      * The table takes a reference. */
     struct trust *trust;
@@ -109,6 +112,7 @@ struct user {
     unsigned connection_types; /* not 0: all are spelled out */
     bool cert_only; /* no password, and a mapping listener serves it: elsewhere it may not log in (7.4) */
     bool proxy_required;
+    struct rate_limit rate;
     struct account *account;
     struct permissions *permissions; /* may be NULL */
 };
@@ -169,6 +173,10 @@ const struct account_jetstream *accounts_jetstream(const struct accounts *t, siz
 /* The same by its name; NULL: there is none. */
 const struct account_jetstream *accounts_jetstream_of(const struct accounts *t, slice name);
 
+/* Returns the rate limit that the configuration or its JWT gives the account. */
+struct rate_limit accounts_rate_of(const struct accounts *t, slice name);
+const struct rate_limit *accounts_default_rate(const struct accounts *t);
+
 /* Operator mode, or NULL: whom the table trusts, and the claims of an account. */
 struct trust *accounts_trust(const struct accounts *t);
 struct jwt *accounts_claims(const struct accounts *t, slice account);
@@ -186,6 +194,9 @@ const struct user *accounts_user_at(const struct accounts *t, size_t i);
 
 /* Whom connections without credentials become; NULL when there is no such user. */
 const struct user *accounts_no_auth(const struct accounts *t);
+
+/* Returns whether the name is that of the hidden user, whom anonymous clients become. */
+bool accounts_is_hidden_user(const struct accounts *t, slice name);
 
 /* The single forms; empty when not configured. */
 struct accounts_single {

@@ -77,6 +77,8 @@ static enum auth_verdict accept(struct auth *a, struct account *account, struct 
         return refuse(a);
     a->permissions = permissions == NULL ? NULL : permissions_ref(permissions);
     a->user = user == NULL ? SLICE_EMPTY : user->name;
+    if (user != NULL)
+        a->rate = user->rate;
     a->verdict = AUTH_OK;
     return a->verdict;
 }

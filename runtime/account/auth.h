@@ -74,9 +74,10 @@ struct auth {
     /* With AUTH_OK: */
     struct account *account; /* a reference of the caller's: account_bind it, then account_unref this one */
     struct permissions *permissions; /* a reference of the caller's; NULL: everything allowed */
-    slice user;   /* who it became: a configured name or nkey; empty for token and none. Until epoch_leave */
-    bool no_auth; /* became the no_auth_user */
-    bool certificate; /* is the user whom the certificate names */
+    slice user; /* who it became: a configured name or nkey; empty for token and none. Until epoch_leave */
+    struct rate_limit rate; /* of that configured user */
+    bool no_auth;           /* became the no_auth_user */
+    bool certificate;       /* is the user whom the certificate names */
     /* That user, or the no_auth_user: somebody whom CONNECT did not name. With AUTH_REFUSED, too. Until
      * epoch_leave; NULL: nobody. */
     const struct user *unnamed;

@@ -2,6 +2,7 @@
 
 #include "account/callout.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define SECOND INT64_C(1000000000)
@@ -63,6 +64,51 @@ void principal_set_limits(struct principal *p, int64_t server_payload, uint32_t 
     subs = tighter(subs, server_subs > 0 ? (int64_t)server_subs : -1);
     p->max_payload = payload < 0 || payload > UINT32_MAX ? UINT32_MAX : (uint32_t)payload;
     p->max_subs = subs < 0 || subs > UINT32_MAX ? 0 : (uint32_t)subs;
+}
+
+/* ---- rate limits ---- */
+
+bool principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
+                        const struct principal_user *user)
+{
+    const struct login *login = principal_login(p);
+    const struct rate_limit account = accounts_rate_of(t, p->account->name);
+    const struct rate_limit *fallback = accounts_default_rate(t);
+    struct principal_user u = {.name = SLICE_EMPTY};
+    if (login != NULL) {
+        /* An auth callout service issues a JWT for each connection, and only the name says who it is. */
+        u.name = login->called_out ? login->user->name : login->user->subject;
+        rate_tags_read(&login->user->tags, &u.rate); /* check_jwt has refused unreadable tags */
+    } else if (user != NULL && !accounts_is_hidden_user(t, user->name)) {
+        u = *user;
+    }
+    if (!account.given && p->account != accounts_system(t) && rate_limit_applies(fallback)) {
+        if (!u.rate.given)
+            u.rate = *fallback;
+        else if (accounts_trust(t) !=
+                 NULL) /* a tenant signs its users' tags, and must not lift the default */
+            u.rate = rate_limit_within(&u.rate, fallback);
+    }
+    bool changed;
+    if (!rate_gate_set(&p->rate, &p->account->rates, u.name, &u.rate, &account, c->loop->now, &changed))
+        return false;
+    if (changed)
+        net_conn_end_pause(c);
+    return true;
+}
+
+void principal_end_rate(struct principal *p)
+{
+    rate_gate_free(p->rate);
+    p->rate = NULL;
+}
+
+bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size)
+{
+    int64_t until = rate_gate_take(p->rate, size, c->loop->now);
+    if (until != 0 && !net_conn_pause(c, until))
+        c->handler->down(c, NET_DOWN_NO_MEMORY, -ENOMEM);
+    return until == 0;
 }
 
 /* ---- the JWT and its expiry ---- */

@@ -11,8 +11,7 @@
 #define ACCOUNT_PRINCIPAL_H
 
 #include "account/login.h"
-#include "net/loop.h"
-#include "net/outbox.h"
+#include "net/conn.h"
 
 struct principal {
     struct account *account;   /* bound by the connection (account_bind); NULL: not yet, or no more */
@@ -20,6 +19,7 @@ struct principal {
     struct permissions_cache *publish_cache;
     struct permissions_replies replies; /* the reply subjects that allow_responses has opened */
     struct principal_login *login;      /* private; NULL: it logged in without a JWT */
+    struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
     uint32_t max_payload;               /* bytes; UINT32_MAX: no limit */
     uint32_t max_subs;                  /* 0: no limit, unless ... */
@@ -53,6 +53,27 @@ static inline bool principal_is_full(const struct principal *p, size_t count)
 {
     return p->no_subs || (p->max_subs > 0 && count >= p->max_subs);
 }
+
+/* ---- rate limits ---- */
+
+/* A user of the configuration. An empty name makes the connection a user of its own. */
+struct principal_user {
+    slice name;
+    struct rate_limit rate;
+};
+
+/* [online] Sets the rate limits of a principal that has an account, and ends the connection's pause if they
+ * have changed. `user` counts only if it logged in without a JWT, and may then be NULL for an anonymous one.
+ * Returns false on allocation failure: the connection must then be closed. */
+bool principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
+                        const struct principal_user *user);
+/* Removes the rate limits. Call it before the principal leaves its account. */
+void principal_end_rate(struct principal *p);
+
+/* For a principal with `rate`: returns whether it may publish a message of `size` bytes now. If not, the
+ * connection is paused, and the caller must leave the message unread and ask again when it is offered next.
+ */
+bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size);
 
 /* ---- the JWT and its expiry ---- */
 

@@ -213,7 +213,6 @@ void client_close(struct client *c, enum close_reason why)
     struct net_loop *l = c->conn.loop;
     net_disarm(l, &c->auth_timer);
     net_disarm(l, &c->ping_timer);
-    net_disarm(l, &c->stall_timer);
     client_auth_cancel(c);
     if (c->speech != NULL)
         c->speech->last_words(c, why);
@@ -413,6 +412,8 @@ void client_started(struct client *c)
     if (own != NULL && own->auth_timeout > 0)
         timeout = own->auth_timeout;
     c->stage = STAGE_OPEN;
+    if (!c->auth_required && !client_set_rate(c, NULL)) /* it may publish without a CONNECT */
+        return;
     if (c->auth_required)
         net_arm(c->conn.loop, &c->auth_timer, c->conn.loop->now + timeout, client_auth_timeout, c);
     if (c->speech == NULL)

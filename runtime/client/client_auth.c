@@ -15,6 +15,7 @@
 void client_unbind(struct client *c)
 {
     struct epoch_reader *r = &c->conn.loop->reader;
+    principal_end_rate(&c->principal);
     if (c->principal.account != NULL)
         account_unbind(c->principal.account, r);
     c->principal.account = NULL;
@@ -25,8 +26,10 @@ void client_unbind(struct client *c)
 bool client_bind(struct client *c, struct account *account, struct permissions *perms)
 {
     struct principal *p = &c->principal;
-    if (p->account != account)
+    if (p->account != account) {
         client_drop_all_subs(c); /* they belong to the account that it leaves */
+        principal_end_rate(p);
+    }
     if (p->account == account && !c->authenticated && p->perms == NULL && perms == NULL) {
         client_settings_changed(c);
         return true;
@@ -39,11 +42,22 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
     if (p->account != NULL)
         account_unbind(p->account, &c->conn.loop->reader);
     p->account = NULL;
-    if (!(stays ? account_bind_again(account) : account_bind(account)))
+    if (!(stays ? account_bind_again(account) : account_bind(account))) {
+        principal_end_rate(p);
         return false;
+    }
     p->account = account;
     client_settings_changed(c);
     return true;
+}
+
+bool client_set_rate(struct client *c, const struct principal_user *user)
+{
+    if (principal_set_rate(&c->principal, &c->conn, accounts_now(&c->host->accounts), user))
+        return true;
+    client_log(c, LOG_ERR, "out of memory");
+    client_close(c, CLOSE_AUTH);
+    return false;
 }
 
 /* ---- what is checked ---- */

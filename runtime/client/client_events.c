@@ -1,3 +1,4 @@
+#include "client/client_principal.h"
 #include "client/client_private.h"
 
 #include <midge/info.h>
@@ -234,14 +235,6 @@ static __attribute__((noinline)) void on_event(struct client *c, const struct co
     }
 }
 
-static void on_stall_end(void *ctx)
-{
-    struct client *c = ctx;
-    char text[CODEC_DURATION_TEXT];
-    client_log(c, LOG_DBG, "Timed out of fast producer stall (%s)", client_duration(c->stall_wait, text));
-    net_conn_resume(&c->conn);
-}
-
 /* A consumer is nearly full: hold this publisher back before its next message, within the read's budget. */
 static __attribute__((noinline)) void stall(struct client *c)
 {
@@ -250,11 +243,11 @@ static __attribute__((noinline)) void stall(struct client *c)
     if (wait <= 0)
         return;
     c->stall_budget -= wait;
-    c->stall_wait = wait;
     c->stalls++;
     counter_add(&client_loop(c)->counters.stalled, 1);
-    net_conn_park(&c->conn);
-    net_arm(c->conn.loop, &c->stall_timer, c->conn.loop->now + wait, on_stall_end, c);
+    char text[CODEC_DURATION_TEXT];
+    client_log(c, LOG_DBG, "Timed out of fast producer stall (%s)", client_duration(wait, text));
+    net_conn_pause(&c->conn, c->conn.loop->now + wait);
 }
 
 static bool may_go_on(const struct client *c)
@@ -262,19 +255,13 @@ static bool may_go_on(const struct client *c)
     return !c->conn.closing && c->conn.parked == 0 && c->stage == STAGE_OPEN && c->conn.sink == NULL;
 }
 
-static void on_rest_end(void *ctx)
-{
-    struct client *c = ctx;
-    net_conn_resume(&c->conn);
-}
-
 /* It is a little ahead of who takes its messages. Nobody is told: there is no slow consumer. */
 static void rest(struct client *c, size_t read)
 {
     int64_t until = c->conn.loop->now + c->origin.stall;
     c->origin.stall = 0;
-    if (read >= REST_READ && may_go_on(c) && net_arm(c->conn.loop, &c->stall_timer, until, on_rest_end, c))
-        net_conn_park(&c->conn);
+    if (read >= REST_READ && may_go_on(c))
+        net_conn_pause(&c->conn, until);
 }
 
 /* The bytes are what a stall or a job left over, not a new read. */
@@ -295,6 +282,18 @@ static void begin_read(struct client *c)
     c->stall_budget = STALL_BUDGET;
 }
 
+/* Returns whether the next event of `in` may be handled now. A copy of the parser looks at it, so a publish
+ * that must wait for the rate limit stays unread, with its payload. */
+static __attribute__((noinline)) bool is_within_rate(struct client *c, slice in)
+{
+    struct codec_client parser = c->parser;
+    struct codec_client_event ev;
+    if (codec_client_next(&parser, &in, &ev) != CODEC_EVENT ||
+        (ev.kind != CODEC_CLIENT_PUB && ev.kind != CODEC_CLIENT_HPUB && ev.kind != CODEC_CLIENT_HMSG))
+        return true;
+    return ev.pub.size > c->principal.max_payload || client_within_rate(c, ev.pub.size);
+}
+
 size_t client_bytes(struct net_conn *conn, slice all)
 {
     struct client *c = client_of(conn);
@@ -308,8 +307,12 @@ size_t client_bytes(struct net_conn *conn, slice all)
     const uint8_t *prefetched = in.ptr;
     if (!is_leftover(conn, all))
         begin_read(c);
+    struct delivery *d = client_delivery(c);
+    delivery_begin_read(d);
     while (may_go_on(c)) {
         struct codec_client_event ev;
+        if (delivery_yields(d, &c->conn, in) || (c->principal.rate != NULL && !is_within_rate(c, in)))
+            break;
         enum codec_rc rc = codec_client_next(&c->parser, &in, &ev);
         if (rc != CODEC_EVENT) {
             if (rc == CODEC_ERROR)

@@ -47,7 +47,9 @@ static void on_ping_timer(void *ctx)
     struct client *c = ctx;
     const struct client_settings *s = client_settings(c->host);
     client_log(c, LOG_DBG, "Client Ping Timer");
-    if (is_lively(c, client_ping_interval(c))) {
+    if (rate_gate_held_since(c->principal.rate, c->conn.loop->now - client_ping_interval(c))) {
+        c->pings_out = 0; /* its PONGs wait behind the messages that the server does not read yet */
+    } else if (is_lively(c, client_ping_interval(c))) {
         client_log(c, LOG_DBG, "Delaying PING due to remote client data or ping %llds ago",
                    (long long)((c->conn.loop->now - c->last_active) / SECOND));
     } else if (c->pings_out + 1 > s->ping_max) {

@@ -19,6 +19,10 @@ static inline uint32_t client_max_payload(const struct client *c)
     return c->principal.max_payload;
 }
 
+/* Returns whether the client's rate limits let a message of `size` bytes pass now. If not, the connection is
+ * paused, and the caller must leave the message unread. */
+bool client_within_rate(struct client *c, uint32_t size);
+
 /* Returns whether the client may publish to the (mapped) subject, by the same rules as client_admit: reserved
  * subjects, the publish lists and allow_responses. A true result uses up one allowed response. Logs nothing.
  */

@@ -120,6 +120,9 @@ void client_unbind(struct client *c);
 void client_identity(struct client *c, char text[AUTH_NOTE_MAX]);
 void client_settings_changed(struct client *c);
 bool client_bind(struct client *c, struct account *account, struct permissions *perms);
+/* Applies the rate limits of its account and user (principal_set_rate). Returns false when it has closed the
+ * client. */
+bool client_set_rate(struct client *c, const struct principal_user *user);
 
 /* client_callout.c */
 void client_callout_ignore(void *ctx, struct client_callout_result *r);

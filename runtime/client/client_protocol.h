@@ -86,13 +86,11 @@ struct client {
     char *first_label;     /* the one without, kept for who may be reading it */
     struct net_timer auth_timer; /* auth timeout; before that TLS timeouts */
     struct net_timer ping_timer;
-    struct net_timer stall_timer;
     int64_t start, last_active; /* monotonic ns */
     int64_t start_wall;         /* the same start in ns of Unix time */
     int64_t rtt;                /* ns; 0: not measured */
     int64_t rtt_start;          /* when the last PING was sent; 0: none yet */
     int64_t stall_budget;       /* ns left of this read's 10 ms */
-    int64_t stall_wait;         /* ns of the wait under way */
     uint64_t consumed;          /* bytes of the stream that the parser is done with */
     uint64_t in_msgs, in_bytes;
     uint64_t stalls; /* how often it was held back as a fast producer */

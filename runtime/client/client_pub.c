@@ -87,6 +87,15 @@ static __attribute__((noinline)) void refuse_size(struct client *c, const struct
     client_close(c, CLOSE_MAX_PAYLOAD);
 }
 
+bool client_within_rate(struct client *c, uint32_t size)
+{
+    if (c->principal.rate == NULL || principal_within_rate(&c->principal, &c->conn, size))
+        return true;
+    if (!c->conn.closing && rate_gate_view(c->principal.rate).waits == 1)
+        client_log(c, LOG_INF, "Rate limit reached; reading more slowly");
+    return false;
+}
+
 bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice have)
 {
     if (pub->size > c->principal.max_payload) {

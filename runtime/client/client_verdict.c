@@ -154,6 +154,8 @@ static bool is_with_service(const struct client *c)
 void client_stays(struct client *c)
 {
     c->no_callout = is_with_service(c);
+    if (!client_set_rate(c, NULL))
+        return;
     if (accounts_trust(accounts_now(&c->host->accounts)) != NULL)
         client_follow_streams(c); /* with the same account JWT its limits are the same */
     else
@@ -193,6 +195,8 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         client_log(c, LOG_ERR, "%s", full);
         return;
     }
+    if (!client_set_rate(c, &(struct principal_user){t->auth.user, t->auth.rate}))
+        return;
     c->authenticated = true;
     c->no_callout = is_with_service(c);
     if (!t->from_verb && !t->again && t->request.login == NULL)

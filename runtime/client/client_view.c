@@ -86,6 +86,7 @@ void client_view_numbers(struct client_view *v, const struct client *c)
     v->in_msgs = c->in_msgs;
     v->in_bytes = c->in_bytes;
     v->stalls = c->stalls;
+    v->rate = rate_gate_view(c->principal.rate);
     v->sub_count = c->subs.count;
     v->rtt = c->speech != NULL ? 0 : c->rtt;
     outbox_lock(o);

@@ -46,6 +46,7 @@ struct client_view {
     bool leaf;        /* a leaf node or hub, made by the fabric or who looks at it: it has no `kind` */
     uint64_t pending; /* bytes */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
+    struct rate_view rate;
     uint64_t sub_count;
     slice ip, name, mqtt_client, lang, version, tls_version, tls_cipher, user, account;
     slice jwt, issuer_key, account_tag; /* operator mode; account_tag: its name else */

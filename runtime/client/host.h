@@ -56,9 +56,11 @@ struct client_settings {
     uint32_t max_sub_tokens; /* 0: no limit */
     int64_t ping_interval;   /* ns */
     uint32_t ping_max;
-    int64_t write_deadline; /* ns */
-    bool write_retry;       /* write_timeout: retry instead of close */
-    bool no_stall;          /* no_fast_producer_stall */
+    int64_t write_deadline;                    /* ns */
+    bool write_retry;                          /* write_timeout: retry instead of close */
+    const struct rate_limit *leaf_login_rates; /* of the leaf listener's own users, in their order */
+    size_t leaf_login_count;
+    bool no_stall; /* no_fast_producer_stall */
     bool headers;
     int64_t auth_timeout; /* ns */
     bool trace_headers;

@@ -342,6 +342,7 @@ static inline uint32_t deliver_all(struct delivery *d, struct origin *from, stru
 {
     struct delivery_level *l = &d->levels[d->depth];
     const struct payload before = payload_of(m);
+    d->offers += l->result.plain_count + l->result.group_count;
     uint32_t n = from->requeued ? 0 : deliver_plain(d, from, &l->result, m);
     if (l->result.group_count > 0)
         n += deliver_groups(d, from, m);

@@ -20,10 +20,12 @@
 
 #include "account/account.h"
 #include "delivery/message.h"
-#include "net/loop.h"
+#include "net/conn.h"
 #include <midge/memory.h>
 
 enum { DELIVERY_DEPTH_MAX = 16 };
+/* Subscriptions that one connection's messages may reach before the loop serves the others; a few ms. */
+enum { DELIVERY_OFFERS_PER_READ = 131072 };
 
 /* The kind of receiver that a subscription's `target` points to. */
 enum delivery_kind {
@@ -229,6 +231,7 @@ struct delivery {
     uint64_t rng;
     struct account *account; /* the account of the current message, for statistics; NULL: none */
     unsigned depth;          /* the number of enclosing publishes */
+    size_t offers;           /* subscriptions and queue groups that were matched since delivery_begin_read */
     /* The generation of the accounts table whose imports apply to the current message. */
     uint64_t generation;
     const struct import_step *steps;       /* the imports that the message has passed */
@@ -250,6 +253,19 @@ void delivery_host_free(struct delivery_host *h);
 static inline struct delivery *delivery_on(struct delivery_host *h, const struct net_loop *l)
 {
     return &h->per_loop[l->slot];
+}
+
+/* [loop] Starts the budget of the bytes that a connection is about to parse. */
+static inline void delivery_begin_read(struct delivery *d)
+{
+    d->offers = 0;
+}
+
+/* [loop] Pauses the connection until the next turn if its messages have used up that budget and `unread`
+ * holds more. Returns whether it did. */
+static inline bool delivery_yields(const struct delivery *d, struct net_conn *c, slice unread)
+{
+    return d->offers > DELIVERY_OFFERS_PER_READ && unread.len > 0 && net_conn_pause(c, c->loop->now);
 }
 
 /* Returns whether a message on `subject` must be passed to host->screen. */

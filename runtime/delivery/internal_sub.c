@@ -38,6 +38,8 @@ static enum delivery_verdict letter_take(struct delivery *d, struct origin *from
     struct internal_sub *box = (struct internal_sub *)sub->target;
     if ((from->self == box && from->no_echo) || sub_closed(sub) || (box->wants != NULL && !box->wants(m)))
         return DELIVERY_NO;
+    if (box->choose != NULL)
+        box = box->choose(box, sub->max, m);
     struct body *shared = message_share(m);
     struct internal_msg *l = mailbox_room(&box->mail, room_for(m, shared));
     if (l == NULL)

@@ -29,6 +29,9 @@ struct internal_sub {
     void (*gone)(struct internal_sub *box);
     /* [any loop] An optional filter that returns whether to queue the message. It must be pure. */
     bool (*wants)(const struct message *m);
+    /* [any loop] Optional. Returns the queue of the same owner that takes the message in place of this one,
+     * or this one. It must be pure. Queues are read in turn, so a flood in one does not delay the others. */
+    struct internal_sub *(*choose)(struct internal_sub *box, uint32_t tag, const struct message *m);
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* of subscriptions that follow imported streams */
 };

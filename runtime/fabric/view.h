@@ -4,6 +4,8 @@
 #ifndef FABRIC_VIEW_H
 #define FABRIC_VIEW_H
 
+#include "account/rate.h"
+
 #include <midge/memory.h>
 #include <midge/slice.h>
 #include <stdbool.h>
@@ -45,6 +47,7 @@ struct leaf_view {
     slice compression;
     int64_t rtt; /* ns; 0: not measured yet */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, subscriptions;
+    struct rate_view rate;
     struct codec_out subjects; /* the peer's subscribed subjects, each ended by NUL, if requested */
 };
 

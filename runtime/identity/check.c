@@ -1,5 +1,6 @@
 #include "identity/check.h"
 
+#include "identity/rate_tags.h"
 #include "base/zone.h"
 #include "identity/restrictions.h"
 #include <midge/quote.h>
@@ -164,8 +165,18 @@ static void check_response(struct check *c, const struct jwt *t)
     check_account_key(c, r->issuer_account, "issuer_account");
 }
 
+static void check_rate_tags(struct check *c, const struct jwt *t)
+{
+    struct rate_limit limit;
+    slice bad = rate_tags_read(&t->tags, &limit);
+    if (bad.len > 0)
+        check_quoted(c, "tag ", bad, " is not a valid rate limit");
+}
+
 void check_jwt(struct check *c, const struct jwt *t)
 {
+    if (t->kind == JWT_ACCOUNT || t->kind == JWT_USER)
+        check_rate_tags(c, t);
     if (t->kind == JWT_ACCOUNT) {
         check_account(c, t);
     } else if (t->kind == JWT_USER) {

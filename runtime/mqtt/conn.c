@@ -211,7 +211,9 @@ static size_t on_bytes(struct client *c, slice all)
     struct mqtt *m = mqtt_of(c);
     slice in = all;
     c->last_active = c->conn.loop->now;
-    while (!c->conn.closing && c->conn.parked == 0 && in.len > 0) {
+    delivery_begin_read(client_delivery(c));
+    while (!c->conn.closing && c->conn.parked == 0 && in.len > 0 &&
+           !delivery_yields(client_delivery(c), &c->conn, in)) {
         struct codec_mqtt_event ev;
         m->parser.max_packet = m->parser.connected && !mqtt_is_v5(c) &&
                                        client_max_payload(c) < CODEC_MQTT_LENGTH_MAX - TOPIC_ROOM
@@ -227,7 +229,8 @@ static size_t on_bytes(struct client *c, slice all)
             break;
         }
         if (rc == CODEC_EVENT && ev.type == CODEC_MQTT_PUBLISH &&
-            (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish))) {
+            (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish) ||
+             !client_within_rate(c, (uint32_t)(ev.publish.properties.len + ev.publish.size)))) {
             m->parser = parser; /* it is read again from its beginning */
             in = before;
             break;

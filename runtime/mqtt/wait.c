@@ -39,11 +39,6 @@ static bool has_unready_subscriber(struct client *c, slice topic)
     return found;
 }
 
-static void resume(void *client)
-{
-    net_conn_resume(&((struct client *)client)->conn);
-}
-
 bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p)
 {
     struct mqtt *m = mqtt_of(c);
@@ -52,10 +47,8 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
         return false;
     int64_t waited = m->waits_since == 0 ? 0 : now - m->waits_since;
     if (atomic_load_explicit(&m->account->subscribing, memory_order_relaxed) > 0 && waited < WAIT_MAX &&
-        has_unready_subscriber(c, p->topic) &&
-        net_arm(c->conn.loop, &c->stall_timer, now + WAIT_POLL, resume, c)) {
+        has_unready_subscriber(c, p->topic) && net_conn_pause(&c->conn, now + WAIT_POLL)) {
         m->waits_since = now - waited;
-        net_conn_park(&c->conn);
         return true;
     }
     m->waits_since = 0;

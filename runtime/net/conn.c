@@ -350,6 +350,29 @@ void net_conn_resume(struct net_conn *c)
         read_soon(c);
 }
 
+static void on_pause_end(void *conn)
+{
+    net_conn_resume(conn);
+}
+
+bool net_conn_pause(struct net_conn *c, int64_t until)
+{
+    bool paused = net_timer_armed(&c->pause_timer);
+    if (c->closing)
+        return true;
+    if (!net_arm(c->loop, &c->pause_timer, until > c->loop->now ? until : c->loop->now + 1, on_pause_end, c))
+        return false;
+    if (!paused)
+        net_conn_park(c);
+    return true;
+}
+
+void net_conn_end_pause(struct net_conn *c)
+{
+    if (net_timer_armed(&c->pause_timer))
+        net_conn_pause(c, c->loop->now); /* moving a timer needs no memory */
+}
+
 void net_conn_sink(struct net_conn *c, struct body *b, size_t at)
 {
     c->sink = b;
@@ -732,6 +755,7 @@ void net_conn_close_now(struct net_conn *c, bool reset)
         struct net_loop *l = c->loop;
         net_direct_end(c);
         net_disarm(l, &c->write_timer);
+        net_disarm(l, &c->pause_timer);
         if (c->tls != NULL) {
             net_disarm(l, net_tls_again_timer(c->tls));
             net_tls_free(c->tls);

@@ -77,6 +77,7 @@ struct net_conn {
     int64_t linger_until;         /* of a closing one; ns */
     struct epoch_node dead;       /* when it is closed: others may still look at it for a while */
     struct net_timer write_timer; /* write deadline, or how long a closing one may linger */
+    struct net_timer pause_timer; /* armed during net_conn_pause */
     unsigned parked;              /* > 0: nothing is read or parsed */
     unsigned holds;               /* > 0: its memory stays when it is closed */
     bool started, closing, gone, late;
@@ -115,6 +116,13 @@ void net_conn_tls_back(struct net_conn *c);
 /* Stop and resume parsing. Counted. net_conn_resume parses what waits before it returns. */
 void net_conn_park(struct net_conn *c);
 void net_conn_resume(struct net_conn *c);
+
+/* Parks the connection until the monotonic time `until`. With the loop's `now` the other connections get
+ * their turn first. A second call moves the end. Returns false on allocation failure, and then parks nothing.
+ */
+bool net_conn_pause(struct net_conn *c, int64_t until);
+/* Ends a pause in the next turn. Does nothing if there is none. */
+void net_conn_end_pause(struct net_conn *c);
 
 /* Read straight into b from byte `at` to its end, before anything else; then `sunk`. The reference is kept by
  * the caller, who clears it by net_conn_sink(c, NULL, 0). */

@@ -334,6 +334,7 @@ struct options {
     bool no_header_support;
     bool no_sublist_cache; /* disable_sublist_cache */
     bool no_fast_producer_stall;
+    struct rate_limit rate_limit; /* the default of users */
     bool allow_non_tls;
     bool proxy_protocol;
     int64_t lame_duck_duration_ns; /* 2 minutes */

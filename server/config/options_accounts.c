@@ -213,6 +213,11 @@ static bool set_msg_trace(struct opt_reader *r, void *into, const struct cfg_ent
     return true;
 }
 
+static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_rate_limit(r, e, &((struct account_block *)into)->config.rate);
+}
+
 static const struct opt_key account_keys[] = {
     OPT_KEY("nkey", OPT_SET("string", set_account_nkey), OPT_NONE, OPT_LIVE, "The account's public nkey."),
     OPT_KEY("users", OPT_BLOCK("list of blocks", set_account_users, opt_user_block), OPT_NONE, OPT_LIVE,
@@ -221,6 +226,8 @@ static const struct opt_key account_keys[] = {
             OPT_LIVE, "Permissions of the users that have none of their own."),
     OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
             "Limits on connections and messages."),
+    OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("unlimited"),
+            OPT_LIVE, "What the account's connections on this server may publish together."),
     OPT_KEY("exports", OPT_BLOCK("list of blocks", set_exports, opt_export_block), OPT_NONE, OPT_LIVE,
             "Subjects that other accounts may import."),
     OPT_KEY("imports", OPT_BLOCK("list of blocks", set_imports, opt_import_block), OPT_NONE, OPT_LIVE,

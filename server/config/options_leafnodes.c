@@ -36,6 +36,16 @@ struct auth {
     bool has_users;
 };
 
+static bool set_user_rate(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_rate_limit(r, e, &((struct leaf_login *)into)->rate);
+}
+
+static bool set_single_rate(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_rate_limit(r, e, &((struct auth *)into)->single.rate);
+}
+
 #define OPT_OWNER struct leaf_login
 static const struct opt_key user_keys[] = {
     OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_AS_PARENT, "User name."),
@@ -45,6 +55,9 @@ static const struct opt_key user_keys[] = {
             "Local account to which the leaf node is bound."),
     OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_AS_PARENT,
             "Accept this user only through a trusted proxy."),
+    OPT_KEY("rate_limit", OPT_BLOCK("block", set_user_rate, opt_rate_limit_block),
+            OPT_UNSET("that of `authorization`"), OPT_LIVE,
+            "What the user's leaf nodes on this server may publish together."),
 };
 #undef OPT_OWNER
 static const struct opt_block user_block = {OPT_KEYS("leafnodes.authorization.users", user_keys),
@@ -109,6 +122,8 @@ static const struct opt_key auth_keys[] = {
             "Several logins, each with its account."),
     OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, single.proxy_required), OPT_NONE, OPT_AS_PARENT,
             "Accept leaf nodes only through a trusted proxy."),
+    OPT_KEY("rate_limit", OPT_BLOCK("block", set_single_rate, opt_rate_limit_block),
+            OPT_UNSET("the server's"), OPT_LIVE, "The rate limit of each user of this block that has none."),
 };
 #undef OPT_OWNER
 static const struct opt_block auth_block = {OPT_KEYS("leafnodes.authorization", auth_keys),
@@ -133,8 +148,13 @@ static bool set_authorization(struct opt_reader *r, void *into, const struct cfg
         if (b->logins != NULL)
             b->logins[0] = a.single;
     }
-    for (size_t i = 0; i < b->login_count; i++)
+    for (size_t i = 0; i < b->login_count; i++) {
         b->logins[i].proxy_required |= a.single.proxy_required;
+        if (!b->logins[i].rate.given)
+            b->logins[i].rate = a.single.rate;
+    }
+    if (a.single.rate.given && b->login_count == 0)
+        opt_error(r, e->value, "rate_limit of leafnode authorization needs a user");
     return true;
 }
 

@@ -119,6 +119,9 @@ bool opt_check_peer_login(struct opt_reader *r, const struct cfg_value *v, const
 bool opt_read_accounts(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_proxies(struct opt_reader *r, void *into, const struct cfg_entry *e);
 
+/* Reads a rate_limit block. Reports what is wrong, and always returns true. */
+bool opt_read_rate_limit(struct opt_reader *r, const struct cfg_entry *e, struct rate_limit *out);
+
 /* server_tags, server_metadata and feature_flags */
 bool opt_read_tags(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_metadata(struct opt_reader *r, void *into, const struct cfg_entry *e);

@@ -276,6 +276,11 @@ static bool set_mappings(struct opt_reader *r, void *into, const struct cfg_entr
     return opt_read_mappings(r, e->value, &o->mappings, &o->mapping_count);
 }
 
+static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_rate_limit(r, e, &((struct options *)into)->rate_limit);
+}
+
 #define OPT_OWNER struct options
 static const struct opt_key keys[] = {
     OPT_KEY("server_name", OPT_FIELD_SET(OPT_STRING, server_name, set_server_name),
@@ -323,6 +328,10 @@ static const struct opt_key keys[] = {
             "What happens after `write_deadline`. `default` closes clients and retries for other servers."),
     OPT_KEY("no_fast_producer_stall", OPT_FIELD(OPT_BOOL, no_fast_producer_stall), OPT_NONE, OPT_LIVE,
             "Drop messages for a slow subscriber instead of slowing its publishers down."),
+    OPT_KEY(
+        "rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("unlimited"),
+        OPT_LIVE,
+        "The [rate limit](security.md#rate-limits) of each user that has none, in an account that has none."),
     OPT_KEY("no_header_support", OPT_FIELD(OPT_BOOL, no_header_support), OPT_NONE,
             OPT_RESTART("NoHeaderSupport"), "Refuse messages with headers."),
     OPT_KEY("disable_sublist_cache no_sublist_cache", OPT_FIELD(OPT_BOOL, no_sublist_cache), OPT_NONE,

@@ -96,6 +96,11 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
     return true;
 }
 
+static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_rate_limit(r, e, &((struct user_config *)into)->rate);
+}
+
 #define OPT_OWNER struct user_config
 static const struct opt_key user_keys[] = {
     OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_LIVE,
@@ -111,6 +116,8 @@ static const struct opt_key user_keys[] = {
             "Any of `STANDARD`, `WEBSOCKET`, `LEAFNODE`, `LEAFNODE_WS`, `MQTT`, `MQTT_WS` and `IN_PROCESS`."),
     OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_LIVE,
             "Accept this user only through a trusted proxy."),
+    OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("the server's"),
+            OPT_LIVE, "What the user's connections on this server may publish together."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_user_block = {OPT_KEYS("Users", user_keys), .unknown_before = "unknown field ",

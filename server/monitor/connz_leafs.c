@@ -71,6 +71,7 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     v->out_msgs = l->out_msgs;
     v->out_bytes = l->out_bytes;
     v->sub_count = l->subscriptions;
+    v->rate = l->rate;
     v->ip = bytes_keep(&text, ip);
     v->name = bytes_keep(&text, name);
     v->version = bytes_keep(&text, version);

@@ -85,6 +85,29 @@ static void put_subs(struct codec_json_writer *w, const struct client_view *v, b
     codec_json_array_end(w);
 }
 
+static void put_rate_limit(struct codec_json_writer *w, const char *key, const struct rate_limit *l)
+{
+    if (!rate_limit_applies(l))
+        return;
+    put_object(w, key);
+    put_uint_if(w, "msgs", (uint64_t)l->msgs);
+    put_uint_if(w, "bytes", (uint64_t)l->bytes);
+    put_uint_if(w, "burst", (uint64_t)l->burst);
+    codec_json_object_end(w);
+}
+
+static void put_rate(struct codec_json_writer *w, const struct rate_view *r)
+{
+    if (!rate_limit_applies(&r->user) && !rate_limit_applies(&r->account))
+        return;
+    put_object(w, "midge_rate_limit");
+    put_rate_limit(w, "user", &r->user);
+    put_rate_limit(w, "account", &r->account);
+    codec_json_put_uint(w, "waits", r->waits);
+    codec_json_put_uint(w, "wait_time", (uint64_t)r->wait_ns);
+    codec_json_object_end(w);
+}
+
 static void put_state(struct codec_json_writer *w, const struct client_view *v)
 {
     put_local_time(w, "start", v->start);
@@ -102,6 +125,7 @@ static void put_state(struct codec_json_writer *w, const struct client_view *v)
     codec_json_put_uint(w, "in_bytes", v->in_bytes);
     codec_json_put_uint(w, "out_bytes", v->out_bytes);
     put_uint_if(w, "stalls", v->stalls);
+    put_rate(w, &v->rate);
     codec_json_put_uint(w, "subscriptions", v->sub_count);
 }
 

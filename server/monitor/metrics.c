@@ -41,11 +41,17 @@ static double number_of(const struct account *a, size_t which)
     struct account_traffic t;
     account_traffic(a, &t);
     const double all[] = {
-        (double)account_clients(a), (double)ledger_used(&a->connections),
-        (double)subsz_count(a),     (double)ledger_used(&a->leafnodes),
-        (double)t.out_msgs,         (double)t.out_bytes,
-        (double)t.in_msgs,          (double)t.in_bytes,
+        (double)account_clients(a),
+        (double)ledger_used(&a->connections),
+        (double)subsz_count(a),
+        (double)ledger_used(&a->leafnodes),
+        (double)t.out_msgs,
+        (double)t.out_bytes,
+        (double)t.in_msgs,
+        (double)t.in_bytes,
         (double)t.slow_consumers,
+        (double)atomic_load(&a->rates.waits),
+        (double)atomic_load(&a->rates.wait_ns) / 1e9,
     };
     return all[which];
 }
@@ -144,6 +150,8 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
         {"accstatz_received_messages", "Messages received in the account."},
         {"accstatz_received_bytes", "Bytes of messages received in the account."},
         {"accstatz_slow_consumers", "Times that a connection of the account did not read fast enough."},
+        {"accstatz_rate_limit_waits", "Times that a message of the account waited for a rate limit."},
+        {"accstatz_rate_limit_wait_seconds", "Time that its connections waited for rate limits in all."},
     };
     const struct account *chosen[METRICS_ACCOUNTS];
     size_t total, count = choose_accounts(t, chosen, &total);

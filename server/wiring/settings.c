@@ -1,4 +1,5 @@
 #include "base/container_of.h"
+#include "fabric/leaf/leaf_nodes.h"
 #include "server/wiring/settings.h"
 #include "server/wiring/websocket.h"
 
@@ -207,6 +208,20 @@ static void take_info(struct client_settings *s, const struct options *o, const 
     s->tags = (struct codec_json_strings){o->tags.items, o->tags.count};
 }
 
+static bool take_leaf_rates(struct client_settings *s, const struct options *o, char err[SETTINGS_ERROR_MAX])
+{
+    struct rate_limit *rates = arena_array(o->arena, o->leafnodes.login_count + 1, sizeof *rates);
+    if (rates == NULL) {
+        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
+        return false;
+    }
+    for (size_t i = 0; i < o->leafnodes.login_count; i++)
+        rates[i] = o->leafnodes.logins[i].rate;
+    s->leaf_login_rates = rates;
+    s->leaf_login_count = o->leafnodes.login_count;
+    return true;
+}
+
 /* ---- the whole ---- */
 
 struct client_settings *settings_new(struct options *o, const struct settings_context *ctx,
@@ -234,7 +249,8 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->proxy_protocol = o->proxy_protocol;
     s->trace_headers = o->trace_headers;
     s->max_traced_msg_len = o->max_traced_msg_len > 0 ? (uint32_t)o->max_traced_msg_len : 0;
-    if (!take_tls(s, o, ctx->ocsp, err) || !take_websocket(s, o, ctx, err) || !take_mqtt(s, o, ctx, err)) {
+    if (!take_tls(s, o, ctx->ocsp, err) || !take_websocket(s, o, ctx, err) || !take_mqtt(s, o, ctx, err) ||
+        !take_leaf_rates(s, o, err)) {
         settings_free(s);
         return NULL;
     }
@@ -321,6 +337,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
         .cluster = o->cluster.name,
         .jetstream_elsewhere = jetstream_is_clustered(o),
         .no_system_account = o->no_system_account,
+        .default_rate = o->rate_limit,
         .authorization_block = o->authorization,
         .callout = o->callout,
         .tls_map_types = mapped_types(o),

@@ -265,6 +265,12 @@ struct sim_server *sim_server_with_disk(uint64_t seed, unsigned loops, const cha
     return new_server(seed, loops, config, NULL, true);
 }
 
+struct sim_server *sim_server_with_disk_in(uint64_t seed, unsigned loops, const char *config,
+                                           const struct sim_options *nature)
+{
+    return new_server(seed, loops, config, nature, true);
+}
+
 struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, const char *config)
 {
     struct sim_server *s = add_server(other->deployment, loops, other->disk != NULL);

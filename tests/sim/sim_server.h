@@ -31,6 +31,8 @@ struct sim_server *sim_server_new_in(uint64_t seed, unsigned loops, const char *
                                      const struct sim_options *nature);
 /* The same with a disk, for JetStream. */
 struct sim_server *sim_server_with_disk(uint64_t seed, unsigned loops, const char *config);
+struct sim_server *sim_server_with_disk_in(uint64_t seed, unsigned loops, const char *config,
+                                           const struct sim_options *nature);
 /* Another one in the world of `other`, with a disk if that has one. Time passes until it listens. */
 struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, const char *config);
 

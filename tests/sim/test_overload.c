@@ -115,7 +115,74 @@ static void test_a_flood_of_violations_leaves_room_in_the_log(void)
     free(text);
 }
 
+#define TENANTS                                                         \
+    "accounts { N { jetstream: on, users: [{user: n, password: p}] }\n" \
+    "Q { jetstream: on, users: [{user: q, password: p}] } }\n"
+
+static struct sim_client *tenant(struct sim_server *s, const char *user)
+{
+    struct sim_client *c = sim_client_new(s, false);
+    log_in(c, user, "p");
+    sim_client_send(c, "SUB r 1\r\nSUB _A.* 2\r\n");
+    sim_client_expect(c, "PONG");
+    return c;
+}
+
+static void create_stream(struct sim_client *c, int n)
+{
+    sim_client_send(c, "PUB $JS.API.STREAM.CREATE.S%04d r 16\r\n{\"name\":\"S%04d\"}\r\n", n, n);
+}
+
+/* The flood fills the limit of requests in flight, because creating a stream takes a job. */
+static void test_an_account_keeps_its_share_of_the_api(void)
+{
+    const struct sim_options nature = {.job_delay = SECOND};
+    struct sim_server *s = sim_server_with_disk_in(
+        1, 1,
+        "listen: \"10.0.0.1:4222\"\njetstream { store_dir: \"/js\", request_queue_limit: 256 }\n" TENANTS,
+        &nature);
+    struct sim_client *noisy = tenant(s, "n"), *quiet = tenant(s, "q");
+    create_stream(quiet, 0);
+    sim_client_expect(quiet, "did_create");
+    for (int i = 0; i < 1000; i++)
+        create_stream(noisy, i);
+    sim_client_sync(noisy);
+    create_stream(quiet, 1);
+    sim_client_expect(quiet, "did_create");
+    sim_server_run(s, 100 * SECOND);
+    CU_ASSERT(occurrences(sim_client_text(noisy), "did_create") < 500); /* the limit has dropped the others */
+    sim_server_free(s);
+}
+
+static void test_a_cluster_serves_api_requests_in_turn(void)
+{
+    enum { FLOOD = 40000 };
+    const struct sim_options nature = {
+        .turn_delay = SECOND / 100, .buffer_min = 1 << 20, .buffer_max = 1 << 20, .split_one_in = 1000000};
+    struct sim_server *servers[2];
+    for (int i = 0; i < 2; i++) {
+        char text[512];
+        snprintf(
+            text, sizeof text,
+            "listen: \"10.0.0.%d:4222\"\nserver_name: s%d\njetstream { store_dir: \"/js\" }\n"
+            "cluster { name: c, listen: \"10.0.0.%d:6222\", routes: [\"nats://10.0.0.%d:6222\"] }\n" TENANTS,
+            i + 1, i + 1, i + 1, 2 - i);
+        servers[i] =
+            i == 0 ? sim_server_with_disk_in(1, 1, text, &nature) : sim_server_beside(servers[0], 1, text);
+    }
+    struct sim_client *noisy = tenant(servers[0], "n"), *quiet = tenant(servers[0], "q");
+    CU_ASSERT_FATAL(sim_client_ask(quiet, "$JS.API.INFO", "", "\"streams\"", 60, SECOND) >= 0);
+    for (int i = 0; i < FLOOD; i++) /* no reply subject, so that no reply is in the way of the other one */
+        sim_client_send(noisy, "PUB $JS.API.INFO 0\r\n\r\n");
+    sim_client_sync(noisy);
+    double waited = sim_client_ask(quiet, "$JS.API.INFO", "", "\"streams\"", 60, SECOND / 100);
+    CU_ASSERT(waited >= 0 && waited < 0.2); /* virtual seconds; the flood takes longer */
+    sim_server_free(servers[0]);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_an_account_keeps_its_share_of_the_api),
+    UNIT_TEST(test_a_cluster_serves_api_requests_in_turn),
     UNIT_TEST(test_a_burst_gets_in_and_another_account_passes_it),
     UNIT_TEST(test_who_waits_too_long_gets_an_error_that_clients_retry),
     UNIT_TEST(test_the_server_stops_while_logins_wait),

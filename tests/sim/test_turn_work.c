@@ -1,6 +1,7 @@
 /* One turn of a loop does a bounded amount of work, so that other streams and clients do not wait. Each case
  * runs a simulated server and counts calls in each turn, which the linker routes through this file (--wrap in
  * CMakeLists.txt). Steps of long work get a small budget here, so that few messages make many steps. */
+#include "delivery/delivery.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/node/hosted/task_queue.h"
 #include "net/conn.h"
@@ -17,7 +18,7 @@
 #define CONFIG "host: \"10.0.0.1\"\njetstream { store_dir: \"/js\", max_mem: 64M, max_file: 1G }\n"
 
 enum { SMALL_BUDGET = 10, MESSAGES = 1000, CONSUMERS = 200 };
-enum kind { PURGE_STEPS, COUNT_STEPS, CONSUMER_OPENS, CONSUMER_RUNS, FLUSHES, KINDS };
+enum kind { PURGE_STEPS, COUNT_STEPS, CONSUMER_OPENS, CONSUMER_RUNS, FLUSHES, PUBLISHES, KINDS };
 
 static struct {
     unsigned in_turn, most_in_a_turn, total;
@@ -89,6 +90,14 @@ void __wrap_net_conn_flush(struct net_conn *c)
 {
     count(FLUSHES);
     __real_net_conn_flush(c);
+}
+
+__typeof__(delivery_publish_matched) __real_delivery_publish_matched, __wrap_delivery_publish_matched;
+uint32_t __wrap_delivery_publish_matched(struct delivery *d, struct origin *from, struct account *a,
+                                         struct message *m)
+{
+    count(PUBLISHES);
+    return __real_delivery_publish_matched(d, from, a, m);
 }
 
 __typeof__(envelope_seal) __real_envelope_seal, __wrap_envelope_seal;
@@ -336,7 +345,26 @@ static void test_the_server_stops_during_a_fan_out(void)
     sim_server_free(server);
 }
 
+/* The subscriptions are the publisher's own, without echo, so that nothing has to be written. */
+static void test_a_read_with_a_large_fan_out_takes_several_turns(void)
+{
+    enum { SUBS = 4096, BURST = 400 };
+    server = sim_server_new(1, 1, "host: \"10.0.0.1\"\n");
+    client = sim_client_new(server, false);
+    sim_client_send(client, "CONNECT {\"verbose\":false,\"echo\":false}\r\n");
+    for (int i = 0; i < SUBS; i++)
+        sim_client_send(client, "SUB a %d\r\n", i);
+    sim_client_sync(client);
+    memset(counts, 0, sizeof counts);
+    for (int i = 0; i < BURST; i++)
+        sim_client_send(client, "PUB a 0\r\n\r\n");
+    sim_client_sync(client);
+    check_counts(PUBLISHES, BURST, 2 * (DELIVERY_OFFERS_PER_READ / SUBS + 1));
+    sim_server_free(server);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_read_with_a_large_fan_out_takes_several_turns),
     UNIT_TEST(test_a_fan_out_takes_several_turns),
     UNIT_TEST(test_the_server_stops_during_a_fan_out),
     UNIT_TEST(test_a_purge_takes_one_step_in_a_turn),

@@ -88,6 +88,7 @@ static void end(struct link *l)
         ((struct leaf_dial *)l->dial)->leaf = NULL;
     leaf_remember(f);
     leaf_drop_interest(f);
+    principal_end_rate(&f->principal);
     if (f->principal.account != NULL) {
         if (was_in)
             leaf_report(f, CLIENT_LEFT);
@@ -111,6 +112,7 @@ static void destroy(struct link *l)
     free(f->jwt);
     free(f->issuer);
     free(f->tags);
+    free((void *)(uintptr_t)f->rate_user.name.ptr);
 }
 
 static bool has(slice text, const char *part)
@@ -194,6 +196,8 @@ static const struct link_kind kind = {.name = "Leafnode",
                                       .on_info = leaf_on_info,
                                       .on_interest = leaf_on_interest,
                                       .prefetch_interest = leaf_prefetch_interest,
+                                      .admits = leaf_admits,
+                                      .held_since = leaf_held_since,
                                       .on_message = leaf_on_message,
                                       .on_err = on_err,
                                       .renewed = renewed,

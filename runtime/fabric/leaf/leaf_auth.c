@@ -146,6 +146,15 @@ static const struct leaf_login *login_of(const struct leaf_options *o, const str
     return NULL;
 }
 
+/* A reload changes nothing of a login but its rate limit. */
+static struct rate_limit login_rate(struct leaf *f, const struct leaf_login *l)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    const struct client_settings *s = client_settings(o->client_host);
+    size_t i = (size_t)(l - o->logins);
+    return i < s->leaf_login_count ? s->leaf_login_rates[i] : l->rate;
+}
+
 static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t)
 {
     struct epoch_reader *r = &c->loop->reader;
@@ -160,6 +169,7 @@ static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t
                      .bcrypt = accounts_is_bcrypt(l->password),
                      .connection_types = c->request.connection_type,
                      .proxy_required = l->proxy_required,
+                     .rate = login_rate(c->leaf, l),
                      .account = l->account.len > 0 ? accounts_find(t, l->account) : accounts_global(t)};
     return auth_begin_as(&c->auth, t, &c->request, u.account == NULL ? NULL : &u, r);
 }

@@ -168,7 +168,7 @@ static bool has_room(struct leaf *f, struct account *a)
 {
     static const char full[] = "maximum account active connections exceeded";
     if (join(f, a))
-        return true;
+        return !f->link.conn.closing;
     link_refuse(&f->link, "Maximum Account Connections Exceeded", "%s", full);
     return false;
 }

@@ -57,6 +57,7 @@ struct leaf_login {
     slice nkey;           /* replaces user and password */
     slice account;        /* empty: $G */
     bool proxy_required;
+    struct rate_limit rate;
 };
 
 /* The reloadable settings for inbound leaf node connections. */

@@ -1,6 +1,8 @@
 /* The expiry and the limits of a leaf connection (account/principal.h). */
 #include "fabric/leaf/leaf_private.h"
 
+#include <stdlib.h>
+
 #define SUBS_EXCEEDED "maximum subscriptions exceeded"
 
 void leaf_expired(void *leaf, bool account)
@@ -15,9 +17,50 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     struct link *l = &f->link;
     principal_set_permissions(&f->principal, &l->conn.out, a->permissions);
     a->permissions = NULL;
-    if (!principal_begin_login(&f->principal, l->conn.loop, l->params->env, &a->login, leaf_expired, f))
+    char *name = strndup((const char *)slice_ptr(a->user), a->user.len);
+    free((void *)(uintptr_t)f->rate_user.name.ptr);
+    f->rate_user = (struct principal_user){name == NULL ? SLICE_EMPTY : slice_str(name), a->rate};
+    if (name == NULL ||
+        !principal_begin_login(&f->principal, l->conn.loop, l->params->env, &a->login, leaf_expired, f))
         link_refuse(l, "Authentication Failure", "out of memory");
     return !l->conn.closing;
+}
+
+static void show_rate(struct leaf *f)
+{
+    outbox_lock(&f->link.conn.out);
+    f->rate = rate_gate_view(f->principal.rate);
+    outbox_unlock(&f->link.conn.out);
+}
+
+/* A connection that this server has dialled has no rate limit: its administrator has asked for the traffic.
+ */
+static void apply_rate(struct leaf *f)
+{
+    struct link *l = &f->link;
+    if (l->dial != NULL)
+        return;
+    if (!principal_set_rate(&f->principal, &l->conn, accounts_now(l->params->accounts), &f->rate_user))
+        link_refuse(l, "Authentication Failure", "out of memory");
+    l->rate_limited = f->principal.rate != NULL;
+    show_rate(f);
+}
+
+bool leaf_admits(struct link *l, uint32_t size)
+{
+    struct leaf *f = leaf_of(l);
+    if (principal_within_rate(&f->principal, &l->conn, size))
+        return true;
+    show_rate(f);
+    if (f->rate.waits == 1)
+        log_limited_key(l->params->log, LOG_INF, SLICE_LIT("leaf rate"),
+                        "%s - Rate limit reached; reading more slowly", l->label);
+    return false;
+}
+
+bool leaf_held_since(const struct link *l, int64_t since)
+{
+    return rate_gate_held_since(((const struct leaf *)l)->principal.rate, since);
 }
 
 void leaf_apply_limits(struct leaf *f)
@@ -27,6 +70,8 @@ void leaf_apply_limits(struct leaf *f)
     f->link.max_payload = p->max_payload; /* the link checks the server's own */
     if (f->subs.count > 0 && principal_is_full(p, f->subs.count - 1))
         link_refuse(&f->link, "Maximum Subscriptions Exceeded", SUBS_EXCEEDED);
+    else
+        apply_rate(f);
 }
 
 bool leaf_has_room_for_sub(struct leaf *f)

@@ -36,13 +36,15 @@
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
 struct leaf {
-    struct link link;               /* first; its owner is the leaf_nodes */
-    struct principal principal;     /* its permissions apply through `rules`, except allow_responses */
-    struct account_link *at;        /* the account's; NULL: not registered */
-    struct leaf *next;              /* the next leaf of the account, under leaf_account.lock */
-    struct leaf **previous;         /* the pointer to this one in that list */
-    struct leaf *next_not_isolated; /* likewise, in leaf_account.not_isolated */
-    struct table_link by_name;      /* in leaf_account.accepted, if it is replaced when it reconnects */
+    struct link link;                /* first; its owner is the leaf_nodes */
+    struct principal_user rate_user; /* the configured user that it logged in as; owns the name */
+    struct rate_view rate;           /* a copy for monitoring, under the outbox lock */
+    struct principal principal;      /* its permissions apply through `rules`, except allow_responses */
+    struct account_link *at;         /* the account's; NULL: not registered */
+    struct leaf *next;               /* the next leaf of the account, under leaf_account.lock */
+    struct leaf **previous;          /* the pointer to this one in that list */
+    struct leaf *next_not_isolated;  /* likewise, in leaf_account.not_isolated */
+    struct table_link by_name;       /* in leaf_account.accepted, if it is replaced when it reconnects */
     struct origin_client who; /* describes the connection as the requestor, whatever its messages claim */
     struct adverts adverts;   /* under leaf_account.lock */
     struct sid_map subs;      /* the other side's interest; keys are "subject queue" */
@@ -233,6 +235,9 @@ bool leaf_take_login(struct leaf *f, struct auth *a);
 void leaf_expired(void *leaf, bool account);
 /* Applies the limits of its server, account and user. Closes a connection that has too many subscriptions. */
 void leaf_apply_limits(struct leaf *f);
+/* The link_kind callbacks of the rate limit. */
+bool leaf_admits(struct link *l, uint32_t size);
+bool leaf_held_since(const struct link *l, int64_t since);
 /* Returns whether the peer may add a subscription, and sends it an error if not. */
 bool leaf_has_room_for_sub(struct leaf *f);
 /* The accounts have changed and the connection stays: applies its account's limits and imports. */

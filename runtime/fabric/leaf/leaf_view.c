@@ -156,6 +156,7 @@ static void show(struct leaf *f, struct leaf_view *v)
     v->out_msgs = l->conn.out.msgs;
     v->out_bytes = l->conn.out.bytes;
     v->pending = l->conn.out.pending;
+    v->rate = f->rate;
     outbox_unlock(&l->conn.out);
 }
 

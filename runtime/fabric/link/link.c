@@ -181,6 +181,13 @@ static bool needs_no_ping(const struct link *l)
 static void on_ping_due(void *ctx)
 {
     struct link *l = ctx;
+    if (l->kind->held_since != NULL && l->kind->held_since(l, l->conn.loop->now - ping_interval(l))) {
+        /* The peer's PINGs and PONGs wait behind its messages. Neither side must take the other for dead. */
+        l->pings_out = 0;
+        net_conn_send(&l->conn, SLICE_LIT("PONG\r\n"));
+        arm_ping(l, ping_interval(l));
+        return;
+    }
     if (needs_no_ping(l)) {
         arm_ping(l, ping_interval(l));
         return;
@@ -366,10 +373,15 @@ static void end_pending(struct link *l, slice payload)
 
 /* ---- lines ---- */
 
-static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
+static bool is_too_large(const struct link *l, const struct codec_fabric_msg *m)
 {
     int32_t most = l->params->max_payload;
-    if ((most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload) {
+    return (most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload;
+}
+
+static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
+{
+    if (is_too_large(l, m)) {
         link_refuse(l, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
         return;
     }
@@ -511,6 +523,15 @@ static __attribute__((noinline)) const uint8_t *read_ahead(struct link *l, slice
     return in.ptr;
 }
 
+/* Returns whether the next event of `in` may be handled now. A copy of the parser looks at it. */
+static __attribute__((noinline)) bool admits_next(struct link *l, slice in)
+{
+    struct codec_fabric parser = l->parser;
+    struct codec_fabric_event e;
+    return codec_fabric_next(&parser, &in, &e) != CODEC_EVENT || e.kind != CODEC_FABRIC_MSG ||
+           is_too_large(l, &e.msg) || l->kind->admits(l, e.msg.size);
+}
+
 static size_t on_bytes(struct net_conn *conn, slice all)
 {
     struct link *l = link_of(conn);
@@ -523,8 +544,12 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         in = slice_from(in, used);
     }
     const uint8_t *prefetched = in.ptr;
+    struct delivery *d = delivery_on(l->params->delivery, conn->loop);
+    delivery_begin_read(d);
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
         struct codec_fabric_event e;
+        if (delivery_yields(d, conn, in) || (l->rate_limited && !admits_next(l, in)))
+            break;
         if (codec_fabric_at_verb(&l->parser) && !may_speak(l, in))
             break;
         const uint8_t *line = in.ptr;

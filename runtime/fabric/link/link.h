@@ -87,6 +87,11 @@ struct link_kind {
     /* Announces a line that on_interest will get soon, so that the kind can prefetch. Changes no state. */
     void (*prefetch_interest)(struct link *l, const struct codec_fabric_interest *in);
     void (*on_account)(struct link *l, slice account, bool gained); /* A+ and A-; NULL ignores them */
+    /* With link.rate_limited: returns whether a message of `size` bytes may be read now. If not, it has
+     * paused the connection, and is asked again about the same message. */
+    bool (*admits)(struct link *l, uint32_t size);
+    /* With `admits`: returns whether it has refused a message after the monotonic time `since`. */
+    bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
     void (*on_pong)(struct link *l); /* or NULL */
@@ -124,6 +129,7 @@ struct link {
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
     uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
+    bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
     bool received_connect;                 /* the acceptor has received CONNECT */
     bool silent;                           /* no PING may be sent until link_may_ping */
     struct log_budget log_budget;          /* for errors and warnings */

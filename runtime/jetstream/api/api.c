@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/screen.h"
+#include "base/hash.h"
 #include "codec/bytes.h"
 #include <assert.h>
 #include <midge/headers.h>
@@ -70,10 +71,18 @@ bool js_api_is_change(slice subject, bool of_system, slice *stream)
     return true;
 }
 
-static bool has_room(const struct js_api *api, const struct route *r)
+static size_t *inflight_of(struct js_api *api, slice account, const struct route *r)
 {
-    return is_read_only(r) ? api->info_inflight + 1 < api->options.max_info_inflight
-                           : api->inflight - api->info_inflight + 1 < api->options.max_inflight;
+    return &api->by_account[hash_bytes(account, 0) % API_SHARES][is_read_only(r)];
+}
+
+/* When others have used up the limit, an account still gets its share of it. So less than twice the limit can
+ * be in flight. */
+static bool has_room(struct js_api *api, slice account, const struct route *r)
+{
+    size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
+    size_t used = is_read_only(r) ? api->info_inflight : api->inflight - api->info_inflight;
+    return used + 1 < limit || *inflight_of(api, account, r) < limit / API_SHARES;
 }
 
 struct js_call *call_new(struct js_api *api, const struct route *route, const struct js_api_request *r,
@@ -104,6 +113,8 @@ struct js_call *call_new(struct js_api *api, const struct route *route, const st
     api->calls = call;
     api->inflight++;
     api->info_inflight += is_read_only(route);
+    call->inflight = inflight_of(api, call->r.account, route);
+    ++*call->inflight;
     return call;
 }
 
@@ -126,7 +137,7 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
     const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
     if (route == NULL)
         return;
-    struct js_call *call = has_room(api, route) ? call_new(api, route, r, now) : NULL;
+    struct js_call *call = has_room(api, r->account, route) ? call_new(api, route, r, now) : NULL;
     if (call == NULL)
         lose(api, now);
     else if (call_is_ours(call, route->asked))
@@ -145,6 +156,15 @@ void js_api_refuse(struct js_api *api, const struct js_api_request *r, enum js_e
 
 /* ---------------------------------------------------------------------------------- among other servers */
 
+static void delay(struct js_call *call)
+{
+    struct js_api *api = call->api;
+    *(api->delayed == NULL ? &api->delayed : &api->last_delayed->next_delayed) = call;
+    api->last_delayed = call;
+    if (api->undated == NULL)
+        api->undated = call;
+}
+
 bool call_is_ours(struct js_call *call, enum js_request_scope asked)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
@@ -161,29 +181,22 @@ bool call_is_ours(struct js_call *call, enum js_request_scope asked)
         call_refuse(call);
         break;
     case JS_REFUSE_LATER:
-        call->delayed = true;
+        delay(call);
     }
     return false;
 }
 
 int64_t js_api_tick(struct js_api *api, int64_t now, int64_t mono)
 {
-    int64_t first = INT64_MAX;
-    struct js_call *next;
-    for (struct js_call *c = api->calls; c != NULL; c = next) {
-        next = c->next;
-        if (!c->delayed)
-            continue;
-        if (c->due == 0)
-            c->due = mono + ERROR_DELAY;
-        if (c->due > mono) {
-            first = c->due < first ? c->due : first;
-            continue;
-        }
+    for (; api->undated != NULL; api->undated = api->undated->next_delayed)
+        api->undated->due = mono + ERROR_DELAY;
+    while (api->delayed != NULL && api->delayed->due != 0 && api->delayed->due <= mono) {
+        struct js_call *c = api->delayed;
+        api->delayed = c->next_delayed;
         c->now = now;
         call_refuse(c);
     }
-    return first;
+    return api->delayed == NULL ? INT64_MAX : api->delayed->due;
 }
 
 void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, slice consumer,
@@ -394,6 +407,7 @@ void call_drop(struct js_call *call)
         api->calls = call->next;
     api->inflight--;
     api->info_inflight -= is_read_only(call->route);
+    --*call->inflight;
     free(call);
 }
 

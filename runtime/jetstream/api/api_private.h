@@ -12,12 +12,17 @@
 
 #define JS_API_PREFIX SLICE_LIT("$JS.API.")
 
+enum { API_SHARES = 256 }; /* accounts are counted by a hash of their name */
+
 struct js_api {
     struct js_api_options options;
     struct js_call *calls; /* the unfinished calls */
     size_t inflight;
-    size_t info_inflight; /* how many of them are names, lists and infos */
-    size_t lost;          /* requests dropped since the last warning, at time `told` */
+    size_t info_inflight;             /* how many of them are names, lists and infos */
+    size_t by_account[API_SHARES][2]; /* the same for each account: changes, and names, lists and infos */
+    /* The calls that wait to send their error, oldest first. From `undated` on they have no `due` yet. */
+    struct js_call *delayed, *last_delayed, *undated;
+    size_t lost; /* requests dropped since the last warning, at time `told` */
     int64_t told;
 };
 
@@ -70,13 +75,14 @@ struct js_call {
     int64_t until;    /* the end of a pause */
     char identity[8]; /* the stream's identity, for the reply's header if `identified` */
     bool identified;
-    bool told;       /* the call comes from js_api_reply_applied */
-    bool uncounted;  /* an error is not counted in the account's statistics */
-    bool unaudited;  /* the call is neither counted nor audited */
-    bool stale;      /* see js_task_result.stale */
-    bool delayed;    /* it waits for `due` to send its error, not for tasks */
-    int64_t due;     /* monotonic; 0: js_api_tick has not set it yet */
-    uint8_t bytes[]; /* copies of the request's slices */
+    bool told;                    /* the call comes from js_api_reply_applied */
+    bool uncounted;               /* an error is not counted in the account's statistics */
+    bool unaudited;               /* the call is neither counted nor audited */
+    bool stale;                   /* see js_task_result.stale */
+    size_t *inflight;             /* its account's count in by_account */
+    struct js_call *next_delayed; /* while it waits for `due` to send its error, not for tasks */
+    int64_t due;                  /* monotonic; 0: js_api_tick has not set it yet */
+    uint8_t bytes[];              /* copies of the request's slices */
 };
 
 /* Returns the route for a subject, or NULL if the request gets no reply. `of_system` selects the routes of

@@ -31,8 +31,16 @@ struct js_task;
 
 enum { CLUSTERED_SUBS = 6, CLUSTERED_TOKEN = 8 };
 
+/* One of the queues among which the API requests of accounts are divided. */
+enum { CLUSTERED_LANES = 64 };
+struct clustered_lane {
+    struct internal_sub box; /* must be first */
+    struct js_clustered *owner;
+};
+
 struct js_clustered {
     struct internal_sub box; /* must be first; the queue of messages from the system account */
+    struct clustered_lane lanes[CLUSTERED_LANES];
     struct js_node *node;
     struct account *system; /* a counted reference */
     struct sub *subs[CLUSTERED_SUBS];

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_api.h"
 
+#include "base/hash.h"
 #include "delivery/client_info.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
@@ -223,6 +224,24 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     return true;
 }
 
+static bool on_lane_msg(struct internal_sub *box, const struct internal_msg *l)
+{
+    return on_internal_msg(&((struct clustered_lane *)box)->owner->box, l);
+}
+
+/* [any loop] An account's requests wait in its lane, so that they delay neither other accounts nor the
+ * servers' own messages. */
+static struct internal_sub *choose_lane(struct internal_sub *box, uint32_t tag, const struct message *m)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct client_info info = {.server = SLICE_EMPTY};
+    if (tag != TAG_API || !client_info_read(m->hdr, &info, room))
+        return box;
+    return &((struct js_clustered *)box)
+                ->lanes[hash_bytes(client_info_owner(&info), 0) % CLUSTERED_LANES]
+                .box;
+}
+
 void js_clustered_publish(struct js_clustered *c, slice subject, slice reply, slice data)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -248,6 +267,11 @@ bool js_clustered_listen(struct js_clustered *c)
     env_random(c->node->options.env, &c->late_serial, sizeof c->late_serial);
     internal_sub_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES,
                       on_internal_msg);
+    c->box.choose = choose_lane;
+    for (size_t i = 0; i < CLUSTERED_LANES; i++) {
+        c->lanes[i].owner = c;
+        internal_sub_init(&c->lanes[i].box, c->box.delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_lane_msg);
+    }
     for (uint32_t i = 0; i < CLUSTERED_SUBS; i++) {
         c->subs[i] = internal_sub_subscribe(&c->box, c->system, slice_str(subjects[i]), SLICE_EMPTY, i);
         if (c->subs[i] == NULL)
@@ -284,5 +308,7 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
             internal_sub_unsubscribe(&c->box, c->system, c->subs[i]);
     }
     internal_sub_close(&c->box, box_gone);
+    for (size_t i = 0; i < CLUSTERED_LANES; i++)
+        internal_sub_close(&c->lanes[i].box, box_gone);
     account_unref(c->system, &l->reader);
 }

@@ -1,0 +1,66 @@
+/* rate.h: rate limits on what connections publish.
+ *
+ * A bucket records the time until which its past messages have used up a limit. An account has one bucket for
+ * itself and one for each of its limited users, which all their connections on this server share. A bucket
+ * outlives its connections until it is full again, so a reconnect gains nothing.
+ *
+ * A gate holds one connection's limits. Each message reserves its share of the user's bucket, waits for it,
+ * and then does the same in the account's. Connections are therefore served in turn, a message larger than
+ * the burst passes after its wait, and a user that waits for its own limit takes nothing from its account.
+ *
+ * Threads: a gate belongs to its connection's loop. Any loop may use an account's buckets, under their lock.
+ * Lifetime: a gate must be freed before its connection unbinds from the account. Times are monotonic ns. */
+#ifndef ACCOUNT_RATE_H
+#define ACCOUNT_RATE_H
+
+#include "base/latch.h"
+#include "base/table.h"
+#include "identity/rate_tags.h"
+
+/* Returns the limit that exceeds neither `own` nor `most`, in its rates or in the duration of its burst. */
+struct rate_limit rate_limit_within(const struct rate_limit *own, const struct rate_limit *most);
+
+/* The state of one limit. The two elements count messages and bytes. */
+struct rate_bucket {
+    int64_t used_until[2];
+    uint64_t carry[2]; /* what the division into nanoseconds has left over */
+};
+
+/* An account's buckets. All zeroes but for users.seed is the empty state. */
+struct rate_buckets {
+    struct latch lock;
+    struct rate_bucket account;
+    struct table users;
+    uint64_t sweep;                  /* the cursor of the search for unused buckets */
+    _Atomic uint64_t waits, wait_ns; /* the sums of all gates, for monitoring */
+};
+
+void rate_buckets_free(struct rate_buckets *b);
+
+/* What monitoring shows of a gate. All zeroes for a connection without one. */
+struct rate_view {
+    struct rate_limit user, account;
+    uint64_t waits;  /* how often a message had to wait */
+    int64_t wait_ns; /* for how long in all */
+};
+
+struct rate_gate;
+
+/* Sets a connection's limits. Creates *gate, or frees it and stores NULL if neither limit applies. An empty
+ * `user` gives the connection a bucket of its own. After a change the message that waits is judged again, and
+ * *changed is true. Returns false on allocation failure: the connection must then be closed. */
+bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
+                   const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
+                   bool *changed);
+void rate_gate_free(struct rate_gate *g); /* NULL is allowed */
+
+/* Returns 0 if a message of `size` bytes may pass now. Otherwise returns the time at which the caller must
+ * ask again for the same message. */
+int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now);
+
+/* Returns whether a message has waited at any time after `since`. NULL is allowed. */
+bool rate_gate_held_since(const struct rate_gate *g, int64_t since);
+
+struct rate_view rate_gate_view(const struct rate_gate *g); /* NULL is allowed */
+
+#endif
