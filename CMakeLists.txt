@@ -67,6 +67,7 @@ endif()
 
 # After the tests: these folders have some of their own.
 add_subdirectory(server/store)
+add_subdirectory(server/cli)
 add_subdirectory(server/creds)
 include(cmake/version.cmake)
 include(cmake/install.cmake)
@@ -74,7 +75,7 @@ if(decode_programs)
     include(cmake/static.cmake)
 endif()
 
-add_custom_target(programs DEPENDS midge ${decode_programs} midge-store-tool midge-creds)
+add_custom_target(programs DEPENDS midge ${decode_programs} midge-store-tool midge-creds midge-cli)
 add_custom_target(product DEPENDS programs midge-codec-shared midge-codec-static)
 
 option(MIDGE_EMBED "build libmidge, the server as a shared library" ON)

@@ -1,7 +1,7 @@
 # What `./build.sh install` installs beside the library (runtime/codec/install.cmake): the server, its tools, documents,
 # man pages and examples. Not installed is the name nats-server: the Go server's package has that.
 include(GNUInstallDirs)
-install(TARGETS midge ${decode_programs} midge-store-tool midge-creds)
+install(TARGETS midge ${decode_programs} midge-store-tool midge-creds midge-cli)
 install(DIRECTORY docs/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 FILES_MATCHING PATTERN "*.1")
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The contents of docs/ are installed beside these pages, so their links lose that prefix.

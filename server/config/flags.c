@@ -1,4 +1,5 @@
 #include "server/config/flags.h"
+#include "server/process/tools.h"
 #include "base/arena.h"
 #include "server/config/options_read_private.h"
 #include <errno.h>
@@ -289,7 +290,12 @@ enum flags_action flags_action(const struct flags *f, struct arena *arena, slice
         return FLAGS_HELP;
     if (f->has_word) {
         slice q = quoted(arena, f->word);
-        *error = arena_printf(arena, "unrecognized command: %.*s", S(q));
+        slice near = tools_nearest(f->word);
+        slice hint = near.len > 0 ? arena_printf(arena, " (did you mean `midge %.*s`?)", S(near))
+                     : memchr(slice_ptr(f->word), '.', f->word.len) != NULL
+                         ? SLICE_LIT(" (a configuration file is named with -c)")
+                         : SLICE_LIT("");
+        *error = arena_printf(arena, "unrecognized command: %.*s%.*s", S(q), S(hint));
         return FLAGS_BAD;
     }
     if (v[FLAG_SIGNAL].text.len > 0)

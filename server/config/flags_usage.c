@@ -1,4 +1,4 @@
-/* Texts of -h and --help_tls. Whoever scripts around the Go server's -h gets the same bytes. */
+/* Texts of -h and --help_tls. They are the Go server's bytes; -h adds midge's commands after them. */
 #include "base/arena.h"
 #include "server/config/flags.h"
 #include "server/config/tls_names.h"

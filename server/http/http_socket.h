@@ -2,7 +2,8 @@
  *
  * One thread owns a socket, and it must not be a connection loop. Every call ends at the deadline, except the
  * name lookup in http_socket_connect, which takes as long as the system's resolver does. A call that fails
- * leaves its reason in `error`; the socket can then only be closed. Writes never raise SIGPIPE. */
+ * leaves its reason in `error`; the socket can then only be closed, except that a read may be repeated with a
+ * later deadline. Writes never raise SIGPIPE. */
 #ifndef SERVER_HTTP_SOCKET_H
 #define SERVER_HTTP_SOCKET_H
 

@@ -1,11 +1,22 @@
-/* tools.h: `midge decode`, `midge capture`, `midge store` and `midge creds`.
+/* tools.h: the commands of `midge` other than the server: the client commands, `store`, `creds`, `decode` and
+ * `capture`.
  *
  * An ordinary build has each tool as a program beside the server (tools.c). A static build has them inside
  * the one file, and links static/tools.c instead. Only main calls this, before it starts a thread. */
 #ifndef SERVER_TOOLS_H
 #define SERVER_TOOLS_H
 
-/* If argv[1] names a tool, runs it with the remaining arguments and ends the process with its exit code.
+#include <midge/slice.h>
+
+/* The part of --help that names the commands. */
+extern const char tools_usage[];
+
+/* Returns the tool that the arguments select, such as "cli" or "store", or NULL for the server. */
+const char *tools_select(int argc, char **argv);
+/* Returns the command that a mistyped word resembles, or an empty slice. */
+slice tools_nearest(slice word);
+
+/* If the arguments select a tool, runs it with all but the first and ends the process with its exit code.
  * Otherwise it returns. */
 void tools_run(int argc, char **argv);
 

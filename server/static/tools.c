@@ -12,6 +12,7 @@ int tool_decode(int argc, char **argv);
 int tool_capture(int argc, char **argv);
 int tool_store(int argc, char **argv);
 int tool_creds(int argc, char **argv);
+int tool_cli(int argc, char **argv);
 
 /* The Alpine variant of the official image has a shell script as its entry point, so its users write
  * `docker run IMAGE nats-server -js`. Our image has no shell, and its entry point is this program. */
@@ -27,14 +28,18 @@ void tools_run(int argc, char **argv)
     static const struct {
         const char *name;
         int (*run)(int argc, char **argv);
-    } tools[] = {
-        {"decode", tool_decode}, {"capture", tool_capture}, {"store", tool_store}, {"creds", tool_creds}};
+    } tools[] = {{"decode", tool_decode},
+                 {"capture", tool_capture},
+                 {"store", tool_store},
+                 {"creds", tool_creds},
+                 {"cli", tool_cli}};
+    const char *selected = tools_select(argc, argv);
     if (argc < 2)
         return;
     if (strcmp(argv[1], "nats-server") == 0)
         drop_program_name(argv);
     for (size_t i = 0; i < sizeof tools / sizeof tools[0]; i++) {
-        if (strcmp(argv[1], tools[i].name) == 0)
+        if (selected != NULL && strcmp(selected, tools[i].name) == 0)
             exit(tools[i].run(argc - 1, argv + 1));
     }
 }

@@ -49,3 +49,6 @@ endif()
 
 midge_add_test(manual tests/tools/test_manual.py ${CMAKE_BINARY_DIR})
 set_tests_properties(manual PROPERTIES TIMEOUT 600)
+
+midge_add_test(commands tests/tools/test_commands.py ${CMAKE_BINARY_DIR})
+set_tests_properties(commands PROPERTIES TIMEOUT 600)

@@ -8,8 +8,7 @@
 - Every `conf` block passes `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 - The `sh` blocks of README.md and docs/getting-started.md run, in order, and print the `text` blocks that follow them.
-  Their ports are replaced by free ones, `npm install` links the clients that the tests have already, and
-  `./build.sh run` starts the server in BUILD.
+  Their ports are replaced by free ones, and `./build.sh run` starts the server in BUILD.
 """
 import os
 import re
@@ -22,7 +21,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
-MODULES = ROOT / "build/npm/node_modules"
 TOP = ("cmake", "docs", "examples", "fuzz", "grammar", "runtime", "server", "tests", "tools")
 MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h")
 SOURCE = re.compile(r"`(\w[\w/]*\.[ch])`")
@@ -110,13 +108,11 @@ def reserve_port() -> socket.socket:
 
 # `./build.sh check` and `test` are what runs this program.
 PRELUDE = """
-npm() {
-    [ "$1" = install ] && shift && ln -s "$MODULES" node_modules && (cd node_modules && ls -d "$@" >/dev/null)
-}
 build_sh() {
     [ "$1" = run ] || return 0
     shift
     midge "$@" -p 4222 -l run.log &
+    export NATS_URL=127.0.0.1:4222
     until grep -qs 'Server is ready' run.log; do kill -0 $! || return; sleep 0.1; done
 }
 trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
@@ -124,8 +120,8 @@ trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT
 
 
 def run_script(script: str, work: Path) -> None:
-    env = {**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "MODULES": str(MODULES)}
-    env.pop("NATS_URL", None)
+    env = {**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "XDG_CONFIG_HOME": str(work)}
+    env = {name: value for name, value in env.items() if not name.startswith("NATS_")}
     with (work / "stderr").open("w") as errors:
         shell = subprocess.Popen(["bash", "-c", script], cwd=work, env=env, stdin=subprocess.DEVNULL, stderr=errors,
                                  start_new_session=True)
@@ -209,12 +205,8 @@ def main() -> int:
     check_maps()
     with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
         check_configurations(Path(work))
-        if (MODULES / "@nats-io/kv").is_dir():
-            check_commands("README.md", Path(work) / "readme")
-            check_commands("docs/getting-started.md", Path(work) / "tour")
-        else:
-            print("SKIP the commands of the manual: no JavaScript client under build/npm, run tests/prepare.sh")
-            counts["skipped"] += 1
+        check_commands("README.md", Path(work) / "readme")
+        check_commands("docs/getting-started.md", Path(work) / "tour")
     print("{passed} passed, {failed} failed, {skipped} skipped".format(**counts))
     return 1 if counts["failed"] else 0
 

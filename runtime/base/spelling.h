@@ -1,0 +1,20 @@
+/* spelling.h: finds the known word that a mistyped one resembles, for "did you mean" hints.
+ *
+ * Letter case, `_` and `-` do not count. A word of 4 to 7 letters may have one typo, and a longer one two. A
+ * word of more than 40 letters resembles nothing. The functions are pure, and any thread may call them. */
+#ifndef BASE_SPELLING_H
+#define BASE_SPELLING_H
+
+#include <midge/slice.h>
+
+struct spelling {
+    slice typed;
+    slice nearest; /* the best of the offered words, or empty */
+    size_t slips;  /* the typos that a word may have to become `nearest` */
+};
+
+struct spelling spelling_of(slice typed);
+/* `known` must stay valid for as long as `nearest` is used. */
+void spelling_offer(struct spelling *s, slice known);
+
+#endif

@@ -1,0 +1,186 @@
+#include "server/cli/api.h"
+
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/settings.h"
+
+#include <midge/headers.h>
+
+enum { API_UNAVAILABLE = 10008 };
+#define RETRY_PAUSE  (CLI_SECOND / 4)
+#define RESEND_AFTER (2 * CLI_SECOND)
+
+slice api_subject(slice suffix)
+{
+    return cli_format("%s.%.*s", settings_get()->api_prefix, CLI_S(suffix));
+}
+
+static bool may_retry(int64_t deadline)
+{
+    if (cli_now() + 2 * RETRY_PAUSE >= deadline)
+        return false;
+    cli_sleep(RETRY_PAUSE);
+    return true;
+}
+
+/* A cluster without a leader may leave a request unanswered. These change nothing, so they can be repeated.
+ */
+static bool only_reads(slice suffix)
+{
+    static const char *const reads[] = {"INFO",           "STREAM.INFO.",    "STREAM.LIST",
+                                        "STREAM.NAMES",   "STREAM.MSG.GET.", "CONSUMER.INFO.",
+                                        "CONSUMER.NAMES."};
+    for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
+        if (slice_starts(suffix, slice_str(reads[i])))
+            return true;
+    }
+    return false;
+}
+
+/* Sends the request, and again every RESEND_AFTER if `resend`. Any of the copies may be answered. */
+static bool request(slice subject, slice headers, slice body, bool resend, struct nats_message *m,
+                    int64_t deadline)
+{
+    slice inbox = connection_inbox();
+    for (;;) {
+        int64_t again = cli_now() + RESEND_AFTER, until = resend && again < deadline ? again : deadline;
+        connection_publish(subject, inbox, headers, body);
+        if (connection_await(inbox, m, until))
+            return true;
+        if (until == deadline)
+            return false;
+    }
+}
+
+static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
+{
+    slice subject = api_subject(suffix);
+    struct nats_message m;
+    connection_info(); /* the timeout begins after the login */
+    int64_t deadline = cli_now() + timeout;
+    do {
+        if (!request(subject, SLICE_EMPTY, body, patient || only_reads(suffix), &m, deadline))
+            cli_fail(CLI_NO_REPLY, "no reply to %.*s within %.*s", CLI_S(subject),
+                     CLI_S(output_duration(timeout)));
+    } while ((m.status == STATUS_NO_RESPONDERS ? patient : api_error(m.payload) == API_UNAVAILABLE) &&
+             may_retry(deadline));
+    if (m.status == STATUS_NO_RESPONDERS)
+        cli_fail(CLI_NO_REPLY, "no responders on %.*s: JetStream is off, or does not serve this request",
+                 CLI_S(subject));
+    if (!json_is_object(m.payload))
+        cli_fail(CLI_FAILED, "the reply to %.*s is not JSON", CLI_S(subject));
+    return m.payload;
+}
+
+slice api_try(slice suffix, slice body)
+{
+    return exchange(suffix, body, settings_get()->timeout, false);
+}
+
+slice api_try_through_outage(slice suffix, slice body)
+{
+    return exchange(suffix, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX, true);
+}
+
+int64_t api_error(slice reply)
+{
+    int64_t code = json_get_int(reply, "error.err_code");
+    return code != 0 ? code : json_get(reply, "error").len > 0 ? -1 : 0;
+}
+
+slice api_check(slice reply, slice what)
+{
+    int64_t code = api_error(reply);
+    if (code != 0)
+        cli_fail(json_get_int(reply, "error.code") == 404 ? CLI_NOT_FOUND : CLI_FAILED, "%.*s: %.*s%s",
+                 CLI_S(what), CLI_S(json_get_text(reply, "error.description")),
+                 code > 0 ? cli_str(cli_format(" (%lld)", (long long)code)) : "");
+    return reply;
+}
+
+slice api_list(slice what, slice suffix, slice body, const char *member)
+{
+    struct codec_out out = cli_buffer();
+    struct codec_json_writer all = codec_json_writer_on(&out);
+    int64_t offset = 0, total = 1;
+    codec_json_array(&all);
+    while (offset < total) {
+        slice page = api_call(what, suffix, json_set(body, "offset", json_of_int(offset)));
+        slice missing = json_get_list(page, "missing");
+        int64_t limit = json_get_int(page, "limit");
+        for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w);)
+            codec_json_raw(&all, w.value);
+        if (missing.len > 0)
+            cli_note("not listed, because their servers did not reply: %.*s", CLI_S(missing));
+        total = limit > 0 ? json_get_int(page, "total") : 0;
+        offset += limit;
+    }
+    codec_json_array_end(&all);
+    return codec_out_slice(&out);
+}
+
+slice api_publish(slice subject, slice headers, slice payload)
+{
+    struct nats_message m;
+    slice id;
+    bool deduplicated = codec_headers_get(headers, SLICE_LIT("Nats-Msg-Id"), &id);
+    connection_info();
+    int64_t deadline = connection_deadline();
+    do {
+        if (!request(subject, headers, payload, deduplicated, &m, deadline))
+            cli_fail(CLI_NO_REPLY, "no acknowledgement for %.*s; the message may have been stored",
+                     CLI_S(subject));
+    } while (m.status == STATUS_NO_RESPONDERS && connection_info()->cluster.len > 0 && may_retry(deadline));
+    if (m.status == STATUS_NO_RESPONDERS)
+        cli_fail(CLI_NO_REPLY, "no stream takes the subject %.*s", CLI_S(subject));
+    api_check(m.payload, cli_format("the message to %.*s was refused", CLI_S(subject)));
+    if (json_get_text(m.payload, "stream").len == 0)
+        cli_fail(CLI_FAILED, "the reply on %.*s is not from a stream", CLI_S(subject));
+    return m.payload;
+}
+
+void api_print_cluster(slice info)
+{
+    slice leader = json_get_text(info, "cluster.leader");
+    if (json_get_text(info, "cluster.name").len == 0)
+        return;
+    output_field("Cluster", json_get_text(info, "cluster.name"));
+    output_field("Leader", leader.len > 0 ? leader : SLICE_LIT("none"));
+    for (struct json_walk w = json_walk_of(json_get(info, "cluster.replicas")); json_next(&w);)
+        output_field("Replica", cli_format("%.*s, %s, lag %lld", CLI_S(json_get_text(w.value, "name")),
+                                           json_get_bool(w.value, "offline")   ? "offline"
+                                           : json_get_bool(w.value, "current") ? "current"
+                                                                               : "behind",
+                                           (long long)json_get_int(w.value, "lag")));
+}
+
+void api_print_metadata(slice config)
+{
+    for (struct json_walk w = json_walk_of(json_get(config, "metadata")); json_next(&w);) {
+        if (!slice_starts(w.key, SLICE_LIT("_nats.")))
+            output_field("Metadata",
+                         cli_format("%.*s=%.*s", CLI_S(w.key), CLI_S(json_get_text(w.value, ""))));
+    }
+}
+
+static bool print_change(slice key, slice was, slice is)
+{
+    if (!slice_eq(was, is))
+        cli_note("%.*s: %.*s -> %.*s", CLI_S(key), CLI_S(was.len > 0 ? was : SLICE_LIT("unset")),
+                 CLI_S(is.len > 0 ? is : SLICE_LIT("unset")));
+    return !slice_eq(was, is);
+}
+
+bool api_print_changes(slice before, slice after)
+{
+    bool changed = false;
+    for (struct json_walk w = json_walk_of(after); json_next(&w);)
+        changed = print_change(w.key, json_get_key(before, w.key), json_get_key(after, w.key)) || changed;
+    for (struct json_walk w = json_walk_of(before); json_next(&w);) {
+        if (json_get_key(after, w.key).len == 0)
+            changed = print_change(w.key, json_get_key(before, w.key), SLICE_EMPTY) || changed;
+    }
+    if (!changed)
+        cli_note("nothing would change");
+    return changed;
+}

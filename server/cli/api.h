@@ -1,0 +1,38 @@
+/* api.h: requests to the JetStream API. A subject is given without the prefix, as "STREAM.INFO.S".
+ *
+ * Within the timeout a request is sent again after error 10008, with which a cluster says that it is electing
+ * a leader. Replies live in the current scope (cli.h). */
+#ifndef SERVER_CLI_API_H
+#define SERVER_CLI_API_H
+
+#include "server/cli/connection.h"
+
+enum { API_STREAM_NOT_FOUND = 10059, API_CONSUMER_NOT_FOUND = 10014, API_NO_MESSAGE = 10037 };
+
+/* Returns the whole subject. */
+slice api_subject(slice suffix);
+/* Returns the reply, which may hold an error. Fails if there is none. */
+slice api_try(slice suffix, slice body);
+/* The same for a request that may be carried out twice. It is repeated until a server is back. */
+slice api_try_through_outage(slice suffix, slice body);
+/* Returns the err_code of a reply, -1 for an error without one, and 0 for a success. */
+int64_t api_error(slice reply);
+/* Returns the reply, and fails if it holds an error. `what` begins that line, such as "stream ORDERS". */
+slice api_check(slice reply, slice what);
+static inline slice api_call(slice what, slice suffix, slice body)
+{
+    return api_check(api_try(suffix, body), what);
+}
+/* Returns the array `member` of all pages of a list. Names what the cluster could not reach on stderr. */
+slice api_list(slice what, slice suffix, slice body, const char *member);
+/* Publishes to a stream and returns the PubAck. It sends the message again after "no responders", and after
+ * silence too if it has a Nats-Msg-Id. */
+slice api_publish(slice subject, slice headers, slice payload);
+/* Prints the `cluster` member of a stream's or consumer's info. */
+void api_print_cluster(slice info);
+/* Prints a configuration's metadata, without the server's own keys. */
+void api_print_metadata(slice config);
+/* Returns whether two configurations differ, and says on stderr in which members. */
+bool api_print_changes(slice before, slice after);
+
+#endif

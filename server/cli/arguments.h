@@ -1,0 +1,81 @@
+/* arguments.h: the command line of the client commands, which tables of commands and flags describe.
+ *
+ * arguments_parse checks every value against its flag's kind before a command runs, so a mistake changes
+ * nothing. The tables also give the help texts and the words for shell completion. Flags may stand anywhere,
+ * as `--name value`, `--name=value` or `-n value`, and `--no-name` turns a switch off. */
+#ifndef SERVER_CLI_ARGUMENTS_H
+#define SERVER_CLI_ARGUMENTS_H
+
+#include "server/cli/cli.h"
+
+enum flag_kind {
+    FLAG_SWITCH,
+    FLAG_DENIAL, /* a switch whose member has the opposite meaning */
+    FLAG_TEXT,
+    FLAG_NUMBER,    /* a whole number, or -1 for "unlimited" */
+    FLAG_SIZE,      /* bytes, such as 10MB, or -1 */
+    FLAG_DURATION,  /* such as 1h30m or 7d */
+    FLAG_DURATIONS, /* with commas between them */
+    FLAG_LIST,      /* texts with commas or blanks between them; the flag may be repeated */
+    FLAG_PAIRS,     /* KEY=VALUE; the flag may be repeated, and an empty value removes the key */
+    FLAG_CHOICE,    /* one of the words of `value` */
+};
+
+struct flag {
+    const char *names; /* the name and its aliases, with blanks between them; one letter is a short flag */
+    enum flag_kind kind;
+    const char *value;  /* its placeholder in the help; for FLAG_CHOICE the words, with | between them */
+    const char *member; /* the path in a request's JSON that flags_apply sets, or NULL */
+    const char *help;   /* NULL: accepted because the `nats` tool has it, and not shown */
+};
+
+#define FLAG_FORCE                                             \
+    {                                                          \
+        "force f", FLAG_SWITCH, NULL, NULL, "do not ask first" \
+    }
+#define FLAG_JSON                                       \
+    {                                                   \
+        "json j", FLAG_SWITCH, NULL, NULL, "print JSON" \
+    }
+#define FLAGS_END                           \
+    {                                       \
+        NULL, FLAG_SWITCH, NULL, NULL, NULL \
+    }
+
+struct command {
+    const char *names;    /* the name and its aliases */
+    const char *operands; /* such as "STREAM [FILE]"; brackets mark optional ones, and ... repeats the last */
+    void (*run)(void);
+    const struct flag *flags, *more_flags; /* each ends with FLAGS_END; either may be NULL */
+    const char *summary;
+    const struct command *commands; /* instead of `run`: its subcommands, which end with one without names */
+};
+
+/* `argv` has no program name. Returns the command to run. Prints help or completions and exits if they were
+ * asked for. `common` has the flags that every command takes. */
+const struct command *arguments_parse(int argc, char **argv, const struct command *top,
+                                      const struct flag *common);
+
+size_t operand_count(void);
+const char *operand(size_t i); /* NULL if it was not given */
+/* Returns an operand that may be one token of an API subject, such as a stream's name. */
+const char *operand_name(size_t i, const char *what);
+
+/* Returns an operand that must be a number above 0. */
+int64_t operand_number(size_t i, const char *what);
+
+/* These take a flag's main name. The last occurrence counts. */
+bool flag_given(const char *name);
+bool flag_on(const char *name);
+const char *flag_text(const char *name); /* NULL if it was not given */
+int64_t flag_number(const char *name, int64_t otherwise);
+/* Returns the value of the flag's i-th occurrence, or NULL. */
+const char *flag_text_at(const char *name, size_t i);
+
+/* Returns a copy of the JSON object with the `member` of each flag that was given. */
+slice flags_apply(slice object);
+
+/* Reads a duration with the units of Go, and with d, w, M and y for 1, 7, 30 and 365 days. */
+bool duration_read(slice text, int64_t *ns);
+
+#endif

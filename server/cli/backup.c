@@ -1,0 +1,198 @@
+/* midge stream backup and restore. A backup is a directory as the `nats` tool writes it: the server's
+ * archive, and the stream's configuration and state. The second file is written last, so it marks a complete
+ * backup. */
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ARCHIVE  "stream.tar.s2"
+#define METADATA "backup.json"
+#define PARTIAL  ".partial"
+
+enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
+/* The server may have to read or write the whole stream before its first or last reply. */
+#define PATIENCE (600 * CLI_SECOND)
+
+const struct flag backup_flags[] = {
+    {"consumers", FLAG_DENIAL, NULL, "no_consumers",
+     "include the consumers (on; --no-consumers turns it off)"},
+    {"check", FLAG_SWITCH, NULL, "jsck", "verify the stream's checksums first"},
+    {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
+    {"force f", FLAG_SWITCH, NULL, NULL, "replace a backup in that directory without asking"},
+    FLAGS_END,
+};
+
+const struct flag restore_flags[] = {
+    {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy"},
+    {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
+    {"tag tags", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
+    {"config", FLAG_TEXT, "FILE", NULL, "use this JSON configuration instead of the backup's"},
+    {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
+    FLAGS_END,
+};
+
+static const char *path_in(const char *directory, const char *name)
+{
+    return cli_str(cli_format("%s/%s", directory, name));
+}
+
+static void check_io(bool ok, const char *action, const char *path)
+{
+    if (!ok)
+        cli_fail(CLI_FAILED, "cannot %s %s: %s", action, path, strerror(errno));
+}
+
+static void show_progress(uint64_t done, uint64_t total)
+{
+    if (flag_number("progress", 1) != 0)
+        output_progress(done, total);
+}
+
+static void make_directories(const char *path)
+{
+    for (const char *end = path; end != NULL;) {
+        end = *end == '\0' ? NULL : strchr(end + 1, '/');
+        const char *part = end == NULL ? path : cli_str(slice_make(path, (size_t)(end - path)));
+        check_io(mkdir(part, 0700) == 0 || errno == EEXIST, "create", part);
+    }
+}
+
+static FILE *create_file(const char *path)
+{
+    check_io(unlink(path) == 0 || errno == ENOENT, "replace", path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *f = fd < 0 ? NULL : fdopen(fd, "wb");
+    check_io(f != NULL, "create", path);
+    return f;
+}
+
+static void write_file(FILE *f, slice bytes, const char *path)
+{
+    check_io(fwrite(slice_ptr(bytes), 1, bytes.len, f) == bytes.len, "write", path);
+}
+
+static void finish_file(FILE *f, const char *path)
+{
+    check_io(fflush(f) == 0 && fsync(fileno(f)) == 0 && fclose(f) == 0, "write", path);
+}
+
+static void sync_directory(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    check_io(fd >= 0 && fsync(fd) == 0 && close(fd) == 0, "fsync", path);
+}
+
+/* Writes the chunks until the empty message that ends the transfer. Returns their bytes. */
+static uint64_t receive_archive(FILE *f, const char *path, uint64_t expected)
+{
+    uint64_t bytes = 0;
+    for (bool more = true; more;) {
+        struct arena *outer = cli_scope_begin();
+        struct nats_message m;
+        int64_t deadline =
+            connection_deadline() + (bytes == 0 && flag_on("check") ? PATIENCE : 10 * CLI_SECOND);
+        if (!connection_next(&m, deadline))
+            cli_fail(CLI_NO_REPLY, "the backup has failed: the server has stopped sending");
+        if (m.status != 0 && m.status != STATUS_DONE)
+            cli_fail(CLI_FAILED, "the backup has failed: %.*s", CLI_S(m.description));
+        write_file(f, m.payload, path);
+        bytes += m.payload.len;
+        more = m.payload.len > 0;
+        if (m.reply.len > 0)
+            connection_publish(m.reply, SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY);
+        show_progress(bytes, expected);
+        cli_scope_end(outer);
+    }
+    output_progress_end();
+    return bytes;
+}
+
+void run_backup(void)
+{
+    const char *name = operand_name(0, "stream"), *directory = operand(1);
+    const char *archive = path_in(directory, ARCHIVE PARTIAL),
+               *metadata = path_in(directory, METADATA PARTIAL);
+    slice what = cli_format("stream %s", name);
+    api_call(what, cli_format("STREAM.INFO.%s", name),
+             SLICE_EMPTY); /* a mistyped name creates no directory */
+    if (access(path_in(directory, METADATA), F_OK) == 0)
+        output_confirm("replace the backup in %s", directory);
+    make_directories(directory);
+    FILE *f = create_file(archive);
+    slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
+    connection_subscribe(chunks, NULL);
+    slice request = json_set(flags_apply(SLICE_LIT("{}")), "deliver_subject", json_of_text(chunks));
+    slice reply = api_call(what, cli_format("STREAM.SNAPSHOT.%s", name), request);
+    uint64_t bytes = receive_archive(f, archive, (uint64_t)json_get_int(reply, "state.bytes"));
+    finish_file(f, archive);
+    f = create_file(metadata);
+    write_file(f,
+               cli_format("{\"config\":%.*s,\"state\":%.*s}\n", CLI_S(json_get(reply, "config")),
+                          CLI_S(json_get(reply, "state"))),
+               metadata);
+    finish_file(f, metadata);
+    check_io(unlink(path_in(directory, METADATA)) == 0 || errno == ENOENT, "replace",
+             path_in(directory, METADATA));
+    check_io(rename(archive, path_in(directory, ARCHIVE)) == 0, "rename", archive);
+    sync_directory(directory);
+    check_io(rename(metadata, path_in(directory, METADATA)) == 0, "rename", metadata);
+    sync_directory(directory);
+    output_line("Backed up %lld messages of stream %s to %s (%.*s)",
+                (long long)json_get_int(reply, "state.messages"), name, directory,
+                CLI_S(output_size((int64_t)bytes)));
+}
+
+/* Returns the reply, which is empty for a chunk that was taken. An empty chunk ends the upload. */
+static slice send_chunk(slice subject, slice chunk, slice what)
+{
+    struct nats_message m;
+    if (!connection_request(subject, SLICE_EMPTY, chunk, &m,
+                            connection_deadline() + (chunk.len == 0 ? PATIENCE : 0)) ||
+        m.status != 0)
+        cli_fail(CLI_NO_REPLY, "%.*s: the server has given up the restore", CLI_S(what));
+    if (m.payload.len > 0 && !json_is_object(m.payload))
+        cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(what), CLI_S(m.payload));
+    return api_check(m.payload, what);
+}
+
+void run_restore(void)
+{
+    const char *archive = path_in(operand(0), ARCHIVE), *metadata = path_in(operand(0), METADATA);
+    struct stat file;
+    if (access(metadata, F_OK) != 0)
+        cli_fail(CLI_FAILED, "%s has no complete backup: " METADATA " is missing", operand(0));
+    slice saved = cli_read_file(metadata, METADATA_MAX);
+    slice config = flags_apply(config_from_file(json_get(saved, "config"))),
+          name = json_get_text(config, "name");
+    if (!json_is_object(saved) || name.len == 0)
+        cli_fail(CLI_FAILED, "%s names no stream", metadata);
+    FILE *f = fopen(archive, "rbe");
+    check_io(f != NULL && fstat(fileno(f), &file) == 0, "read", archive);
+    slice what = cli_format("stream %.*s", CLI_S(name));
+    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", json_get(saved, "state"));
+    slice subject = json_get_text(api_call(what, cli_format("STREAM.RESTORE.%.*s", CLI_S(name)), request),
+                                  "deliver_subject");
+    int32_t most = connection_info()->max_payload;
+    size_t size = most > 0 && most < CHUNK ? (size_t)most : CHUNK;
+    uint8_t *chunk = cli_alloc(size);
+    uint64_t sent = 0;
+    for (size_t n; (n = fread(chunk, 1, size, f)) > 0; sent += n) {
+        struct arena *outer = cli_scope_begin();
+        send_chunk(subject, slice_make(chunk, n), what);
+        show_progress(sent, (uint64_t)file.st_size);
+        cli_scope_end(outer);
+    }
+    check_io(!ferror(f) && fclose(f) == 0, "read", archive);
+    slice info = send_chunk(subject, SLICE_EMPTY, what);
+    output_progress_end();
+    if (json_get(info, "config").len == 0)
+        cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));
+    output_line("Restored stream %.*s with %lld messages", CLI_S(name),
+                (long long)json_get_int(info, "state.messages"));
+}

@@ -1,0 +1,251 @@
+/* midge cluster: the state of the servers, and the administrative requests of JetStream clusters. */
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+
+#include <stdlib.h>
+
+#define GATHER_PAUSE (CLI_SECOND / 2) /* without a further reply, all servers that run have answered */
+#define NEEDS_SYSTEM "; this needs a user of the system account"
+
+enum { SERVERS_MAX = 4096 };
+
+static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
+static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag remove_flags[] = {
+    {"id", FLAG_SWITCH, NULL, NULL, "SERVER is a peer ID, as `midge cluster info` shows it"},
+    FLAG_FORCE,
+    FLAGS_END};
+static const struct flag step_down_flags[] = {
+    {"preferred host", FLAG_TEXT, "SERVER", "placement.preferred", "the server that should lead"},
+    {"force f", FLAG_SWITCH, NULL, NULL, NULL},
+    FLAGS_END,
+};
+static const struct flag cancel_flags[] = {
+    {"account", FLAG_TEXT, "NAME", NULL, "the stream's account, for a user of the system account"},
+    FLAGS_END};
+
+/* Only the system account's users get any reply to this. Other users' administrative requests would time out.
+ */
+static void need_system_account(void)
+{
+    struct nats_message m;
+    slice subject = cli_format("$SYS.REQ.SERVER.%.*s.IDZ", CLI_S(connection_info()->server_id));
+    if (!connection_request(subject, SLICE_EMPTY, SLICE_EMPTY, &m, connection_deadline()) || m.status != 0)
+        cli_fail(CLI_FAILED, "the server does not answer system requests" NEEDS_SYSTEM);
+}
+
+struct replies {
+    slice *items;
+    size_t count;
+};
+
+static int by_server_name(const void *a, const void *b)
+{
+    return slice_cmp(json_get_text(*(const slice *)a, "server.name"),
+                     json_get_text(*(const slice *)b, "server.name"));
+}
+
+/* Returns the replies of all servers to one request. */
+static struct replies gather(slice subject, slice body)
+{
+    struct replies r = {cli_alloc(SERVERS_MAX * sizeof(slice)), 0};
+    slice inbox = connection_inbox();
+    struct nats_message m;
+    connection_publish(subject, inbox, SLICE_EMPTY, body);
+    for (int64_t deadline = connection_deadline();
+         r.count < SERVERS_MAX && connection_await(inbox, &m, deadline) && m.status == 0;
+         deadline = cli_now() + GATHER_PAUSE)
+        r.items[r.count++] = m.payload;
+    if (r.count == 0)
+        cli_fail(CLI_NO_REPLY, "no server has answered %.*s", CLI_S(subject));
+    qsort(r.items, r.count, sizeof *r.items, by_server_name);
+    return r;
+}
+
+/* Returns the meta group as its leader sees it, or else as any server does. */
+static slice meta_group(const struct replies *r)
+{
+    slice group = SLICE_EMPTY;
+    for (size_t i = 0; i < r->count; i++) {
+        slice own = json_get(r->items[i], "data.meta_cluster");
+        if (own.len > 0 && slice_eq(json_get_text(own, "leader"), json_get_text(r->items[i], "server.name")))
+            return own;
+        group = group.len > 0 ? group : own;
+    }
+    return group;
+}
+
+static bool has_answered(const struct replies *r, slice name)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        if (slice_eq(json_get_text(r->items[i], "server.name"), name))
+            return true;
+    }
+    return false;
+}
+
+static slice state_of(slice reply, slice group)
+{
+    slice name = json_get_text(reply, "server.name");
+    if (json_get_bool(reply, "data.disabled"))
+        return SLICE_LIT("no JetStream");
+    if (slice_eq(name, json_get_text(group, "leader")))
+        return SLICE_LIT("meta leader");
+    for (struct json_walk w = json_walk_of(json_get(group, "replicas")); json_next(&w);) {
+        if (slice_eq(json_get_text(w.value, "name"), name))
+            return slice_str(json_get_bool(w.value, "current") ? "current" : "behind");
+    }
+    return SLICE_LIT("running");
+}
+
+static void run_info(void)
+{
+    struct output_table t = output_table_of("SERVER,CLUSTER,STATE,STREAMS,CONSUMERS,MESSAGES,SIZE");
+    slice all = SLICE_LIT("[]"), none = SLICE_LIT("-");
+    need_system_account();
+    struct replies r = gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"), SLICE_EMPTY);
+    slice group = meta_group(&r);
+    for (size_t i = 0; i < r.count; i++) {
+        slice s = r.items[i], cluster = json_get_text(s, "server.cluster");
+        all = flag_on("json") ? json_push(all, s) : all;
+        output_table_add(&t, (slice[]){json_get_text(s, "server.name"), cluster.len > 0 ? cluster : none,
+                                       state_of(s, group), output_count(json_get_int(s, "data.streams")),
+                                       output_count(json_get_int(s, "data.consumers")),
+                                       output_count(json_get_int(s, "data.messages")),
+                                       output_size(json_get_int(s, "data.bytes"))});
+    }
+    for (struct json_walk w = json_walk_of(json_get(group, "replicas")); json_next(&w);) {
+        slice name = json_get_text(w.value, "name");
+        if (!has_answered(&r, name))
+            output_table_add(
+                &t, (slice[]){name, none,
+                              cli_format("offline, peer ID %.*s", CLI_S(json_get_text(w.value, "peer"))),
+                              none, none, none, none});
+    }
+    if (flag_on("json")) {
+        json_print(all);
+        return;
+    }
+    output_table_print(&t, "No servers");
+    if (group.len > 0 && json_get_text(group, "leader").len == 0)
+        cli_note("the meta group has no leader");
+}
+
+static slice with_text(const char *key, const char *value)
+{
+    return json_set(SLICE_LIT("{}"), key, json_of_text(slice_str(value)));
+}
+
+static void run_step_down(void)
+{
+    const char *stream = operand_name(0, "stream"), *consumer = operand_name(1, "consumer");
+    slice what = stream == NULL     ? SLICE_LIT("the meta group")
+                 : consumer == NULL ? cli_format("stream %s", stream)
+                                    : cli_format("consumer %s > %s", stream, consumer);
+    if (stream == NULL)
+        need_system_account();
+    api_call(what,
+             stream == NULL     ? SLICE_LIT("META.LEADER.STEPDOWN")
+             : consumer == NULL ? cli_format("STREAM.LEADER.STEPDOWN.%s", stream)
+                                : cli_format("CONSUMER.LEADER.STEPDOWN.%s.%s", stream, consumer),
+             flags_apply(SLICE_LIT("{}")));
+    output_line("The leader of %.*s has stepped down", CLI_S(what));
+}
+
+static void run_evacuate(void)
+{
+    need_system_account();
+    api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.EVACUATE"),
+             with_text("peer", operand(0)));
+    output_line("The streams of %s are being moved; `midge cluster info` shows when it has none", operand(0));
+}
+
+static void run_remove(void)
+{
+    need_system_account();
+    output_confirm("remove server %s from the cluster, with the streams that only it holds", operand(0));
+    api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.REMOVE"),
+             with_text(flag_on("id") ? "peer_id" : "peer", operand(0)));
+    output_line("Server %s was removed", operand(0));
+}
+
+static void run_replace(void)
+{
+    const char *stream = operand_name(0, "stream");
+    output_confirm("drop the copy of stream %s on server %s", stream, operand(1));
+    api_call(cli_format("stream %s", stream), cli_format("STREAM.PEER.REMOVE.%s", stream),
+             with_text("peer", operand(1)));
+    output_line("Stream %s has left %s", stream, operand(1));
+}
+
+static void run_move(void)
+{
+    const char *account = operand_name(0, "account"), *stream = operand_name(1, "stream");
+    need_system_account();
+    api_call(cli_format("stream %s", stream), cli_format("ACCOUNT.STREAM.MOVE.%s.%s", account, stream),
+             with_text("server", operand(2)));
+    output_line("Stream %s is being moved off %s", stream, operand(2));
+}
+
+static void run_cancel_move(void)
+{
+    const char *stream = operand_name(0, "stream"), *account = flag_text("account");
+    if (account != NULL)
+        need_system_account();
+    api_call(cli_format("stream %s", stream),
+             account != NULL ? cli_format("ACCOUNT.STREAM.CANCEL_MOVE.%s.%s", account, stream)
+                             : cli_format("STREAM.CANCEL_MOVE.%s", stream),
+             SLICE_EMPTY);
+    output_line("The move of stream %s was cancelled", stream);
+}
+
+static void run_purge_account(void)
+{
+    const char *account = operand_name(0, "account");
+    need_system_account();
+    output_confirm("delete all streams of account %s", account);
+    api_call(cli_format("account %s", account), cli_format("ACCOUNT.PURGE.%s", account), SLICE_EMPTY);
+    output_line("The streams of account %s are being deleted", account);
+}
+
+static void run_rescue(void)
+{
+    long long quorum = operand_number(0, "QUORUM");
+    size_t failed = 0;
+    need_system_account();
+    output_confirm("lower the meta group's quorum to %lld, which loses data if the missing servers still run",
+                   quorum);
+    struct replies r =
+        gather(api_subject(SLICE_LIT("META.RESCUE")), cli_format("{\"quorum_needed\":%lld}", quorum));
+    for (size_t i = 0; i < r.count; i++) {
+        slice error = json_get_text(r.items[i], "error.description"),
+              server = json_get_text(r.items[i], "server");
+        failed += api_error(r.items[i]) != 0;
+        output_line("%.*s: %.*s", CLI_S(server.len > 0 ? server : SLICE_LIT("a server")),
+                    CLI_S(api_error(r.items[i]) != 0 ? error : SLICE_LIT("the quorum was lowered")));
+    }
+    if (failed == r.count)
+        cli_fail(CLI_FAILED, "no server has lowered its quorum");
+}
+
+const struct command cluster_commands[] = {
+    {"info ls status", "", run_info, json_flags, NULL,
+     "Show the servers and the meta group (system account).", NULL},
+    {"step-down", "[STREAM] [CONSUMER]", run_step_down, step_down_flags, NULL,
+     "Elect another leader of a stream, a consumer or the meta group (system account).", NULL},
+    {"evacuate", "SERVER", run_evacuate, NULL, NULL, "Move all streams off a server (system account).", NULL},
+    {"remove peer-remove rm", "SERVER", run_remove, remove_flags, NULL,
+     "Remove a dead server (system account).", NULL},
+    {"replace", "STREAM SERVER", run_replace, force_flags, NULL, "Replace a stream's replica on a server.",
+     NULL},
+    {"move", "ACCOUNT STREAM SERVER", run_move, NULL, NULL, "Move a stream off a server (system account).",
+     NULL},
+    {"cancel-move", "STREAM", run_cancel_move, cancel_flags, NULL, "Cancel the move of a stream.", NULL},
+    {"purge-account", "ACCOUNT", run_purge_account, force_flags, NULL,
+     "Delete all streams of an account (system account).", NULL},
+    {"rescue", "QUORUM", run_rescue, force_flags, NULL,
+     "Lower the meta group's quorum after it is lost (system account).", NULL},
+    COMMANDS_END,
+};

@@ -1,0 +1,37 @@
+/* commands.h: the client commands, as main_cli.c puts them into its table. Each file named here has one
+ * group. */
+#ifndef SERVER_CLI_COMMANDS_H
+#define SERVER_CLI_COMMANDS_H
+
+#include "server/cli/arguments.h"
+
+#define COMMANDS_END                             \
+    {                                            \
+        NULL, NULL, NULL, NULL, NULL, NULL, NULL \
+    }
+
+/* messaging.c */
+extern const struct flag pub_flags[], sub_flags[], request_flags[], reply_flags[];
+void run_pub(void);
+void run_sub(void);
+void run_request(void);
+void run_reply(void);
+
+/* health.c */
+extern const struct flag health_flags[];
+void run_health(void);
+
+/* stream.c, consumer.c, kv.c, cluster.c and mqtt.c */
+extern const struct command stream_commands[], consumer_commands[], kv_commands[], cluster_commands[],
+    mqtt_commands[];
+
+/* backup.c */
+extern const struct flag backup_flags[], restore_flags[];
+void run_backup(void);
+void run_restore(void);
+
+/* stream.c: returns the JSON of the file that --config names, or `otherwise`. It may be an asset's whole
+ * info. */
+slice config_from_file(slice otherwise);
+
+#endif

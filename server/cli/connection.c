@@ -1,0 +1,478 @@
+#include "server/cli/connection.h"
+
+#include "server/cli/dial_private.h"
+#include "server/cli/settings.h"
+#include "server/http/http_socket.h"
+
+#include <midge/client.h>
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    SUBS_MAX = 64,
+    READ_SIZE = 65536,
+    WRITE_SIZE = 65536,
+    MESSAGE_MAX = 128 << 20,
+    KEPT_MAX = 256 << 20,
+    INFO_ROOM = 1 << 20,
+    INBOX_SID = 1,
+};
+#define RECONNECT_PAUSE (CLI_SECOND / 2)
+#define SILENCE_MAX     (30 * CLI_SECOND) /* then a PING asks whether the server is still there */
+
+enum outcome { GOT_INFO, GOT_PONG, GOT_MESSAGE, TIMED_OUT, BROKEN };
+
+/* A message that arrived while the caller waited for something else. */
+struct kept {
+    struct kept *next;
+    struct nats_message message;
+    size_t size;
+    uint8_t bytes[];
+};
+
+static struct {
+    struct http_socket socket;
+    bool open, logged_in, reconnects;
+    struct codec_server parser;
+    struct codec_out in, out; /* on the heap; `in` is parsed from `at` on */
+    size_t at;
+    struct codec_info info;
+    uint8_t *info_strings;
+    struct {
+        char *subject, *queue;
+    } subs[SUBS_MAX + 1]; /* by sid */
+    char *inbox;
+    unsigned long long inboxes;
+    struct kept *kept, *last_kept;
+    size_t kept_bytes;
+    char error[NET_TLS_ERROR_MAX + 400];
+    bool refused; /* `error` is the server's -ERR */
+} nc;
+
+static bool grow(struct codec_out *out, size_t need)
+{
+    uint8_t *larger = realloc(out->ptr, 2 * need);
+    if (larger == NULL)
+        cli_fail(CLI_FAILED, "out of memory");
+    out->ptr = larger;
+    out->cap = 2 * need;
+    return true;
+}
+
+static char *heap_text(slice text)
+{
+    char *copy = strndup((const char *)slice_ptr(text), text.len);
+    if (copy == NULL)
+        cli_fail(CLI_FAILED, "out of memory");
+    return copy;
+}
+
+int64_t connection_deadline(void)
+{
+    return cli_now() + settings_get()->timeout;
+}
+
+slice connection_subject(const char *text, bool pattern)
+{
+    slice s = slice_str(text);
+    if (pattern ? !codec_subject_is_valid(s) : !codec_subject_is_destination(s))
+        cli_fail(CLI_USAGE, "\"%s\" is not a valid subject%s", text, pattern ? "" : " to publish to");
+    return s;
+}
+
+/* ---- bytes ---- */
+
+static enum outcome broken(const char *why)
+{
+    snprintf(nc.error, sizeof nc.error, "%s", why);
+    return BROKEN;
+}
+
+static void queue_event(const struct codec_client_event *e)
+{
+    size_t size = codec_client_encode(e, NULL, 0);
+    if (size == 0)
+        cli_fail(CLI_USAGE, "a subject or queue name is empty or contains a blank");
+    codec_client_encode(e, codec_out_room(&nc.out, size), size);
+}
+
+static bool write_queued(void)
+{
+    slice bytes = codec_out_slice(&nc.out);
+    nc.out.len = 0;
+    nc.socket.deadline = connection_deadline();
+    return http_socket_write(&nc.socket, bytes);
+}
+
+/* Reads more bytes. Returns GOT_MESSAGE if it did. */
+static enum outcome fill(int64_t deadline)
+{
+    if (nc.at > 0) {
+        memmove(nc.in.ptr, nc.in.ptr + nc.at, nc.in.len - nc.at);
+        nc.in.len -= nc.at;
+        nc.at = 0;
+    }
+    uint8_t *to = codec_out_room(&nc.in, READ_SIZE);
+    nc.socket.deadline = deadline;
+    ssize_t n = http_socket_read(&nc.socket, to, READ_SIZE);
+    nc.in.len -= READ_SIZE - (n > 0 ? (size_t)n : 0);
+    if (n < 0 && cli_now() >= deadline)
+        return TIMED_OUT;
+    return n > 0 ? GOT_MESSAGE : broken(n == 0 ? "the server has closed the connection" : nc.socket.error);
+}
+
+static void take_message(const struct codec_server_msg *in, struct nats_message *m)
+{
+    struct codec_headers parser = {0};
+    struct codec_headers_event first;
+    slice all = cli_copy(in->payload), headers = slice_first(all, in->hdr_size);
+    *m = (struct nats_message){.subject = cli_copy(in->subject),
+                               .reply = cli_copy(in->reply),
+                               .headers = headers,
+                               .payload = slice_from(all, in->hdr_size),
+                               .sid = (unsigned)strtoul(cli_str(in->sid), NULL, 10)};
+    if (headers.len > 0 && codec_headers_next(&parser, &headers, &first) == CODEC_EVENT) {
+        m->status = first.code;
+        m->description = first.value;
+    }
+}
+
+static bool take_info(slice json)
+{
+    struct codec_json_error error;
+    if (nc.info_strings == NULL && (nc.info_strings = malloc(INFO_ROOM)) == NULL)
+        cli_fail(CLI_FAILED, "out of memory");
+    struct codec_arena arena = codec_arena_on(nc.info_strings, INFO_ROOM);
+    nc.info = (struct codec_info){.headers = false};
+    return codec_info_read(&nc.info, json, &arena, &error);
+}
+
+/* Returns the next INFO, PONG or message, and answers PINGs on the way. */
+static enum outcome receive(struct nats_message *m, int64_t deadline)
+{
+    for (;;) {
+        struct codec_server parser = nc.parser;
+        struct codec_server_event e;
+        slice in = slice_from(codec_out_slice(&nc.in), nc.at);
+        enum codec_rc rc = codec_server_next(&parser, &in, &e);
+        bool is_message = rc == CODEC_EVENT && (e.kind == CODEC_SERVER_MSG || e.kind == CODEC_SERVER_HMSG);
+        if (rc == CODEC_ERROR || (is_message && e.msg.size > MESSAGE_MAX))
+            return broken("the peer does not speak the NATS client protocol");
+        if (rc == CODEC_MORE ||
+            (is_message && !e.msg.payload_complete)) { /* it is parsed again from its start */
+            enum outcome o = nc.out.len > 0 && !write_queued() ? broken(nc.socket.error) : fill(deadline);
+            if (o != GOT_MESSAGE)
+                return o;
+            continue;
+        }
+        nc.parser = parser;
+        nc.at = nc.in.len - in.len;
+        if (is_message) {
+            take_message(&e.msg, m);
+            return GOT_MESSAGE;
+        }
+        nc.refused = e.kind == CODEC_SERVER_ERR;
+        if (nc.refused)
+            return broken(cli_str(e.text));
+        if (e.kind == CODEC_SERVER_INFO)
+            return take_info(e.text) ? GOT_INFO : broken("the server's INFO cannot be read");
+        if (e.kind == CODEC_SERVER_PONG)
+            return GOT_PONG;
+        if (e.kind == CODEC_SERVER_PING)
+            queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PONG});
+    }
+}
+
+/* ---- opening ---- */
+
+static void queue_sub(unsigned sid)
+{
+    queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_SUB,
+                                             .sub = {.subject = slice_str(nc.subs[sid].subject),
+                                                     .queue = slice_str(nc.subs[sid].queue),
+                                                     .sid = cli_format("%u", sid)}});
+}
+
+static const char *start_tls(const struct server_url *url)
+{
+    if (nc.at < nc.in.len)
+        return "the server has sent more than its INFO before TLS";
+    nc.socket.deadline = connection_deadline();
+    return http_socket_start_tls(&nc.socket, dial_tls(), url->host) ? NULL : nc.socket.error;
+}
+
+/* Returns NULL, or why the server cannot be used. */
+static const char *open_server(const struct server_url *url, bool login)
+{
+    const struct settings *s = settings_get();
+    bool wants_tls = url->tls || s->tls_first || s->cert != NULL || s->ca != NULL;
+    int64_t deadline = connection_deadline();
+    struct nats_message m;
+    const char *why = NULL;
+    codec_server_init(&nc.parser);
+    nc.in.grow = nc.out.grow = grow;
+    nc.in.len = nc.out.len = nc.at = 0;
+    nc.open = true;
+    nc.refused = nc.logged_in = false;
+    if (!http_socket_connect(&nc.socket, cli_env(), deadline, url->host, url->port))
+        return nc.socket.error;
+    if (s->tls_first && (why = start_tls(url)) != NULL)
+        return why;
+    enum outcome o = receive(&m, deadline);
+    if (o != GOT_INFO)
+        return o == BROKEN ? nc.error : "no INFO came; if the server begins with TLS, use --tlsfirst";
+    if (!login && (nc.info.auth_required || nc.info.tls_required))
+        return NULL;
+    if (wants_tls && !s->tls_first && !nc.info.tls_required && !nc.info.tls_available)
+        return "the server does not offer TLS";
+    if ((wants_tls || nc.info.tls_required) && !s->tls_first && (why = start_tls(url)) != NULL)
+        return why;
+    codec_out_put(&nc.out, dial_connect_line(url, &nc.info, nc.socket.tls != NULL));
+    queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
+    while ((o = receive(&m, deadline)) == GOT_INFO) {
+    }
+    if (o != GOT_PONG)
+        return o == BROKEN ? nc.error : "the login has timed out";
+    nc.logged_in = true;
+    for (unsigned sid = 1; sid <= SUBS_MAX; sid++) {
+        if (nc.subs[sid].subject != NULL)
+            queue_sub(sid);
+    }
+    return NULL;
+}
+
+bool connection_is_logged_in(void)
+{
+    return nc.open && nc.logged_in;
+}
+
+void connection_close(void)
+{
+    if (nc.open)
+        http_socket_close(&nc.socket);
+    nc.open = false;
+}
+
+const char *connection_try(bool login)
+{
+    const char *why = "no server is named";
+    for (slice rest = slice_str(settings_get()->urls); rest.len > 0;) {
+        struct server_url url = dial_parse_url(cli_split(&rest, ','));
+        connection_close();
+        why = open_server(&url, login);
+        if (why == NULL)
+            return NULL;
+        why =
+            cli_str(cli_format("%s %s: %s", nc.refused ? "refused by" : "cannot connect to", url.shown, why));
+    }
+    connection_close();
+    return why;
+}
+
+static void need_connection(void)
+{
+    const char *why = nc.open ? NULL : connection_try(true);
+    if (why != NULL)
+        cli_fail(CLI_UNREACHABLE, "%s", why);
+}
+
+void connection_keep(void)
+{
+    need_connection();
+    nc.reconnects = true;
+}
+
+const struct codec_info *connection_info(void)
+{
+    need_connection();
+    return &nc.info;
+}
+
+/* Handles BROKEN: opens the connection again, or ends the process. */
+static void recover(void)
+{
+    bool violation =
+        nc.refused && strncmp(nc.error, "Permissions Violation", strlen("Permissions Violation")) == 0;
+    if (violation || !nc.reconnects)
+        cli_fail(violation ? CLI_FAILED : CLI_UNREACHABLE, "%s", nc.error);
+    cli_note("%s; connecting again", nc.error);
+    for (int64_t end = cli_now() + CONNECTION_OUTAGE_MAX;;) {
+        cli_sleep(RECONNECT_PAUSE);
+        struct arena *outer = cli_scope_begin();
+        const char *why = connection_try(true);
+        if (why != NULL &&
+            (cli_now() >= end || (nc.refused && strstr(why, "Authorization Violation") != NULL)))
+            cli_fail(CLI_UNREACHABLE, "%s", why);
+        cli_scope_end(outer);
+        if (why == NULL)
+            return;
+    }
+}
+
+/* ---- sending ---- */
+
+static void subscribe_as(unsigned sid, slice subject, const char *queue)
+{
+    need_connection();
+    nc.subs[sid].subject = heap_text(subject);
+    nc.subs[sid].queue = queue == NULL ? NULL : heap_text(slice_str(queue));
+    queue_sub(sid);
+}
+
+unsigned connection_subscribe(slice subject, const char *queue)
+{
+    unsigned sid = INBOX_SID + 1;
+    while (sid <= SUBS_MAX && nc.subs[sid].subject != NULL)
+        sid++;
+    if (sid > SUBS_MAX)
+        cli_fail(CLI_USAGE, "at most %d subjects can be subscribed to", SUBS_MAX - 1);
+    subscribe_as(sid, subject, queue);
+    return sid;
+}
+
+void connection_unsubscribe(unsigned sid)
+{
+    queue_event(
+        &(struct codec_client_event){.kind = CODEC_CLIENT_UNSUB, .unsub = {.sid = cli_format("%u", sid)}});
+    free(nc.subs[sid].subject);
+    free(nc.subs[sid].queue);
+    nc.subs[sid].subject = nc.subs[sid].queue = NULL;
+}
+
+slice connection_inbox(void)
+{
+    if (nc.inbox == NULL) {
+        unsigned long long random[2];
+        env_random(cli_env(), random, sizeof random);
+        nc.inbox =
+            heap_text(cli_format("%s.%016llx%016llx", settings_get()->inbox_prefix, random[0], random[1]));
+        subscribe_as(INBOX_SID, cli_format("%s.*", nc.inbox), NULL);
+    }
+    return cli_format("%s.%llu", nc.inbox, ++nc.inboxes);
+}
+
+void connection_publish(slice subject, slice reply, slice headers, slice payload)
+{
+    int32_t most = connection_info()->max_payload;
+    size_t size = headers.len + payload.len;
+    struct codec_out all = cli_buffer();
+    if (size > (most > 0 ? (size_t)most : MESSAGE_MAX))
+        cli_fail(CLI_FAILED, "the message has %zu bytes, and the server takes at most %d", size, most);
+    if (headers.len > 0 && !nc.info.headers)
+        cli_fail(CLI_FAILED, "the server does not support headers");
+    codec_out_put(&all, headers);
+    codec_out_put(&all, payload);
+    queue_event(&(struct codec_client_event){.kind = headers.len > 0 ? CODEC_CLIENT_HPUB : CODEC_CLIENT_PUB,
+                                             .pub = {.subject = subject,
+                                                     .reply = reply,
+                                                     .size = (uint32_t)size,
+                                                     .hdr_size = (uint32_t)headers.len,
+                                                     .payload_complete = true,
+                                                     .payload = codec_out_slice(&all)}});
+    if (nc.out.len >= WRITE_SIZE && !write_queued()) {
+        broken(nc.socket.error);
+        recover();
+    }
+}
+
+/* ---- receiving ---- */
+
+static slice move_to(uint8_t **to, slice s)
+{
+    slice moved = slice_make(memcpy(*to, slice_ptr(s), s.len), s.len);
+    *to += s.len;
+    return moved;
+}
+
+static void copy_message(struct nats_message *to, const struct nats_message *m, uint8_t *bytes)
+{
+    *to = *m;
+    to->subject = move_to(&bytes, m->subject);
+    to->reply = move_to(&bytes, m->reply);
+    to->headers = move_to(&bytes, m->headers);
+    to->payload = move_to(&bytes, m->payload);
+    to->description = move_to(&bytes, m->description);
+}
+
+static void keep(const struct nats_message *m)
+{
+    size_t size = m->subject.len + m->reply.len + m->headers.len + m->payload.len + m->description.len;
+    struct kept *k = nc.kept_bytes + size > KEPT_MAX ? NULL : calloc(1, sizeof *k + size);
+    if (k == NULL)
+        cli_fail(CLI_FAILED, "messages arrive faster than they are read");
+    k->size = size;
+    copy_message(&k->message, m, k->bytes);
+    *(nc.kept == NULL ? &nc.kept : &nc.last_kept->next) = k;
+    nc.last_kept = k;
+    nc.kept_bytes += size + sizeof *k;
+}
+
+/* Returns GOT_PONG, GOT_MESSAGE or TIMED_OUT. A reconnect counts as GOT_PONG, because that PONG is lost. */
+static enum outcome receive_alive(struct nats_message *m, int64_t deadline)
+{
+    need_connection();
+    for (bool pinged = false;;) {
+        int64_t silent_at = cli_now() + SILENCE_MAX;
+        enum outcome o = receive(m, deadline < silent_at ? deadline : silent_at);
+        if (o == TIMED_OUT && deadline > silent_at && pinged)
+            o = broken("the server does not answer");
+        if (o == BROKEN) {
+            recover();
+            return GOT_PONG;
+        }
+        if (o != GOT_INFO && (o != TIMED_OUT || deadline <= silent_at))
+            return o;
+        pinged = o == TIMED_OUT;
+        if (pinged)
+            queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
+    }
+}
+
+void connection_flush(void)
+{
+    int64_t deadline = connection_deadline();
+    struct nats_message m;
+    enum outcome o;
+    need_connection();
+    queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
+    while ((o = receive_alive(&m, deadline)) == GOT_MESSAGE)
+        keep(&m);
+    if (o == TIMED_OUT)
+        cli_fail(CLI_NO_REPLY, "the server has not confirmed the messages within the timeout");
+}
+
+bool connection_next(struct nats_message *m, int64_t deadline)
+{
+    struct kept *k = nc.kept;
+    enum outcome o = GOT_MESSAGE;
+    if (k != NULL) {
+        copy_message(m, &k->message, cli_alloc(k->size));
+        nc.kept = k->next;
+        nc.kept_bytes -= k->size + sizeof *k;
+        free(k);
+        return true;
+    }
+    while ((o = receive_alive(m, deadline)) == GOT_PONG) {
+    }
+    return o == GOT_MESSAGE;
+}
+
+bool connection_await(slice inbox, struct nats_message *m, int64_t deadline)
+{
+    for (enum outcome o; (o = receive_alive(m, deadline)) != TIMED_OUT;) {
+        if (o == GOT_MESSAGE && m->sid == INBOX_SID && slice_eq(m->subject, inbox))
+            return true;
+        if (o == GOT_MESSAGE && m->sid != INBOX_SID)
+            keep(m);
+    }
+    return false;
+}
+
+bool connection_request(slice subject, slice headers, slice payload, struct nats_message *m, int64_t deadline)
+{
+    slice inbox = connection_inbox();
+    connection_publish(subject, inbox, headers, payload);
+    return connection_await(inbox, m, deadline);
+}

@@ -1,0 +1,58 @@
+/* connection.h: the one NATS connection of a client command. It blocks, and is built on the codec library.
+ *
+ * The first call that needs the connection opens it, with the settings of settings.h. A lost connection and
+ * an -ERR of the server end the process, unless connection_keep was called. Deadlines are monotonic ns.
+ *
+ * Limits: a received message may have 128 MiB, and a command may hold 64 subscriptions. */
+#ifndef SERVER_CLI_CONNECTION_H
+#define SERVER_CLI_CONNECTION_H
+
+#include "server/cli/cli.h"
+
+#include <midge/info.h>
+
+#define CONNECTION_OUTAGE_MAX (120 * CLI_SECOND)
+
+enum { STATUS_NO_RESPONDERS = 503 };
+
+/* Received messages live in the scope in which they were received. */
+struct nats_message {
+    slice subject, reply, headers, payload;
+    unsigned status; /* of the header block; 0: none */
+    slice description;
+    unsigned sid;
+};
+
+/* Connects to the first server that accepts the login. With `login` false it stops after a server's INFO if
+ * that server wants credentials or TLS. Returns NULL, or the reason for the last failure. */
+const char *connection_try(bool login);
+bool connection_is_logged_in(void);
+void connection_close(void);
+/* From here on a lost connection is opened again, with its subscriptions, for up to CONNECTION_OUTAGE_MAX. */
+void connection_keep(void);
+const struct codec_info *connection_info(void);
+
+/* `queue` may be NULL. Returns the subscription's sid. */
+unsigned connection_subscribe(slice subject, const char *queue);
+void connection_unsubscribe(unsigned sid);
+/* Returns a new reply subject. Messages to it arrive without a further subscription. */
+slice connection_inbox(void);
+/* `reply` and `headers` may be empty. */
+void connection_publish(slice subject, slice reply, slice headers, slice payload);
+/* Returns after the server has processed all that was sent. Messages that arrive meanwhile are kept. */
+void connection_flush(void);
+/* Receives the next message. Returns false at the deadline. */
+bool connection_next(struct nats_message *m, int64_t deadline);
+/* Receives the next message on this reply subject, and drops those for other reply subjects. Messages of
+ * subscriptions are kept. */
+bool connection_await(slice inbox, struct nats_message *m, int64_t deadline);
+/* Sends a request and waits for its first reply, which may have STATUS_NO_RESPONDERS. */
+bool connection_request(slice subject, slice headers, slice payload, struct nats_message *m,
+                        int64_t deadline);
+
+/* Returns the deadline of an operation that begins now. */
+int64_t connection_deadline(void);
+/* Returns the subject, and fails if it is not valid. Only a `pattern` may have wildcards. */
+slice connection_subject(const char *text, bool pattern);
+
+#endif

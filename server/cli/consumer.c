@@ -1,0 +1,350 @@
+/* midge consumer: creating, showing, changing and deleting consumers, and taking their messages. */
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/settings.h"
+
+#include <midge/ack.h>
+#include <stdlib.h>
+
+enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408 };
+
+static const struct flag config_flags[] = {
+    {"description", FLAG_TEXT, "TEXT", "description", "a description"},
+    {"filter", FLAG_LIST, "LIST", "filter_subjects", "only messages of these subjects"},
+    {"deliver", FLAG_TEXT, "START", NULL,
+     "all (the default), new, last, subject, a sequence, or a duration ago"},
+    {"ack", FLAG_CHOICE, "explicit|all|none", "ack_policy", "which messages need an ack (explicit)"},
+    {"wait", FLAG_DURATION, "DURATION", "ack_wait",
+     "time until a message without an ack is delivered again (30s)"},
+    {"max-deliver", FLAG_NUMBER, "N", "max_deliver", "deliveries of one message"},
+    {"backoff", FLAG_DURATIONS, "LIST", "backoff", "the waits between deliveries, such as 1s,10s,1m"},
+    {"max-pending", FLAG_NUMBER, "N", "max_ack_pending", "messages that may be without an ack (1000)"},
+    {"max-waiting", FLAG_NUMBER, "N", "max_waiting", "pull requests that may wait (512)"},
+    {"order-by", FLAG_TEXT, "KEY", "metadata.midge.order_by",
+     "keep the order of each key: subject, token:N or header:NAME"},
+    {"max-pending-per-key", FLAG_TEXT, "N", "metadata.midge.max_pending_per_key",
+     "messages of one key without an ack (1)"},
+    {"look-ahead", FLAG_TEXT, "N", "metadata.midge.look_ahead", "messages that may wait for their keys"},
+    {"dead-letter", FLAG_TEXT, "SUBJECT", "metadata.midge.dead_letter", "where messages go that it gives up"},
+    {"pull", FLAG_SWITCH, NULL, NULL, "let clients pull the messages (the default)"},
+    {"target", FLAG_TEXT, "SUBJECT", "deliver_subject", "push the messages to this subject"},
+    {"deliver-group", FLAG_TEXT, "NAME", "deliver_group", "... to this queue group"},
+    {"flow-control", FLAG_SWITCH, NULL, "flow_control", "... with flow control"},
+    {"heartbeat", FLAG_DURATION, "DURATION", "idle_heartbeat", "... with idle heartbeats"},
+    {"replay", FLAG_CHOICE, "instant|original", "replay_policy", "the pace of delivery (instant)"},
+    {"headers-only", FLAG_SWITCH, NULL, "headers_only", "deliver no payloads"},
+    {"inactive-threshold", FLAG_DURATION, "DURATION", "inactive_threshold",
+     "delete it after this time without use"},
+    {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep its state (those of the stream)"},
+    {"memory", FLAG_SWITCH, NULL, "mem_storage", "keep its state in memory"},
+    {"metadata", FLAG_PAIRS, "KEY=VALUE", "metadata", "set metadata; may be repeated"},
+    {"config", FLAG_TEXT, "FILE", NULL, "start from this JSON configuration"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+
+static const struct flag add_flags[] = {
+    {"ephemeral", FLAG_SWITCH, NULL, NULL, "do not make it durable"},
+    {"defaults", FLAG_SWITCH, NULL, NULL, NULL},
+    FLAGS_END,
+};
+static const struct flag edit_flags[] = {
+    {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"},
+    {"force f", FLAG_SWITCH, NULL, NULL, NULL},
+    FLAGS_END,
+};
+static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
+static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag pause_flags[] = {{"force f", FLAG_SWITCH, NULL, NULL, NULL}, FLAGS_END};
+static const struct flag ls_flags[] = {
+    {"names n", FLAG_SWITCH, NULL, NULL, "print only the names"}, FLAG_JSON, FLAGS_END};
+static const struct flag next_flags[] = {
+    {"count", FLAG_NUMBER, "N", NULL, "take N messages"},
+    {"ack", FLAG_SWITCH, NULL, NULL, "acknowledge each (on; --no-ack turns it off)"},
+    {"nak", FLAG_SWITCH, NULL, NULL, "ask for each to be delivered again"},
+    {"term", FLAG_SWITCH, NULL, NULL, "give each up"},
+    {"wait", FLAG_DURATION, "DURATION", NULL, "wait this long before the ack"},
+    {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"},
+    FLAGS_END,
+};
+static const struct flag reset_flags[] = {
+    {"sequence seq", FLAG_NUMBER, "SEQUENCE", "seq",
+     "deliver from this message on (the first without an ack)"},
+    FLAG_FORCE,
+    FLAGS_END,
+};
+
+static slice named(void)
+{
+    return cli_format("consumer %s > %s", operand_name(0, "stream"), operand_name(1, "consumer"));
+}
+
+/* Sends a request about the consumer that the operands name. */
+static slice call(const char *verb, slice body)
+{
+    slice what = named();
+    return api_call(what, cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1)), body);
+}
+
+static slice with_start(slice config, const char *start)
+{
+    static const char *const policies[][2] = {{"all", "all"},
+                                              {"new", "new"},
+                                              {"next", "new"},
+                                              {"last", "last"},
+                                              {"subject", "last_per_subject"},
+                                              {"last_per_subject", "last_per_subject"}};
+    char *end;
+    int64_t ns;
+    long long seq = strtoll(start, &end, 10);
+    config = json_set(json_set(config, "opt_start_seq", SLICE_EMPTY), "opt_start_time", SLICE_EMPTY);
+    for (size_t i = 0; i < sizeof policies / sizeof policies[0]; i++) {
+        if (strcmp(start, policies[i][0]) == 0)
+            return json_set(config, "deliver_policy", json_of_text(slice_str(policies[i][1])));
+    }
+    if (seq > 0 && *end == '\0')
+        return json_set(json_set(config, "deliver_policy", SLICE_LIT("\"by_start_sequence\"")),
+                        "opt_start_seq", json_of_int(seq));
+    if (!duration_read(slice_str(start), &ns))
+        cli_fail(CLI_USAGE, "--deliver takes all, new, last, subject, a sequence or a duration, not \"%s\"",
+                 start);
+    return json_set(json_set(config, "deliver_policy", SLICE_LIT("\"by_start_time\"")), "opt_start_time",
+                    json_of_time(-ns));
+}
+
+static slice with_flags(slice config)
+{
+    if (flag_on("pull") && flag_given("target"))
+        cli_fail(CLI_USAGE, "--pull and --target exclude each other");
+    if (flag_given("deliver"))
+        config = with_start(config, flag_text("deliver"));
+    config = flags_apply(config);
+    if (!flag_given("filter"))
+        return config;
+    struct json_walk filters = json_walk_of(json_get(config, "filter_subjects"));
+    slice only = json_next(&filters) ? filters.value : SLICE_EMPTY;
+    if (json_next(&filters))
+        return json_set(config, "filter_subject", SLICE_EMPTY);
+    return json_set(json_set(config, "filter_subjects", SLICE_EMPTY), "filter_subject", only);
+}
+
+static void print_members(const char *label, slice object)
+{
+    for (struct json_walk w = json_walk_of(object); json_next(&w);)
+        output_field(label, cli_format("%.*s %.*s", CLI_S(w.key), CLI_S(w.value)));
+}
+
+static void print_info(slice info)
+{
+    slice c = json_get(info, "config"), target = json_get_text(c, "deliver_subject");
+    if (flag_on("json")) {
+        json_print(json_set(info, "type", SLICE_EMPTY));
+        return;
+    }
+    output_line("Consumer %.*s > %.*s", CLI_S(json_get_text(info, "stream_name")),
+                CLI_S(json_get_text(info, "name")));
+    output_field("Description", json_get_text(c, "description"));
+    output_field("Delivery", target.len > 0 ? cli_format("push to %.*s", CLI_S(target)) : SLICE_LIT("pull"));
+    output_field("Filter", json_get_text(c, "filter_subject"));
+    output_field("Filters", json_get_list(c, "filter_subjects"));
+    output_field("Deliver policy", json_get_text(c, "deliver_policy"));
+    output_field("Ack policy", json_get_text(c, "ack_policy"));
+    output_field("Ack wait", output_duration(json_get_int(c, "ack_wait")));
+    output_field("Maximum deliveries", output_count(json_get_int(c, "max_deliver")));
+    output_field("Maximum pending", output_count(json_get_int(c, "max_ack_pending")));
+    api_print_metadata(c);
+    output_field("Created", output_time(json_get_text(info, "created")));
+    output_field("Paused until",
+                 json_get_bool(info, "paused") ? output_time(json_get_text(c, "pause_until")) : SLICE_EMPTY);
+    output_field("Last delivered", output_count(json_get_int(info, "delivered.stream_seq")));
+    output_field("Ack floor", output_count(json_get_int(info, "ack_floor.stream_seq")));
+    output_field("Without an ack", output_count(json_get_int(info, "num_ack_pending")));
+    output_field("Redelivered", output_count(json_get_int(info, "num_redelivered")));
+    output_field("Unprocessed", output_count(json_get_int(info, "num_pending")));
+    output_field("Waiting pulls", output_count(json_get_int(info, "num_waiting")));
+    print_members("Ordering", json_get(info, "midge_ordering"));
+    print_members("Dead letters", json_get(info, "midge_dead_letter"));
+    print_members("Warning", json_get(info, "midge_warnings"));
+    api_print_cluster(info);
+}
+
+/* The Go server would store midge's keys and ignore them. */
+static void store(slice config, const char *action, const char *done)
+{
+    bool needs_midge = false;
+    for (struct json_walk w = json_walk_of(json_get(config, "metadata")); json_next(&w);)
+        needs_midge = needs_midge || slice_starts(w.key, SLICE_LIT("midge."));
+    slice what = named(), filter = json_get_text(config, "filter_subject");
+    slice request = json_set(cli_format("{\"action\":\"%s\"}", action), "stream_name",
+                             json_of_text(slice_str(operand(0))));
+    if (needs_midge && !slice_eq_str(connection_info()->go, "midge"))
+        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server", CLI_S(what));
+    slice info = api_call(what,
+                          cli_format("CONSUMER.CREATE.%s.%s%s%.*s", operand(0), operand(1),
+                                     filter.len > 0 ? "." : "", CLI_S(filter)),
+                          json_set(request, "config", config));
+    if (flag_on("json"))
+        print_info(info);
+    else
+        output_line("Consumer %s > %s was %s", operand(0), operand(1), done);
+}
+
+static void run_add(void)
+{
+    slice name = json_of_text(slice_str(operand_name(1, "consumer")));
+    slice config = with_flags(config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
+    config =
+        json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
+    store(config, "create", "created");
+}
+
+static void run_edit(void)
+{
+    slice before = json_get(call("INFO", SLICE_EMPTY), "config"),
+          after = with_flags(config_from_file(before));
+    if (api_print_changes(before, after) && !flag_on("dry-run"))
+        store(after, "update", "updated");
+}
+
+static void run_info(void)
+{
+    print_info(call("INFO", SLICE_EMPTY));
+}
+
+static void run_ls(void)
+{
+    const char *stream = operand_name(0, "stream");
+    slice what = cli_format("stream %s", stream);
+    /* In a cluster only this request fails for an unknown stream. */
+    slice names = api_list(what, cli_format("CONSUMER.NAMES.%s", stream), SLICE_LIT("{}"), "consumers");
+    if (flag_on("json")) {
+        json_print(names);
+        return;
+    }
+    if (flag_on("names")) {
+        for (struct json_walk w = json_walk_of(names); json_next(&w);)
+            output_line("%.*s", CLI_S(json_get_text(w.value, "")));
+        return;
+    }
+    struct output_table t = output_table_of("NAME,DELIVERY,ACK FLOOR,WITHOUT ACK,UNPROCESSED,STATE");
+    for (struct json_walk w = json_walk_of(
+             api_list(what, cli_format("CONSUMER.LIST.%s", stream), SLICE_LIT("{}"), "consumers"));
+         json_next(&w);)
+        output_table_add(
+            &t,
+            (slice[]){json_get_text(w.value, "name"),
+                      slice_str(json_get_text(w.value, "config.deliver_subject").len > 0 ? "push" : "pull"),
+                      output_count(json_get_int(w.value, "ack_floor.stream_seq")),
+                      output_count(json_get_int(w.value, "num_ack_pending")),
+                      output_count(json_get_int(w.value, "num_pending")),
+                      slice_str(json_get_bool(w.value, "paused") ? "paused" : "active")});
+    output_table_print(&t, "No consumers");
+}
+
+/* The message is printed and flushed before its ack, so a failed write loses nothing. */
+static void take(const struct nats_message *m, bool acks)
+{
+    struct codec_ack_reply place = {.delivered = 0};
+    struct nats_message confirmation;
+    if (flag_on("raw")) {
+        output_raw(m->payload);
+        output_raw(SLICE_LIT("\n"));
+    } else {
+        codec_ack_reply_read(m->reply, &place);
+        printf("[%llu] ", (unsigned long long)place.stream_seq);
+        output_escaped(stdout, m->subject, false);
+        output_line(", delivery %llu, %llu more", (unsigned long long)place.delivered,
+                    (unsigned long long)place.pending);
+        output_message(m->headers, m->payload);
+    }
+    output_flush();
+    cli_sleep(flag_number("wait", 0));
+    if (!acks || (flag_number("ack", 1) == 0 && !flag_on("nak") && !flag_on("term")))
+        return;
+    slice ack = slice_str(flag_on("term") ? "+TERM" : flag_on("nak") ? "-NAK" : "+ACK");
+    if (!connection_request(m->reply, SLICE_EMPTY, ack, &confirmation, connection_deadline()) ||
+        confirmation.status != 0)
+        cli_fail(CLI_NO_REPLY, "the ack was not confirmed, so the message may be delivered again");
+}
+
+static void run_next(void)
+{
+    if (flag_on("ack") + flag_on("nak") + flag_on("term") > 1)
+        cli_fail(CLI_USAGE, "--ack, --nak and --term exclude each other");
+    slice config = json_get(call("INFO", SLICE_EMPTY), "config");
+    slice pull = api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%s", operand(0), operand(1)));
+    slice inbox = cli_format("%.*s.next", CLI_S(connection_inbox()));
+    int64_t wait = settings_get()->timeout, most = json_get_int(config, "max_expires"),
+            count = flag_number("count", 1);
+    wait = most > 0 && most < wait ? most : wait;
+    connection_subscribe(inbox, NULL); /* a delivery has the subject of its message, not of the inbox */
+    for (int64_t n = 0; n < count || count < 0; n++) {
+        struct arena *outer = cli_scope_begin();
+        struct nats_message m;
+        connection_publish(pull, inbox, SLICE_EMPTY,
+                           cli_format("{\"batch\":1,\"expires\":%lld}", (long long)wait));
+        if (!connection_next(&m, cli_now() + wait + CLI_SECOND) || m.status == STATUS_NO_MESSAGES ||
+            m.status == STATUS_TIMEOUT)
+            cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(named()),
+                     CLI_S(output_duration(wait)));
+        if (m.status != 0)
+            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(named()), m.status, CLI_S(m.description));
+        take(&m, !slice_eq_str(json_get_text(config, "ack_policy"), "none"));
+        cli_scope_end(outer);
+    }
+}
+
+static void run_pause(void)
+{
+    int64_t ns;
+    slice text = slice_str(operand(2));
+    slice until = duration_read(text, &ns) ? json_of_time(ns) : json_of_text(text);
+    if (!duration_read(text, &ns) && strchr(operand(2), 'T') == NULL)
+        cli_fail(CLI_USAGE, "UNTIL must be a duration such as 2h or a time such as 2030-01-31T08:00:00Z");
+    slice reply = call("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
+    if (!json_get_bool(reply, "paused"))
+        cli_fail(CLI_FAILED, "%.*s is not paused, because that time has passed", CLI_S(named()));
+    output_line("Consumer %s > %s is paused until %.*s", operand(0), operand(1),
+                CLI_S(output_time(json_get_text(reply, "pause_until"))));
+}
+
+static void run_resume(void)
+{
+    call("PAUSE", SLICE_EMPTY);
+    output_line("Consumer %s > %s was resumed", operand(0), operand(1));
+}
+
+static void run_reset(void)
+{
+    call("INFO", SLICE_EMPTY); /* nobody answers a reset of an unknown consumer */
+    output_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(named()));
+    slice reply = call("RESET", flags_apply(SLICE_LIT("{}")));
+    output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
+                (long long)json_get_int(reply, "reset_seq"));
+}
+
+static void run_rm(void)
+{
+    output_confirm("delete %.*s", CLI_S(named()));
+    call("DELETE", SLICE_EMPTY);
+    output_line("Consumer %s > %s was deleted", operand(0), operand(1));
+}
+
+const struct command consumer_commands[] = {
+    {"add create", "STREAM CONSUMER", run_add, config_flags, add_flags, "Create a consumer.", NULL},
+    {"ls list", "STREAM", run_ls, ls_flags, NULL, "List a stream's consumers.", NULL},
+    {"info", "STREAM CONSUMER", run_info, json_flags, NULL, "Show a consumer's configuration and state.",
+     NULL},
+    {"edit update", "STREAM CONSUMER", run_edit, config_flags, edit_flags,
+     "Change a consumer's configuration.", NULL},
+    {"next", "STREAM CONSUMER", run_next, next_flags, NULL, "Take the next message, and acknowledge it.",
+     NULL},
+    {"pause", "STREAM CONSUMER UNTIL", run_pause, pause_flags, NULL,
+     "Stop deliveries for a duration or until a time.", NULL},
+    {"resume", "STREAM CONSUMER", run_resume, pause_flags, NULL, "End a pause.", NULL},
+    {"reset", "STREAM CONSUMER", run_reset, reset_flags, NULL, "Move a consumer to another message.", NULL},
+    {"rm delete del", "STREAM CONSUMER", run_rm, force_flags, NULL, "Delete a consumer.", NULL},
+    COMMANDS_END,
+};

@@ -1,0 +1,112 @@
+#include "server/cli/dial_private.h"
+
+#include "identity/jwt.h"
+#include "identity/nkey.h"
+#include "net/tls.h"
+#include "server/cli/settings.h"
+#include "server/http/http_url.h"
+#include "server/version.h"
+
+#include <midge/base64.h>
+#include <midge/connect.h>
+
+enum { DEFAULT_PORT = 4222, CREDS_MAX = 2 << 20 };
+
+struct server_url dial_parse_url(slice text)
+{
+    const uint8_t *mark = memmem(slice_ptr(text), text.len, "://", 3);
+    slice scheme = mark == NULL ? SLICE_LIT("nats") : slice_first(text, (size_t)(mark - text.ptr));
+    struct http_url *u = cli_alloc(sizeof *u);
+    if (!slice_eq_str(scheme, "nats") && !slice_eq_str(scheme, "tls"))
+        cli_fail(CLI_USAGE, "a server's URL must begin with nats:// or tls://, not %.*s://", CLI_S(scheme));
+    const char *wrong = /* the authority has the same syntax in both */
+        http_url_parse(cli_format("http://%.*s", CLI_S(slice_from(text, mark == NULL ? 0 : scheme.len + 3))),
+                       u);
+    if (wrong != NULL)
+        cli_fail(CLI_USAGE, "a server's URL is not valid: %s", wrong); /* the text may hold a password */
+    struct server_url url = {.host = u->host,
+                             .port = u->port_given ? u->port : DEFAULT_PORT,
+                             .tls = slice_eq_str(scheme, "tls"),
+                             .user = http_url_user(u),
+                             .password = http_url_password(u)};
+    url.shown = cli_str(cli_format(strchr(url.host, ':') != NULL ? "[%s]:%u" : "%s:%u", url.host, url.port));
+    return url;
+}
+
+struct net_tls_context *dial_tls(void)
+{
+    static struct net_tls_context *context;
+    const struct settings *s = settings_get();
+    const struct net_tls_pair pair = {s->cert, s->key};
+    const struct net_tls_config config = {
+        .pairs = &pair, .pair_count = s->cert != NULL, .ca_file = s->ca, .dials = true};
+    char error[NET_TLS_ERROR_MAX];
+    if (context == NULL && (context = net_tls_context_new(&config, error, sizeof error)) == NULL)
+        cli_fail(CLI_USAGE, "cannot use the TLS files: %s", error);
+    return context;
+}
+
+/* Finds the user's seed on a line of its own. */
+static void read_seed(slice text, const char *source, uint8_t seed[CODEC_NKEY_KEY])
+{
+    enum codec_nkey_kind kind;
+    while (text.len > 0) {
+        slice line = cli_split(&text, '\n');
+        if (slice_starts(line, SLICE_LIT("\xef\xbb\xbf")))
+            line = slice_from(line, 3);
+        if (codec_nkey_decode_seed(line, &kind, seed) && kind == CODEC_NKEY_USER)
+            return;
+    }
+    cli_fail(CLI_USAGE, "%s has no seed of a user", source);
+}
+
+static void sign(struct codec_connect *c, slice nonce, slice text, const char *source)
+{
+    uint8_t seed[CODEC_NKEY_KEY], key[CODEC_NKEY_KEY], signature[NKEY_SIG];
+    size_t size = codec_base64_size(sizeof signature, CODEC_BASE64_URL_RAW);
+    uint8_t *encoded = cli_alloc(size);
+    char *public = cli_alloc(CODEC_NKEY_PUBLIC);
+    read_seed(text, source, seed);
+    if (!nkey_sign(seed, nonce, signature) || !nkey_public_of_seed(seed, key))
+        cli_fail(CLI_FAILED, "cannot sign with the seed in %s", source);
+    codec_base64_encode(slice_make(signature, sizeof signature), CODEC_BASE64_URL_RAW, encoded);
+    codec_nkey_encode_public(CODEC_NKEY_USER, key, public);
+    c->sig = slice_make(encoded, size);
+    if (c->jwt.len == 0)
+        c->nkey = slice_make(public, CODEC_NKEY_PUBLIC);
+}
+
+slice dial_connect_line(const struct server_url *url, const struct codec_info *info, bool secured)
+{
+    const struct settings *s = settings_get();
+    struct codec_out out = cli_buffer();
+    struct codec_connect c = {.echo = true,
+                              .tls_required = secured,
+                              .jwt = slice_str(s->jwt),
+                              .auth_token = slice_str(s->token),
+                              .user = url->user.len > 0 ? url->user : slice_str(s->user),
+                              .pass = url->password.len > 0 ? url->password : slice_str(s->password),
+                              .name = slice_str(s->name),
+                              .lang = SLICE_LIT("c"),
+                              .version = slice_str(version_release()),
+                              .protocol = 1,
+                              .headers = info->headers,
+                              .no_responders = info->headers};
+    if (c.pass.len == 0 && c.auth_token.len == 0) {
+        c.auth_token = c.user;
+        c.user = SLICE_EMPTY;
+    }
+    if (s->creds != NULL) {
+        slice text = cli_read_file(s->creds, CREDS_MAX);
+        c.jwt = jwt_in_file(text, NULL);
+        if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL) /* it may be a seed, which must not be sent */
+            cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", s->creds);
+        sign(&c, info->nonce, text, s->creds);
+    } else if (s->nkey != NULL) {
+        sign(&c, info->nonce, cli_read_file(s->nkey, CREDS_MAX), s->nkey);
+    } else if (s->seed != NULL) {
+        sign(&c, info->nonce, slice_str(s->seed), "--seed");
+    }
+    codec_connect_write(&out, &c);
+    return codec_out_slice(&out);
+}

@@ -1,0 +1,92 @@
+/* midge health: the check for containers, service managers and scripts. */
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/dial_private.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/settings.h"
+#include "server/http/http_client.h"
+
+#include <stdlib.h>
+
+enum { REPLY_MAX = 1 << 20, API_NOT_ENABLED = 10076, API_NOT_ENABLED_FOR_ACCOUNT = 10039 };
+#define RETRY_PAUSE (CLI_SECOND / 10)
+
+const struct flag health_flags[] = {
+    {"wait", FLAG_DURATION, "DURATION", NULL, "keep trying for this long"},
+    {"quiet q", FLAG_SWITCH, NULL, NULL, "print nothing if the server is healthy"},
+    FLAGS_END,
+};
+
+/* Both checks return NULL, or what is wrong. */
+static const char *check_monitoring(const char *url, enum cli_exit *code)
+{
+    const char *path = strchr(strstr(url, "://") + 3, '/');
+    char error[HTTP_ERROR_MAX];
+    size_t len;
+    if (path == NULL || path[1] == '\0')
+        url = cli_str(cli_format("%s%shealthz", url, path == NULL ? "/" : ""));
+    const struct http_request request = {.env = cli_env(),
+                                         .url = url,
+                                         .tls =
+                                             strncmp(url, "https", strlen("https")) == 0 ? dial_tls() : NULL,
+                                         .timeout_ns = settings_get()->timeout,
+                                         .max_body = REPLY_MAX};
+    uint8_t *body = http_fetch(&request, &len, error);
+    if (body != NULL) {
+        free(body);
+        return NULL;
+    }
+    bool answered = error[0] >= '1' && error[0] <= '5';
+    *code = answered ? CLI_FAILED : CLI_UNREACHABLE;
+    return cli_str(cli_format(answered ? "/healthz answers %s; the server's log says why" : "%s", error));
+}
+
+/* Without credentials a server that wants some can show only its INFO. */
+static const char *check_client_port(enum cli_exit *code)
+{
+    const struct settings *s = settings_get();
+    bool login = s->user != NULL || s->token != NULL || s->creds != NULL || s->nkey != NULL ||
+                 s->jwt != NULL || s->seed != NULL || s->cert != NULL || s->ca != NULL ||
+                 strchr(s->urls, '@') != NULL;
+    const char *why = connection_try(login);
+    struct nats_message m;
+    *code = why != NULL ? CLI_UNREACHABLE : CLI_FAILED;
+    if (why != NULL)
+        return why;
+    const struct codec_info *info = connection_info();
+    if (info->ldm)
+        return "the server is in lame duck mode";
+    if (!info->jetstream || !connection_is_logged_in())
+        return NULL;
+    int64_t deadline = connection_deadline(), soon = cli_now() + CLI_SECOND;
+    if (!connection_request(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY, SLICE_EMPTY, &m,
+                            flag_given("wait") && soon < deadline ? soon : deadline) ||
+        m.status != 0)
+        return "JetStream does not answer";
+    int64_t error = api_error(m.payload);
+    if (error == 0 || error == API_NOT_ENABLED || error == API_NOT_ENABLED_FOR_ACCOUNT)
+        return NULL;
+    return cli_str(json_get_text(m.payload, "error.description"));
+}
+
+void run_health(void)
+{
+    const char *url = operand(0) != NULL ? operand(0) : settings_get()->urls;
+    bool http =
+        strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0;
+    if (!http && operand(0) != NULL)
+        cli_fail(CLI_USAGE, "the URL must begin with http:// or https://; name a client port with --server");
+    for (int64_t end = cli_now() + flag_number("wait", 0);; cli_sleep(RETRY_PAUSE)) {
+        struct arena *outer = cli_scope_begin();
+        enum cli_exit code = CLI_FAILED;
+        const char *why = http ? check_monitoring(url, &code) : check_client_port(&code);
+        if (why != NULL && cli_now() >= end)
+            cli_fail(code, "not healthy: %s", why);
+        cli_scope_end(outer);
+        if (why == NULL)
+            break;
+    }
+    if (!flag_on("quiet"))
+        output_line("ok");
+}

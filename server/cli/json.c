@@ -1,0 +1,195 @@
+#include "server/cli/json.h"
+
+#include "base/env.h"
+#include "base/time_text.h"
+#include "server/cli/output.h"
+
+#include <midge/base64.h>
+
+static slice decoded(const struct codec_json_token *t)
+{
+    uint8_t *out = cli_alloc(codec_json_decode(t, NULL));
+    return slice_make(out, codec_json_decode(t, out));
+}
+
+struct json_walk json_walk_of(slice container)
+{
+    struct json_walk w = {.open = false};
+    struct codec_json_token t;
+    codec_json_init(&w.parser, container);
+    enum codec_json_event first = codec_json_next(&w.parser, &t);
+    w.open = first == CODEC_JSON_OBJECT || first == CODEC_JSON_ARRAY;
+    return w;
+}
+
+bool json_next(struct json_walk *w)
+{
+    struct codec_json_token t;
+    if (!w->open)
+        return false;
+    enum codec_json_event e = codec_json_next(&w->parser, &t);
+    if (e == CODEC_JSON_KEY) {
+        w->key = t.plain ? slice_make(t.text.ptr + 1, t.text.len - 2) : decoded(&t);
+        e = codec_json_next(&w->parser, &t);
+    }
+    w->open = e != CODEC_JSON_OBJECT_END && e != CODEC_JSON_ARRAY_END && e != CODEC_JSON_END &&
+              e != CODEC_JSON_BAD && codec_json_skip(&w->parser, e, &t, &w->value);
+    return w->open;
+}
+
+bool json_is_object(slice text)
+{
+    struct codec_json p;
+    struct codec_json_token t;
+    codec_json_init(&p, text);
+    return codec_json_next(&p, &t) == CODEC_JSON_OBJECT && codec_json_skip(&p, CODEC_JSON_OBJECT, &t, NULL) &&
+           codec_json_next(&p, &t) == CODEC_JSON_END;
+}
+
+slice json_get_key(slice object, slice key)
+{
+    for (struct json_walk w = json_walk_of(object); json_next(&w);) {
+        if (slice_eq(w.key, key))
+            return slice_eq_str(w.value, "null") ? SLICE_EMPTY : w.value;
+    }
+    return SLICE_EMPTY;
+}
+
+slice json_get(slice json, const char *path)
+{
+    for (slice rest = slice_str(path); rest.len > 0;)
+        json = json_get_key(json, cli_split(&rest, '.'));
+    return json;
+}
+
+static enum codec_json_event token_at(slice json, const char *path, struct codec_json_token *t)
+{
+    struct codec_json p;
+    codec_json_init(&p, json_get(json, path));
+    return codec_json_next(&p, t);
+}
+
+slice json_get_text(slice json, const char *path)
+{
+    struct codec_json_token t;
+    return token_at(json, path, &t) == CODEC_JSON_STRING ? decoded(&t) : slice_str("");
+}
+
+int64_t json_get_int(slice json, const char *path)
+{
+    struct codec_json_token t;
+    int64_t n;
+    return token_at(json, path, &t) == CODEC_JSON_NUMBER && codec_json_int64(&t, &n) ? n : 0;
+}
+
+bool json_get_bool(slice json, const char *path)
+{
+    return slice_eq_str(json_get(json, path), "true");
+}
+
+slice json_get_bytes(slice json, const char *path)
+{
+    slice text = json_get_text(json, path);
+    uint8_t *out = cli_alloc(text.len + 3);
+    size_t len, at;
+    if (!codec_base64_decode(text, CODEC_BASE64_STD, out, &len, &at))
+        cli_fail(CLI_FAILED, "the reply's %s is not base64", path);
+    return slice_make(out, len);
+}
+
+slice json_get_list(slice json, const char *path)
+{
+    struct codec_out out = cli_buffer();
+    for (struct json_walk w = json_walk_of(json_get(json, path)); json_next(&w);) {
+        if (out.len > 0)
+            codec_out_put(&out, SLICE_LIT(", "));
+        codec_out_put(&out, json_get_text(w.value, ""));
+    }
+    return codec_out_slice(&out);
+}
+
+slice json_set_key(slice object, slice key, slice value)
+{
+    struct codec_out out = cli_buffer();
+    struct codec_json_writer to = codec_json_writer_on(&out);
+    codec_json_object(&to);
+    for (struct json_walk w = json_walk_of(object); json_next(&w);) {
+        if (slice_eq(w.key, key))
+            continue;
+        codec_json_key(&to, w.key);
+        codec_json_raw(&to, w.value);
+    }
+    if (value.len > 0) {
+        codec_json_key(&to, key);
+        codec_json_raw(&to, value);
+    }
+    codec_json_object_end(&to);
+    return codec_out_slice(&out);
+}
+
+slice json_set(slice object, const char *path, slice value)
+{
+    slice inner = slice_str(path), key = cli_split(&inner, '.');
+    if (inner.len > 0)
+        value = json_set_key(json_get_key(object, key), inner, value);
+    return json_set_key(object, key, value);
+}
+
+slice json_push(slice array, slice value)
+{
+    struct json_walk w = json_walk_of(array);
+    if (!json_next(&w))
+        return cli_format("[%.*s]", CLI_S(value));
+    return cli_format("%.*s,%.*s]", CLI_S(slice_first(array, array.len - 1)), CLI_S(value));
+}
+
+slice json_of_text(slice text)
+{
+    struct codec_out out = cli_buffer();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    w.keep_html = true;
+    codec_json_string(&w, text);
+    return codec_out_slice(&out);
+}
+
+slice json_of_int(int64_t n)
+{
+    return cli_format("%lld", (long long)n);
+}
+
+slice json_of_time(int64_t from_now)
+{
+    char text[TIME_TEXT_MAX];
+    return json_of_text(time_text(env_wall_ns(cli_env()) + from_now, text));
+}
+
+void json_print(slice json)
+{
+    struct codec_out out = cli_buffer();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    struct codec_json p;
+    struct codec_json_token t;
+    w.indent = 2;
+    w.keep_html = true;
+    codec_json_init(&p, json);
+    for (enum codec_json_event e; (e = codec_json_next(&p, &t)) != CODEC_JSON_END;) {
+        if (e == CODEC_JSON_BAD)
+            cli_fail(CLI_FAILED, "the reply is not JSON");
+        else if (e == CODEC_JSON_OBJECT)
+            codec_json_object(&w);
+        else if (e == CODEC_JSON_OBJECT_END)
+            codec_json_object_end(&w);
+        else if (e == CODEC_JSON_ARRAY)
+            codec_json_array(&w);
+        else if (e == CODEC_JSON_ARRAY_END)
+            codec_json_array_end(&w);
+        else if (e == CODEC_JSON_KEY)
+            codec_json_key(&w, decoded(&t));
+        else if (e == CODEC_JSON_STRING)
+            codec_json_string(&w, decoded(&t));
+        else
+            codec_json_raw(&w, t.text);
+    }
+    codec_out_byte(&out, '\n');
+    output_raw(codec_out_slice(&out));
+}

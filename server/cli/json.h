@@ -1,0 +1,53 @@
+/* json.h: reads and edits the JSON of API requests and replies as text, so that members which this program
+ * does not know survive an edit. A `path` is a list of keys with dots between them, such as "state.messages".
+ *
+ * Text that is not JSON has no members. Results point into the input, or live in the current scope (cli.h).
+ */
+#ifndef SERVER_CLI_JSON_H
+#define SERVER_CLI_JSON_H
+
+#include "server/cli/cli.h"
+
+#include <midge/json.h>
+
+/* Iterates over the members of an object or the elements of an array. */
+struct json_walk {
+    struct codec_json parser;
+    bool open;
+    slice key;   /* decoded; empty in an array */
+    slice value; /* JSON */
+};
+
+struct json_walk json_walk_of(slice container);
+bool json_next(struct json_walk *w);
+
+bool json_is_object(slice text);
+/* Returns the JSON of a member, or an empty slice if it is absent or null. An empty path names `json` itself.
+ */
+slice json_get(slice json, const char *path);
+/* The same for one key, which may contain dots. */
+slice json_get_key(slice object, slice key);
+/* These return an empty text, 0 or false for a member that is absent or has another type. */
+slice json_get_text(slice json, const char *path);
+int64_t json_get_int(slice json, const char *path);
+bool json_get_bool(slice json, const char *path);
+slice json_get_bytes(slice json, const char *path); /* from base64 */
+/* Returns the strings of an array, with a comma and a blank between them. */
+slice json_get_list(slice json, const char *path);
+
+/* Return a copy of the object in which the member has the JSON `value`. An empty value removes the member.
+ * Here a path has at most two keys, and the second may contain dots. */
+slice json_set(slice object, const char *path, slice value);
+slice json_set_key(slice object, slice key, slice value);
+/* Returns a copy of the array, or of [] for an empty slice, with one more element. */
+slice json_push(slice array, slice value);
+
+slice json_of_text(slice text);
+slice json_of_int(int64_t n);
+/* Returns the time that lies `from_now` ns in the future. */
+slice json_of_time(int64_t from_now);
+
+/* Prints the value indented, and a newline. */
+void json_print(slice json);
+
+#endif

@@ -1,0 +1,256 @@
+/* midge kv: key-value buckets, in the form that the NATS client libraries use. Bucket B is the stream KV_B,
+ * and its key K is the subject $KV.B.K. */
+#include "base/time_text.h"
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/reader.h"
+#include "server/cli/settings.h"
+
+#include <midge/headers.h>
+
+enum { VALUE_MAX = 64 << 20, HISTORY_MAX = 64 };
+#define DUPLICATE_WINDOW (120 * CLI_SECOND)
+#define NAME_BYTES       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+
+static const struct flag add_flags[] = {
+    {"history", FLAG_NUMBER, "N", "max_msgs_per_subject",
+     "values that are kept of each key, from 1 to 64 (1)"},
+    {"ttl", FLAG_DURATION, "DURATION", "max_age", "the age at which a value is removed"},
+    {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy (1)"},
+    {"storage", FLAG_CHOICE, "file|memory", "storage", "where the values are kept (file)"},
+    {"max-value-size", FLAG_SIZE, "SIZE", "max_msg_size", "bytes of one value"},
+    {"max-bucket-size", FLAG_SIZE, "SIZE", "max_bytes", "bytes of all values"},
+    {"description", FLAG_TEXT, "TEXT", "description", "a description"},
+    {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
+    {"tags tag", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
+    FLAGS_END,
+};
+static const struct flag ls_flags[] = {
+    {"names n", FLAG_SWITCH, NULL, NULL, "print only the names"}, FLAG_JSON, FLAGS_END};
+static const struct flag get_flags[] = {
+    {"revision", FLAG_NUMBER, "N", NULL, "this revision instead of the last"},
+    {"raw r", FLAG_SWITCH, NULL, NULL, "print only the value, unescaped and without a newline"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+static const struct flag del_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag watch_flags[] = {
+    {"updates", FLAG_SWITCH, NULL, NULL, "leave out the present values"},
+    {"count", FLAG_NUMBER, "N", NULL, "exit after N entries"},
+    FLAGS_END,
+};
+
+static const char *bucket(void)
+{
+    const char *name = operand(0);
+    if (name[0] == '\0' || name[strspn(name, NAME_BYTES)] != '\0')
+        cli_fail(CLI_USAGE, "a bucket's name consists of letters, digits, - and _, unlike \"%s\"", name);
+    return name;
+}
+
+static slice named(void)
+{
+    return cli_format("bucket %s", bucket());
+}
+
+static slice subject_of(const char *key, bool pattern)
+{
+    if (key[strspn(key, pattern ? NAME_BYTES "/=.*>" : NAME_BYTES "/=.")] != '\0')
+        cli_fail(CLI_USAGE, "a key consists of letters, digits and - _ / = . , unlike \"%s\"", key);
+    return connection_subject(cli_str(cli_format("$KV.%s.%s", bucket(), key)), pattern);
+}
+
+static slice key_of(slice subject)
+{
+    return slice_from(subject, strlen("$KV..") + strlen(bucket()));
+}
+
+/* Returns PUT, DEL or PURGE. A key that the server has removed for a limit counts as purged. */
+static slice operation_of(slice headers)
+{
+    slice value;
+    if (codec_headers_get(headers, SLICE_LIT("KV-Operation"), &value))
+        return value;
+    return slice_str(codec_headers_get(headers, SLICE_LIT("Nats-Marker-Reason"), &value) ? "PURGE" : "PUT");
+}
+
+/* Behind a domain or an import, a put goes through the API's prefix. */
+static slice put(slice headers, slice value)
+{
+    slice subject = subject_of(operand(1), false);
+    api_call(named(), cli_format("STREAM.INFO.KV_%s", bucket()), SLICE_EMPTY);
+    return api_publish(strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject),
+                       headers, value);
+}
+
+static void run_add(void)
+{
+    int64_t history = flag_number("history", 1), ttl = flag_number("ttl", 0);
+    if (history < 1 || history > HISTORY_MAX)
+        cli_fail(CLI_USAGE, "--history must be from 1 to %d", HISTORY_MAX);
+    slice config = cli_format("{\"name\":\"KV_%s\",\"subjects\":[\"$KV.%s.>\"],\"max_msgs_per_subject\":1,"
+                              "\"discard\":\"new\",\"allow_rollup_hdrs\":true,\"deny_delete\":true,"
+                              "\"allow_direct\":true,\"duplicate_window\":%lld}",
+                              bucket(), bucket(),
+                              (long long)(ttl > 0 && ttl < DUPLICATE_WINDOW ? ttl : DUPLICATE_WINDOW));
+    api_call(named(), cli_format("STREAM.CREATE.KV_%s", bucket()), flags_apply(config));
+    output_line("Bucket %s was created", bucket());
+}
+
+static void list_buckets(void)
+{
+    struct output_table t = output_table_of("BUCKET,VALUES,SIZE,HISTORY,REPLICAS,LAST UPDATE");
+    slice names = SLICE_LIT("[]");
+    for (struct json_walk w = json_walk_of(
+             api_list(SLICE_LIT("buckets"), SLICE_LIT("STREAM.LIST"), SLICE_LIT("{}"), "streams"));
+         json_next(&w);) {
+        slice stream = json_get_text(w.value, "config.name"), name = slice_from(stream, strlen("KV_"));
+        if (!slice_starts(stream, SLICE_LIT("KV_")))
+            continue;
+        if (flag_on("json"))
+            names = json_push(names, json_of_text(name));
+        else if (flag_on("names"))
+            output_line("%.*s", CLI_S(name));
+        output_table_add(&t, (slice[]){name, output_count(json_get_int(w.value, "state.messages")),
+                                       output_size(json_get_int(w.value, "state.bytes")),
+                                       output_count(json_get_int(w.value, "config.max_msgs_per_subject")),
+                                       output_count(json_get_int(w.value, "config.num_replicas")),
+                                       output_time(json_get_text(w.value, "state.last_ts"))});
+    }
+    if (flag_on("json"))
+        json_print(names);
+    else if (!flag_on("names"))
+        output_table_print(&t, "No buckets");
+}
+
+static bool print_key(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+{
+    size_t *count = ctx;
+    (void)place;
+    if (!slice_eq_str(operation_of(m->headers), "PUT"))
+        return true;
+    if (flag_on("json"))
+        output_raw(
+            cli_format("%s\n  %.*s", *count == 0 ? "[" : ",", CLI_S(json_of_text(key_of(m->subject)))));
+    else
+        output_line("%.*s", CLI_S(key_of(m->subject)));
+    ++*count;
+    return true;
+}
+
+static struct reader_options reader_of(const char *pattern)
+{
+    return (struct reader_options){.stream = cli_str(cli_format("KV_%s", bucket())),
+                                   .filter = subject_of(pattern != NULL ? pattern : ">", true),
+                                   .what = named(),
+                                   .policy = "last_per_subject"};
+}
+
+static void run_ls(void)
+{
+    size_t count = 0;
+    if (operand(0) == NULL) {
+        list_buckets();
+        return;
+    }
+    struct reader_options o = reader_of(operand(1));
+    o.headers_only = true;
+    o.each = print_key;
+    o.ctx = &count;
+    reader_run(&o);
+    if (flag_on("json"))
+        puts(count == 0 ? "[]" : "\n]");
+}
+
+static void run_put(void)
+{
+    subject_of(operand(1), false); /* before the input is read */
+    slice ack = put(SLICE_EMPTY, operand(2) != NULL ? slice_str(operand(2)) : cli_read_file("-", VALUE_MAX));
+    output_line("%s > %s has revision %lld", bucket(), operand(1), (long long)json_get_int(ack, "seq"));
+}
+
+/* Asks the stream's leader, so the value is current. */
+static slice entry_of(int64_t revision)
+{
+    slice subject = subject_of(operand(1), false);
+    slice reply = api_try(cli_format("STREAM.MSG.GET.KV_%s", bucket()),
+                          revision > 0 ? json_set(SLICE_LIT("{}"), "seq", json_of_int(revision))
+                                       : json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
+    slice entry =
+        api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY : json_get(api_check(reply, named()), "message");
+    if (!slice_eq(json_get_text(entry, "subject"), subject) ||
+        !slice_eq_str(operation_of(json_get_bytes(entry, "hdrs")), "PUT"))
+        cli_fail(CLI_NOT_FOUND, "bucket %s has no key %s%s", bucket(), operand(1),
+                 revision > 0 ? " with that revision" : "");
+    return entry;
+}
+
+static void run_get(void)
+{
+    slice entry = entry_of(flag_number("revision", 0)), value = json_get_bytes(entry, "data");
+    if (flag_on("json")) {
+        json_print(entry);
+    } else if (flag_on("raw")) {
+        output_raw(value);
+    } else {
+        output_line("%s > %s, revision %lld", bucket(), operand(1), (long long)json_get_int(entry, "seq"));
+        output_message(SLICE_EMPTY, value);
+    }
+}
+
+static void run_del(void)
+{
+    if (operand(1) == NULL) {
+        output_confirm("delete bucket %s with all its keys", bucket());
+        api_call(named(), cli_format("STREAM.DELETE.KV_%s", bucket()), SLICE_EMPTY);
+        output_line("Bucket %s was deleted", bucket());
+        return;
+    }
+    entry_of(0);
+    output_confirm("delete key %s of bucket %s", operand(1), bucket());
+    put(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"), SLICE_EMPTY);
+    output_line("%s > %s was deleted", bucket(), operand(1));
+}
+
+static bool print_entry(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+{
+    char time[TIME_TEXT_MAX];
+    slice operation = operation_of(m->headers);
+    int64_t *left = ctx;
+    output_escaped(stdout,
+                   cli_format("[%.*s] %.*s %s > %.*s%s",
+                              CLI_S(output_time(time_text(place->timestamp, time))), CLI_S(operation),
+                              bucket(), CLI_S(key_of(m->subject)),
+                              slice_eq_str(operation, "PUT") ? ": " : ""),
+                   false);
+    output_escaped(stdout, m->payload, false);
+    putchar('\n');
+    output_flush();
+    return --*left != 0;
+}
+
+static void run_watch(void)
+{
+    int64_t left = flag_number("count", 0);
+    struct reader_options o = reader_of(operand(1));
+    o.policy = flag_on("updates") ? "new" : o.policy;
+    o.follows = true;
+    o.each = print_entry;
+    o.ctx = &left;
+    connection_keep();
+    reader_run(&o);
+}
+
+const struct command kv_commands[] = {
+    {"add", "BUCKET", run_add, add_flags, NULL, "Create a bucket.", NULL},
+    {"ls list", "[BUCKET] [PATTERN]", run_ls, ls_flags, NULL, "List the buckets, or the keys of one.", NULL},
+    {"put", "BUCKET KEY [VALUE]", run_put, NULL, NULL,
+     "Set a key. Without VALUE it is read from the standard input.", NULL},
+    {"get", "BUCKET KEY", run_get, get_flags, NULL, "Show a key's value.", NULL},
+    {"del rm", "BUCKET [KEY]", run_del, del_flags, NULL, "Delete a key, or the bucket.", NULL},
+    {"watch", "BUCKET [PATTERN]", run_watch, watch_flags, NULL, "Print the values, and then each change.",
+     NULL},
+    COMMANDS_END,
+};

@@ -1,0 +1,105 @@
+#include "server/cli/reader.h"
+
+#include "server/cli/api.h"
+#include "server/cli/json.h"
+
+#define PULL_EXPIRES  (2 * CLI_SECOND)
+#define PULL_PATIENCE (5 * CLI_SECOND)
+#define INACTIVE      (60 * CLI_SECOND)
+
+enum { BATCH = 256, ATTEMPTS = 5, STATUS_TIMEOUT = 408 };
+enum step { STEP_MORE, STEP_DONE, STEP_LOST };
+
+struct reader {
+    const struct reader_options *o;
+    slice name, inbox;
+    bool again;         /* it has had a consumer before */
+    uint64_t delivered; /* by this consumer */
+    uint64_t next;      /* the stream sequence at which another consumer must start; 0: as the first */
+};
+
+/* Returns the number of messages that the new consumer has to deliver. */
+static int64_t create_consumer(struct reader *r)
+{
+    slice config =
+        cli_format("{\"ack_policy\":\"none\",\"mem_storage\":true,\"num_replicas\":1,\"headers_only\":%s,"
+                   "\"inactive_threshold\":%lld,\"deliver_policy\":\"%s\"}",
+                   r->o->headers_only ? "true" : "false", (long long)INACTIVE,
+                   r->next > 0 ? "by_start_sequence" : r->o->policy);
+    config = json_set(config, "filter_subject", json_of_text(r->o->filter));
+    if (r->next > 0)
+        config = json_set(config, "opt_start_seq", json_of_int((int64_t)r->next));
+    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "stream_name",
+                             json_of_text(slice_str(r->o->stream)));
+    slice subject = cli_format("CONSUMER.CREATE.%s", r->o->stream);
+    slice info = api_check(r->again && r->o->follows ? api_try_through_outage(subject, request)
+                                                     : api_try(subject, request),
+                           r->o->what);
+    r->again = true;
+    r->name = json_get_text(info, "name");
+    r->delivered = 0;
+    if (r->next == 0 && strcmp(r->o->policy, "new") == 0)
+        r->next = (uint64_t)json_get_int(info, "delivered.stream_seq") + 1;
+    return json_get_int(info, "num_pending");
+}
+
+static enum step take(struct reader *r, const struct nats_message *m)
+{
+    struct codec_ack_reply place;
+    if (!codec_ack_reply_read(m->reply, &place) || place.consumer_seq != r->delivered + 1)
+        return STEP_LOST;
+    r->delivered++;
+    r->next = place.stream_seq + 1;
+    return r->o->each(r->o->ctx, m, &place) && (r->o->follows || place.pending > 0) ? STEP_MORE : STEP_DONE;
+}
+
+static enum step pull(struct reader *r, unsigned sid)
+{
+    enum step step = STEP_MORE;
+    bool expired = false;
+    struct arena *outer = cli_scope_begin();
+    connection_publish(api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%.*s", r->o->stream, CLI_S(r->name))),
+                       r->inbox, SLICE_EMPTY,
+                       cli_format("{\"batch\":%d,\"expires\":%lld}", BATCH, (long long)PULL_EXPIRES));
+    cli_scope_end(outer);
+    for (int n = 0; n < BATCH && step == STEP_MORE && !expired;) {
+        struct nats_message m;
+        outer = cli_scope_begin();
+        if (!connection_next(&m, cli_now() + PULL_PATIENCE)) {
+            step = STEP_LOST;
+        } else if (m.sid == sid) {
+            n++;
+            expired = m.status == STATUS_TIMEOUT;
+            step = expired ? STEP_MORE : m.status != 0 ? STEP_LOST : take(r, &m);
+        }
+        cli_scope_end(outer);
+    }
+    /* Messages that were counted may have been removed since. A new consumer counts again. */
+    return expired && !r->o->follows ? STEP_LOST : step;
+}
+
+void reader_run(const struct reader_options *o)
+{
+    struct reader r = {.o = o};
+    enum step step = STEP_LOST;
+    for (int failures = 0; step == STEP_LOST;) {
+        struct arena *outer = cli_scope_begin();
+        step = create_consumer(&r) == 0 && !o->follows ? STEP_DONE : STEP_MORE;
+        r.inbox = cli_format("%.*s.read", CLI_S(connection_inbox()));
+        unsigned sid = connection_subscribe(r.inbox, NULL);
+        bool worked = false;
+        while (step == STEP_MORE) {
+            step = pull(&r, sid);
+            worked = worked || step == STEP_MORE;
+        }
+        connection_unsubscribe(sid);
+        /* If this request is lost, the consumer's inactivity removes it. */
+        connection_publish(api_subject(cli_format("CONSUMER.DELETE.%s.%.*s", o->stream, CLI_S(r.name))),
+                           connection_inbox(), SLICE_EMPTY, SLICE_EMPTY);
+        failures = worked || r.delivered > 0 ? 0 : failures + 1;
+        if (step == STEP_LOST && failures == ATTEMPTS)
+            cli_fail(CLI_NO_REPLY, "%.*s: its messages do not arrive", CLI_S(o->what));
+        cli_scope_end(outer);
+    }
+    connection_flush();
+}

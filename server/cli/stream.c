@@ -1,0 +1,376 @@
+/* midge stream: creating, showing, changing and deleting streams. backup.c has backups. */
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+
+enum { CONFIG_MAX = 8 << 20, VIEW_COUNT = 10 };
+
+static const struct flag config_flags[] = {
+    {"subjects", FLAG_LIST, "LIST", "subjects", "the subjects that it stores (its name)"},
+    {"description", FLAG_TEXT, "TEXT", "description", "a description"},
+    {"storage", FLAG_CHOICE, "file|memory", "storage", "where the messages are kept (file)"},
+    {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy (1)"},
+    {"retention", FLAG_CHOICE, "limits|interest|workqueue", "retention", "what removes a message (limits)"},
+    {"discard", FLAG_CHOICE, "old|new", "discard", "which message gives way at a limit (old)"},
+    {"discard-per-subject", FLAG_SWITCH, NULL, "discard_new_per_subject",
+     "apply --discard new to each subject"},
+    {"max-age", FLAG_DURATION, "DURATION", "max_age", "the age at which a message is removed"},
+    {"max-bytes", FLAG_SIZE, "SIZE", "max_bytes", "bytes of all messages"},
+    {"max-msgs", FLAG_NUMBER, "N", "max_msgs", "number of messages"},
+    {"max-msgs-per-subject", FLAG_NUMBER, "N", "max_msgs_per_subject", "number of messages of one subject"},
+    {"max-msg-size", FLAG_SIZE, "SIZE", "max_msg_size", "bytes of one message"},
+    {"max-consumers", FLAG_NUMBER, "N", "max_consumers", "number of consumers"},
+    {"dupe-window", FLAG_DURATION, "DURATION", "duplicate_window",
+     "how long message IDs are remembered (2m)"},
+    {"compression", FLAG_CHOICE, "none|s2", "compression", "compression of the files"},
+    {"first-sequence", FLAG_NUMBER, "N", "first_seq", "the sequence of the first message"},
+    {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
+    {"tag tags", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
+    {"mirror", FLAG_TEXT, "STREAM", NULL, "mirror a stream: NAME, NAME@DOMAIN or its JSON"},
+    {"source", FLAG_TEXT, "STREAM", NULL,
+     "take the messages of a stream, named the same way; may be repeated"},
+    {"republish-source", FLAG_TEXT, "SUBJECT", "republish.src",
+     "publish the stored messages of this subject again"},
+    {"republish-destination", FLAG_TEXT, "SUBJECT", "republish.dest", "... to this subject"},
+    {"transform-source", FLAG_TEXT, "SUBJECT", "subject_transform.src", "store the messages of this subject"},
+    {"transform-destination", FLAG_TEXT, "SUBJECT", "subject_transform.dest", "... under this subject"},
+    {"metadata", FLAG_PAIRS, "KEY=VALUE", "metadata", "set metadata; may be repeated"},
+    {"ack", FLAG_DENIAL, NULL, "no_ack", "acknowledge publishes (on; --no-ack turns it off)"},
+    {"allow-direct", FLAG_SWITCH, NULL, "allow_direct", "allow direct gets"},
+    {"allow-mirror-direct", FLAG_SWITCH, NULL, "mirror_direct",
+     "let a mirror answer its origin's direct gets"},
+    {"allow-rollup", FLAG_SWITCH, NULL, "allow_rollup_hdrs", "allow the header Nats-Rollup"},
+    {"allow-msg-ttl", FLAG_SWITCH, NULL, "allow_msg_ttl", "allow the header Nats-TTL"},
+    {"allow-batch", FLAG_SWITCH, NULL, "allow_atomic", "allow atomic batches"},
+    {"allow-counter", FLAG_SWITCH, NULL, "allow_msg_counter", "make its subjects counters"},
+    {"allow-schedules", FLAG_SWITCH, NULL, "allow_msg_schedules", "allow scheduled messages"},
+    {"deny-delete", FLAG_SWITCH, NULL, "deny_delete", "refuse to delete messages"},
+    {"deny-purge", FLAG_SWITCH, NULL, "deny_purge", "refuse purges"},
+    {"config", FLAG_TEXT, "FILE", NULL, "start from this JSON configuration"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+
+static const struct flag add_flags[] = {{"defaults", FLAG_SWITCH, NULL, NULL, NULL}, FLAGS_END};
+static const struct flag edit_flags[] = {
+    {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"}, FLAG_FORCE, FLAGS_END};
+static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
+static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag ls_flags[] = {
+    {"subject", FLAG_TEXT, "SUBJECT", "subject", "only streams that take this subject"},
+    {"names n", FLAG_SWITCH, NULL, NULL, "print only the names"},
+    {"all a", FLAG_SWITCH, NULL, NULL, "also the streams of buckets, object stores and MQTT"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+static const struct flag view_flags[] = {
+    {"id", FLAG_NUMBER, "SEQUENCE", NULL, "start at this message"},
+    {"since", FLAG_DURATION, "DURATION", NULL, "start at the first message that is younger than this"},
+    {"subject", FLAG_TEXT, "SUBJECT", NULL, "only messages of this subject"},
+    {"count", FLAG_NUMBER, "N", NULL, "show N messages (10); -1 shows all"},
+    {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"},
+    {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message"},
+    FLAGS_END,
+};
+static const struct flag purge_flags[] = {
+    {"subject", FLAG_TEXT, "SUBJECT", NULL, "only messages of this subject"},
+    {"seq", FLAG_NUMBER, "SEQUENCE", "seq", "only messages before this one"},
+    {"keep", FLAG_NUMBER, "N", "keep", "keep the last N messages"},
+    FLAG_FORCE,
+    FLAG_JSON,
+    FLAGS_END,
+};
+
+static slice named(const char *name)
+{
+    return cli_format("stream %s", name);
+}
+
+static slice info_of(const char *name)
+{
+    return api_call(named(name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+}
+
+slice config_from_file(slice otherwise)
+{
+    if (!flag_given("config"))
+        return otherwise;
+    slice json = cli_read_file(flag_text("config"), CONFIG_MAX);
+    if (!json_is_object(json))
+        cli_fail(CLI_USAGE, "%s is not a JSON object", flag_text("config"));
+    return json_get(json, "config").len > 0 ? json_get(json, "config") : json;
+}
+
+static slice origin_of(const char *text)
+{
+    slice domain = slice_str(text);
+    if (json_is_object(domain))
+        return domain;
+    slice origin = json_set(SLICE_LIT("{}"), "name", json_of_text(cli_split(&domain, '@')));
+    if (domain.len == 0)
+        return origin;
+    return json_set(origin, "external.api", json_of_text(cli_format("$JS.%.*s.API", CLI_S(domain))));
+}
+
+static slice with_flags(slice config)
+{
+    slice sources = SLICE_EMPTY;
+    const char *text;
+    for (size_t i = 0; (text = flag_text_at("source", i)) != NULL; i++)
+        sources = json_push(sources, origin_of(text));
+    if (sources.len > 0)
+        config = json_set(config, "sources", sources);
+    if (flag_given("mirror"))
+        config = json_set(config, "mirror",
+                          flag_text("mirror")[0] == '\0' ? SLICE_EMPTY : origin_of(flag_text("mirror")));
+    return flags_apply(config);
+}
+
+static void print_origin(const char *label, slice origin)
+{
+    slice error = json_get_text(origin, "error.description");
+    output_field(label,
+                 cli_format("%.*s, lag %lld%s%.*s", CLI_S(json_get_text(origin, "name")),
+                            (long long)json_get_int(origin, "lag"), error.len > 0 ? ", " : "", CLI_S(error)));
+}
+
+static void print_info(slice info)
+{
+    slice c = json_get(info, "config"), s = json_get(info, "state");
+    int64_t age = json_get_int(c, "max_age");
+    if (flag_on("json")) {
+        json_print(json_set(info, "type", SLICE_EMPTY));
+        return;
+    }
+    output_line("Stream %.*s", CLI_S(json_get_text(c, "name")));
+    output_field("Description", json_get_text(c, "description"));
+    output_field("Subjects", json_get_list(c, "subjects"));
+    output_field("Storage", json_get_text(c, "storage"));
+    output_field("Replicas", output_count(json_get_int(c, "num_replicas")));
+    output_field("Retention", json_get_text(c, "retention"));
+    output_field("Discard", json_get_text(c, "discard"));
+    output_field("Maximum messages", output_count(json_get_int(c, "max_msgs")));
+    output_field("Maximum per subject", output_count(json_get_int(c, "max_msgs_per_subject")));
+    output_field("Maximum bytes", output_size(json_get_int(c, "max_bytes")));
+    output_field("Maximum age", age > 0 ? output_duration(age) : SLICE_LIT("unlimited"));
+    output_field("Duplicate window", output_duration(json_get_int(c, "duplicate_window")));
+    output_field("Sealed", slice_str(json_get_bool(c, "sealed") ? "yes" : ""));
+    api_print_metadata(c);
+    output_field("Created", output_time(json_get_text(info, "created")));
+    output_field("Messages", output_count(json_get_int(s, "messages")));
+    output_field("Bytes", output_size(json_get_int(s, "bytes")));
+    output_field("First sequence", output_count(json_get_int(s, "first_seq")));
+    output_field("Last sequence", output_count(json_get_int(s, "last_seq")));
+    output_field("Last message", output_time(json_get_text(s, "last_ts")));
+    output_field("Consumers", output_count(json_get_int(s, "consumer_count")));
+    if (json_get(info, "mirror").len > 0)
+        print_origin("Mirror of", json_get(info, "mirror"));
+    for (struct json_walk w = json_walk_of(json_get(info, "sources")); json_next(&w);)
+        print_origin("Source", w.value);
+    api_print_cluster(info);
+}
+
+static void run_add(void)
+{
+    slice config = with_flags(config_from_file(SLICE_LIT("{}")));
+    const char *name =
+        operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
+    if (name[0] == '\0')
+        cli_fail(CLI_USAGE, "usage: midge stream add STREAM");
+    config = json_set(config, "name", json_of_text(slice_str(name)));
+    slice info = api_call(named(name), cli_format("STREAM.CREATE.%s", name), config);
+    if (flag_on("json"))
+        print_info(info);
+    else
+        output_line("Stream %s was created", name);
+}
+
+static void run_info(void)
+{
+    print_info(info_of(operand_name(0, "stream")));
+}
+
+static bool is_internal(slice name)
+{
+    return slice_starts(name, SLICE_LIT("KV_")) || slice_starts(name, SLICE_LIT("OBJ_")) ||
+           slice_starts(name, SLICE_LIT("$MQTT_"));
+}
+
+static void run_ls(void)
+{
+    slice filter = flags_apply(SLICE_LIT("{}")), names = SLICE_LIT("[]");
+    struct codec_out out = cli_buffer();
+    struct codec_json_writer all = codec_json_writer_on(&out);
+    if (flag_on("names") || flag_on("json")) { /* the `nats` tool prints names, too */
+        names = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), filter, "streams");
+        codec_json_array(&all);
+        for (struct json_walk w = json_walk_of(names); json_next(&w);) {
+            slice name = json_get_text(w.value, "");
+            if (is_internal(name) && !flag_on("all"))
+                continue;
+            codec_json_raw(&all, w.value);
+            if (!flag_on("json"))
+                output_line("%.*s", CLI_S(name));
+        }
+        codec_json_array_end(&all);
+        if (flag_on("json"))
+            json_print(codec_out_slice(&out));
+        return;
+    }
+    struct output_table t = output_table_of("NAME,SUBJECTS,REPLICAS,MESSAGES,SIZE,CONSUMERS,LAST MESSAGE");
+    for (struct json_walk w =
+             json_walk_of(api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.LIST"), filter, "streams"));
+         json_next(&w);) {
+        slice s = w.value, name = json_get_text(s, "config.name");
+        if (flag_on("all") || !is_internal(name))
+            output_table_add(&t, (slice[]){name, json_get_list(s, "config.subjects"),
+                                           output_count(json_get_int(s, "config.num_replicas")),
+                                           output_count(json_get_int(s, "state.messages")),
+                                           output_size(json_get_int(s, "state.bytes")),
+                                           output_count(json_get_int(s, "state.consumer_count")),
+                                           output_time(json_get_text(s, "state.last_ts"))});
+    }
+    output_table_print(&t, "No streams");
+}
+
+static void print_stored(slice message)
+{
+    slice payload = json_get_bytes(message, "data");
+    if (flag_on("json") || flag_on("raw")) {
+        output_raw(flag_on("json") ? message : payload);
+        output_raw(SLICE_LIT("\n"));
+        return;
+    }
+    printf("[%lld] ", (long long)json_get_int(message, "seq"));
+    output_escaped(stdout, json_get_text(message, "subject"), false);
+    output_line(" at %.*s", CLI_S(output_time(json_get_text(message, "time"))));
+    output_message(json_get_bytes(message, "hdrs"), payload);
+}
+
+/* Gets the messages one by one. That needs no consumer, so it takes nothing from a work queue. */
+static void run_view(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice filter = connection_subject(flag_given("subject") ? flag_text("subject") : ">", true);
+    slice request = json_set(SLICE_LIT("{}"), "next_by_subj", json_of_text(filter));
+    int64_t seq = flag_number("id", 1), count = flag_number("count", VIEW_COUNT), shown = 0;
+    if (operand(1) != NULL)
+        count = operand_number(1, "COUNT");
+    connection_info();
+    for (bool more = true; more;) {
+        struct arena *outer = cli_scope_begin();
+        slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name),
+                              shown == 0 && flag_given("since")
+                                  ? json_set(request, "start_time", json_of_time(-flag_number("since", 0)))
+                                  : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
+        more = api_error(reply) != API_NO_MESSAGE;
+        if (more) {
+            seq = json_get_int(api_check(reply, named(name)), "message.seq") + 1;
+            more = shown++ != count;
+            if (more)
+                print_stored(json_get(reply, "message"));
+            else
+                cli_note("more messages follow; --id %lld shows them", (long long)seq - 1);
+        }
+        cli_scope_end(outer);
+    }
+    if (shown == 0)
+        cli_note("no messages");
+}
+
+static void run_get(void)
+{
+    const char *name = operand_name(0, "stream");
+    if ((operand(1) != NULL) == flag_given("last-for"))
+        cli_fail(CLI_USAGE, "name a SEQUENCE or --last-for");
+    slice request = operand(1) != NULL
+                        ? json_set(SLICE_LIT("{}"), "seq", json_of_int(operand_number(1, "SEQUENCE")))
+                        : flags_apply(SLICE_LIT("{}"));
+    print_stored(json_get(api_call(named(name), cli_format("STREAM.MSG.GET.%s", name), request), "message"));
+}
+
+static void run_rmm(void)
+{
+    const char *name = operand_name(0, "stream");
+    long long seq = operand_number(1, "SEQUENCE");
+    output_confirm("delete message %lld of stream %s", seq, name);
+    api_call(named(name), cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
+    output_line("Message %lld of stream %s was deleted", seq, name);
+}
+
+/* Returns whether the new configuration lets the server remove messages that the old one keeps. */
+static bool removes_messages(slice before, slice after)
+{
+    static const char *const limits[] = {"max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"};
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        int64_t was = json_get_int(before, limits[i]), is = json_get_int(after, limits[i]);
+        if (is > 0 && (was <= 0 || is < was))
+            return true;
+    }
+    return !slice_eq(json_get(before, "retention"), json_get(after, "retention"));
+}
+
+static void run_edit(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice before = json_get(info_of(name), "config");
+    slice after = json_set(with_flags(config_from_file(before)), "name", json_of_text(slice_str(name)));
+    bool changed = api_print_changes(before, after);
+    if (!changed || flag_on("dry-run"))
+        return;
+    if (removes_messages(before, after))
+        output_confirm("change stream %s, which may remove messages", name);
+    slice info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), after);
+    if (flag_on("json"))
+        print_info(info);
+    else
+        output_line("Stream %s was updated", name);
+}
+
+static void run_purge(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice request = flags_apply(SLICE_LIT("{}"));
+    if (flag_number("seq", 1) <= 0 || flag_number("keep", 0) < 0) /* the server reads a `seq` of 0 as "all" */
+        cli_fail(CLI_USAGE, "--seq must be above 0, and --keep must not be negative");
+    if (flag_given("subject"))
+        request = json_set(request, "filter", json_of_text(connection_subject(flag_text("subject"), true)));
+    output_confirm("purge %s messages of stream %s", slice_eq_str(request, "{}") ? "all" : "those", name);
+    slice reply = api_call(named(name), cli_format("STREAM.PURGE.%s", name), request);
+    if (flag_on("json"))
+        json_print(json_set(reply, "type", SLICE_EMPTY));
+    else
+        output_line("Purged %lld messages of stream %s", (long long)json_get_int(reply, "purged"), name);
+}
+
+static void run_rm(void)
+{
+    const char *name = operand_name(0, "stream");
+    output_confirm("delete stream %s with its messages and consumers", name);
+    api_call(named(name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+    output_line("Stream %s was deleted", name);
+}
+
+static const struct flag get_flags[] = {
+    {"last-for S", FLAG_TEXT, "SUBJECT", "last_by_subj", "the last message of this subject"},
+    {"raw r", FLAG_SWITCH, NULL, NULL, "print only the payload, unescaped"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+
+const struct command stream_commands[] = {
+    {"add create", "[STREAM]", run_add, config_flags, add_flags, "Create a stream.", NULL},
+    {"ls list", "", run_ls, ls_flags, NULL, "List the streams.", NULL},
+    {"info", "STREAM", run_info, json_flags, NULL, "Show a stream's configuration and state.", NULL},
+    {"view", "STREAM [COUNT]", run_view, view_flags, NULL, "Show messages without consuming them.", NULL},
+    {"get", "STREAM [SEQUENCE]", run_get, get_flags, NULL, "Show one message.", NULL},
+    {"edit update", "STREAM", run_edit, config_flags, edit_flags, "Change a stream's configuration.", NULL},
+    {"purge", "STREAM", run_purge, purge_flags, NULL, "Delete a stream's messages.", NULL},
+    {"rmm", "STREAM SEQUENCE", run_rmm, force_flags, NULL, "Delete and erase one message.", NULL},
+    {"rm delete del", "STREAM", run_rm, force_flags, NULL, "Delete a stream.", NULL},
+    {"backup", "STREAM DIRECTORY", run_backup, backup_flags, NULL, "Back a stream up, with its consumers.",
+     NULL},
+    {"restore", "DIRECTORY", run_restore, restore_flags, NULL, "Create a stream from a backup.", NULL},
+    COMMANDS_END,
+};

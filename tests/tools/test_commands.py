@@ -1,0 +1,344 @@
+#!/usr/bin/env python3
+"""test_commands.py BUILD: runs the client commands of BUILD/midge against that server, and against $NATS_SERVER.
+
+With --all as a second argument the cluster case runs on the Go server too."""
+import json
+import os
+import pty
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import traceback
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+MIDGE = str(Path(sys.argv[1]).resolve() / "midge")
+GO = os.environ.get("NATS_SERVER")
+SEED = "SUAAOBYHA4DQOBYHA4DQOBYHA4DQOBYHA4DQOBYHA4DQOBYHA4DQOBZ5FE"
+NKEY = "UDVEU3DD4KOFECV66VIHWEZOYX4ZKR3WV27L464SIIPOU2IUI3JCYSJF"
+REFUSED, USAGE, UNREACHABLE, NOT_FOUND, NO_REPLY = 1, 2, 3, 4, 5
+
+
+class Place:
+    """A directory with servers in it, and the environment of the commands."""
+
+    def __init__(self, program, directory):
+        self.program, self.dir, self.processes, self.holders = program, Path(directory), [], []
+        self.env = {k: v for k, v in os.environ.items() if not k.startswith("NATS_")}
+        self.env.update(XDG_CONFIG_HOME=directory, NATS_TIMEOUT="60s")
+
+    def port(self):
+        holder = socket.socket()
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        self.holders.append(holder)
+        return holder.getsockname()[1]
+
+    def serve(self, config="", name="s", port=None):
+        port = port or self.port()
+        log = self.dir / f"{name}.log"
+        log.unlink(missing_ok=True)
+        (self.dir / f"{name}.conf").write_text(f"listen: 127.0.0.1:{port}\nserver_name: {name}\n{config}\n")
+        server = subprocess.Popen([self.program, "-c", f"{name}.conf", "-l", log], cwd=self.dir)
+        self.processes.append(server)
+        while not (log.exists() and "Server is ready" in log.read_text()):
+            assert server.poll() is None
+            time.sleep(0.02)
+        self.env["NATS_URL"] = f"127.0.0.1:{port}"
+        return server, port
+
+    def run(self, *args, code=0, stdin=b"", env=None):
+        """Returns stdout after a success, and otherwise stderr, which must be one line."""
+        r = subprocess.run([MIDGE, *map(str, args)], cwd=self.dir, env={**self.env, **(env or {})}, input=stdin,
+                           capture_output=True, timeout=120)
+        assert r.returncode == code, (args, r)
+        assert code == 0 or r.stderr.count(b"\n") == 1 + ("edit" in args), (args, r)
+        return (r.stdout if code == 0 else r.stderr).decode("latin-1")
+
+    def json(self, *args):
+        return json.loads(self.run(*args, "--json"))
+
+    def start(self, *args, ready=True):
+        p = subprocess.Popen([MIDGE, *args], cwd=self.dir, env=self.env, stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE)
+        self.processes.append(p)
+        assert not ready or re.search(b"subscribed|answering", p.stderr.readline())
+        return p
+
+    def close(self):
+        for p in self.processes:
+            p.kill()
+            p.communicate()
+        for holder in self.holders:
+            holder.close()
+
+
+def test_messages(p):
+    p.serve("max_payload: 4096")
+    sub = p.start("sub", "a.>", "b", "--count", "3")
+    p.run("pub", "a.1", "n{{Count}}", "--count", "2", "-H", "K: v{{Count}}")
+    p.run("--server", p.env["NATS_URL"], "pub", "b", "--reply", "r", stdin=b"\x1b[2J\xff\xc3\xa4\n")
+    assert sub.communicate()[0].decode() == \
+        "[#1] a.1\nK: v1\n\nn1\n[#2] a.1\nK: v2\n\nn2\n[#3] b, reply to r\n\\x1b[2J\\xffä\n"
+    p.start("reply", "echo")
+    assert p.run("request", "echo", "\x1b", "--raw") == "\x1b\n"
+    assert "no responders" in p.run("request", "nobody", code=NO_REPLY)
+    p.start("sub", "silent")
+    assert "no reply" in p.run("request", "silent", "--timeout", "1s", code=NO_REPLY)
+    assert "at most 4096" in p.run("pub", "a", stdin=b"x" * 5000, code=REFUSED)
+    assert "JetStream" in p.run("stream", "ls", code=NO_REPLY)
+    for wrong in (["pub", "a.*", "x"], ["pub", "a b", "x"], ["pub", "a", "x", "y"], ["pub", "a", "x", "-H", "a:b\r\nc:d"],
+                  ["pub"], ["stream", "info", "a.b"], ["stream", "add", "S", "--max-age", "soon"]):
+        p.run(*wrong, code=USAGE)
+    assert "--subjects?" in p.run("stream", "add", "S", "--subjcts", "a", code=USAGE)
+    assert "purge?" in p.run("stream", "prge", "S", code=USAGE)
+    assert "`midge stream`?" in p.run("straem", code=1)
+    assert "--dead-letter" in p.run("consumer", "add", "--complete").split()
+
+
+def test_streams_and_consumers(p):
+    p.serve("jetstream { store_dir: js }")
+    config = p.json("stream", "add", "S", "--subjects", "s.>,t", "--max-age", "1d12h", "--max-bytes", "1.5MB",
+                    "--metadata", "a=b", "--defaults")["config"]
+    assert (config["subjects"], config["max_age"], config["max_bytes"]) == (["s.>", "t"], 36 * 3600 * 10**9, 1572864)
+    p.run("pub", "-J", "s.a", "m{{Count}}", "--count", "12")
+    assert "no stream" in p.run("pub", "-J", "u", "x", code=NO_REPLY)
+    assert p.run("stream", "view", "S", "--raw").split() == [f"m{i}" for i in range(1, 11)]
+    assert p.run("stream", "view", "S", "--raw", "--id", "11").split() == ["m11", "m12"]
+    assert p.run("stream", "view", "S", "2", "--raw", "--since", "1h").split() == ["m1", "m2"]
+    assert p.run("stream", "get", "S", "--last-for", "s.a", "--raw") == "m12\n"
+    assert re.search(r"^S +s\.>, t +1 +12 ", p.run("stream", "ls"), re.M) and p.json("stream", "ls") == ["S"]
+    assert re.search(r"Maximum age: +36h\n", p.run("stream", "info", "S"))
+    p.run("stream", "edit", "S", "--description", "d")
+    assert "--force" in p.run("stream", "edit", "S", "--max-msgs", "5", code=USAGE)
+    config = p.json("stream", "info", "S")["config"]
+    assert (config["description"], config["metadata"]["a"], config["max_bytes"]) == ("d", "b", 1572864)
+
+    p.run("consumer", "add", "S", "C", "--pull", "--filter", "s.a", "--deliver", "3", "--max-deliver", "4")
+    assert p.run("consumer", "next", "S", "C", "--count", "2", "--raw") == "m3\nm4\n"
+    assert p.run("consumer", "next", "S", "C", "--nak").startswith("[5] s.a, delivery 1")
+    assert p.run("consumer", "next", "S", "C").startswith("[5] s.a, delivery 2")
+    assert p.json("consumer", "info", "S", "C")["ack_floor"]["stream_seq"] == 5
+    p.run("consumer", "pause", "S", "C", "1h")
+    assert "paused" in p.run("consumer", "ls", "S")
+    p.run("consumer", "next", "S", "C", "--timeout", "1s", code=NO_REPLY)
+    p.run("consumer", "resume", "S", "C")
+    p.run("consumer", "reset", "S", "C", "--sequence", "4", "-f")
+    p.run("consumer", "edit", "S", "C", "--max-pending", "7")
+    assert p.run("consumer", "next", "S", "C", "--raw") == "m4\n"
+    assert re.search(r"Maximum pending: +7\n", p.run("consumer", "info", "S", "C"))
+
+    for destroys in (["stream", "purge", "S"], ["stream", "rm", "S"], ["stream", "rmm", "S", "1"],
+                     ["consumer", "rm", "S", "C"], ["consumer", "reset", "S", "C"]):
+        assert "--force" in p.run(*destroys, code=USAGE)
+    p.run("stream", "purge", "S", "--seq", "0", "-f", code=USAGE)
+    for answer, code in ((b"n\n", REFUSED), (b"y\n", 0)):
+        master, terminal = pty.openpty()
+        os.write(master, answer)
+        r = subprocess.run([MIDGE, "stream", "purge", "S", "--keep", "2"], env=p.env, stdin=terminal, capture_output=True)
+        assert r.returncode == code and p.json("stream", "info", "S")["state"]["messages"] == (12 if code else 2)
+        os.close(master)
+        os.close(terminal)
+    p.run("consumer", "rm", "S", "C", "-f")
+    p.run("consumer", "info", "S", "C", code=NOT_FOUND)
+    p.run("stream", "rm", "S", "-f")
+    assert "stream not found" in p.run("stream", "view", "S", code=NOT_FOUND)
+
+
+def test_buckets(p):
+    server, port = p.serve("jetstream { store_dir: js }")
+    p.run("kv", "add", "b", "--history", "3")
+    assert p.json("kv", "ls", "b") == []
+    p.run("kv", "put", "b", "k.1", "one")
+    p.run("kv", "put", "b", "gone", "x")
+    p.run("kv", "put", "b", "k.1", stdin=b"\0two")
+    p.run("kv", "del", "b", "gone", "-f")
+    assert p.run("kv", "get", "b", "k.1", "--raw") == "\0two"
+    assert p.run("kv", "get", "b", "k.1", "--raw", "--revision", "1") == "one"
+    for missing in (["b", "gone"], ["b", "never"], ["c", "k"], ["b", "k.1", "--revision", "2"]):
+        p.run("kv", "get", *missing, code=NOT_FOUND)
+    assert p.json("kv", "ls", "b") == ["k.1"] and p.json("kv", "ls") == ["b"] and p.json("stream", "ls") == []
+    watch = p.start("kv", "watch", "b", "k.*", "--count", "2", ready=False)
+    assert watch.stdout.readline().endswith(b"PUT b > k.1: \\x00two\n")
+    server.terminate()
+    server.wait()
+    p.serve("jetstream { store_dir: js }", port=port)
+    p.run("kv", "put", "b", "k.2", "after")
+    assert watch.communicate()[0].endswith(b"PUT b > k.2: after\n")
+    p.run("kv", "del", "b", "-f")
+    p.run("kv", "put", "b", "k", "v", code=NOT_FOUND)
+
+
+def cutting_proxy(port, after):
+    """Forwards one connection, and closes it after so many bytes from the server. Returns its port."""
+    listener = socket.create_server(("127.0.0.1", 0))
+
+    def forward(source, sink, left):
+        try:
+            while left > 0 and (data := source.recv(65536)):
+                sink.sendall(data)
+                left -= len(data)
+            sink.shutdown(socket.SHUT_RDWR)
+        except OSError:
+            pass  # the other direction has cut the connection
+
+    def serve():
+        with listener, listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+            threading.Thread(target=forward, args=(client, server, 1 << 60), daemon=True).start()
+            forward(server, client, after)
+    threading.Thread(target=serve, daemon=True).start()
+    return listener.getsockname()[1]
+
+
+def test_backups(p):
+    _, port = p.serve("jetstream { store_dir: js }")
+    body = os.urandom(300000)
+    p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "--count", "5", stdin=body)
+    p.run("consumer", "add", "S", "C")
+    p.run("consumer", "next", "S", "C", "--raw")
+    p.run("stream", "backup", "S", "cut", "-s", f"127.0.0.1:{cutting_proxy(port, 400000)}", code=UNREACHABLE)
+    assert [f.name for f in (p.dir / "cut").iterdir()] == ["stream.tar.s2.partial"]
+    assert "no complete backup" in p.run("stream", "restore", "cut", code=REFUSED)
+    p.run("stream", "backup", "S", "in/here")
+    assert sorted(f.name for f in (p.dir / "in/here").iterdir()) == ["backup.json", "stream.tar.s2"]
+    p.run("stream", "backup", "S", "in/here", code=USAGE)
+    p.run("stream", "restore", "in/here", code=REFUSED)
+    p.program = MIDGE if p.program == GO else GO or MIDGE  # the other kind of server restores it
+    p.serve("jetstream { store_dir: other }", name="other")
+    assert "5 messages" in p.run("stream", "restore", "in/here")
+    assert p.run("stream", "get", "S", "5", "--raw") == body.decode("latin-1") + "\n"
+    assert p.json("consumer", "info", "S", "C")["ack_floor"]["stream_seq"] == 1
+    p.run("stream", "rm", "S", "-f")
+    os.truncate(p.dir / "in/here/stream.tar.s2", 500000)
+    p.run("stream", "restore", "in/here", code=REFUSED)
+
+
+def test_logins(p):
+    subprocess.run([ROOT / "tests/certs.sh", p.dir / "certs", "few"], check=True)
+    _, port = p.serve('authorization { users: [{user: u, password: "p@ss", permissions: {publish: ok}},'
+                      f" {{nkey: {NKEY}}}] }}")
+    (p.dir / "seed").write_text(SEED + "\n")
+    assert "Authorization Violation" in p.run("pub", "ok", "x", "--user", "u", "--password", "no", code=UNREACHABLE)
+    p.run("pub", "ok", "x", "-s", f"127.0.0.1:{p.port()},nats://u:p%40ss@127.0.0.1:{port}")
+    p.run("pub", "ok", "x", "--nkey", "seed")
+    p.run("pub", "ok", "x", "--creds", "seed", code=USAGE)
+    assert p.run("health") == "ok\n"
+    user = {"NATS_USER": "u", "NATS_PASSWORD": "p@ss"}
+    assert "Permissions Violation" in p.run("pub", "no", "x", env=user, code=REFUSED)
+    assert "Permissions Violation" in p.run("stream", "ls", env=user, code=REFUSED)
+    (p.dir / "nats/context").mkdir(parents=True)
+    (p.dir / "nats/context/c.json").write_text(json.dumps({"url": p.env.pop("NATS_URL"), "user": "u", "password": "p@ss"}))
+    p.run("pub", "ok", "x", "--context", "c")
+    p.run("pub", "ok", "x", "--context", "d", code=USAGE)
+    (p.dir / "nats/context.txt").write_text("c")
+    p.run("pub", "ok", "x")
+    assert "does not offer TLS" in p.run("pub", "ok", "x", "--tlsca", "certs/ca.pem", code=UNREACHABLE)
+    (p.dir / "nats/context.txt").unlink()
+
+    for first in ([], ["--tlsfirst"]):
+        p.serve("authorization { token: t }\ntls { cert_file: certs/server.pem, key_file: certs/server-key.pem,"
+                f" ca_file: certs/ca.pem, verify: true, timeout: 60, handshake_first: {bool(first)} }}", f"t{len(first)}")
+        mine = ["--tlscert", "certs/client.pem", "--tlskey", "certs/client-key.pem", "--token", "t", *first]
+        p.run("pub", "a", "x", "--tlsca", "certs/ca.pem", *mine)
+        assert "certificate" in p.run("pub", "a", "x", *mine, code=UNREACHABLE)
+
+    p.run("creds", "operator", "O")
+    p.run("creds", "account", "A")
+    p.run("creds", "user", "A", "ada")
+    p.serve(p.run("creds", "config"), "operator")
+    p.run("pub", "a", "x", "--creds", "A/ada.creds")
+    assert "cannot connect" in p.run("health", "-s", f"127.0.0.1:{p.port()}", code=UNREACHABLE)
+
+
+def test_cluster(p):
+    routes, monitor, servers = [p.port() for _ in range(3)], p.port(), []
+    for i, route in enumerate(routes):
+        servers.append(p.serve(
+            f"jetstream {{ store_dir: js{i} }}\ncluster {{ name: c, listen: 127.0.0.1:{route}, routes: "
+            f"{json.dumps([f'nats://127.0.0.1:{r}' for r in routes])} }}\nno_auth_user: a\n"
+            "accounts { A { jetstream: on, users: [{user: a, password: a}] }, $SYS { users: [{user: s, password: s}] } }\n"
+            + (f"http: 127.0.0.1:{monitor}" if i == 2 else ""), f"n{i}"))
+    system = ["--user", "s", "--password", "s"]
+    p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
+    while len(re.findall("meta leader|current", p.run("cluster", "info", *system))) < 3:
+        time.sleep(0.1)
+    p.run("stream", "add", "S", "--replicas", "3")
+    assert p.run("stream", "info", "S").count("Replica:") == 2
+    assert "system account" in p.run("cluster", "remove", "n0", "-f", code=REFUSED)
+    p.run("cluster", "remove", "n0", *system, code=USAGE)
+    p.run("cluster", "remove", "n9", "-f", *system, code=REFUSED)
+    servers[0][0].send_signal(signal.SIGKILL)
+    while not re.search("^n0 .* offline", state := p.run("cluster", "info", *system), re.M) or "meta leader" not in state:
+        time.sleep(0.1)
+    p.run("cluster", "remove", "n0", "-f", *system)
+    while "n0" in p.run("cluster", "info", *system):
+        time.sleep(0.1)
+    p.run("pub", "-J", "S", "x", "-H", "Nats-Msg-Id:1")
+
+
+def test_mqtt_sessions(p):
+    port = p.port()
+    p.serve(f"jetstream {{ store_dir: js }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
+    assert p.json("mqtt", "ls") == []
+
+    def connect(name, present):
+        s = socket.create_connection(("127.0.0.1", port), timeout=60)
+        s.sendall(b"\x10\x0e\0\x04MQTT\x04\0\0\0\0\x02" + name)
+        assert s.recv(4, socket.MSG_WAITALL) == b"\x20\x02" + bytes([present, 0])
+        return s
+    with connect(b"d1", 0) as device:
+        device.sendall(b"\x82\x08\0\x01\0\x03a/b\x01")
+        assert device.recv(5) == b"\x90\x03\0\x01\x01"
+        assert ("Go server" if p.program == GO else "is connected") in p.run("mqtt", "rm", "d1", "-f", code=REFUSED)
+        device.sendall(b"\xe0\0")
+        assert device.recv(1) == b""
+    with connect(b"d2", 0) as device:
+        device.sendall(b"\x32\x08\0\x03a/b\0\x01x")
+        assert device.recv(4) == b"\x40\x02\0\x01"
+    while {"id": "d1", "queued": 1, "filters": ["a.b"]} not in p.json("mqtt", "ls"):
+        time.sleep(0.1)
+    if p.program == GO:
+        return
+    p.run("mqtt", "rm", "d1", "-f")
+    p.run("mqtt", "rm", "d1", "-f", code=NOT_FOUND)
+    assert p.json("consumer", "ls", "$MQTT_msgs") == []
+    connect(b"d1", 0).close()
+
+
+def on_alarm(*_):
+    raise TimeoutError
+
+
+def main():
+    passed = failed = 0
+    signal.signal(signal.SIGALRM, on_alarm)
+    for program in filter(None, (MIDGE, GO)):
+        for name, test in list(globals().items()):
+            # The Go server's elections take seconds, and have races of their own.
+            if not name.startswith("test_") or (program == GO and test is test_cluster and "--all" not in sys.argv):
+                continue
+            with tempfile.TemporaryDirectory(prefix="midge-commands.") as directory:
+                place = Place(program, directory)
+                signal.alarm(180)
+                try:
+                    test(place)
+                    passed += 1
+                except (AssertionError, OSError, subprocess.SubprocessError):
+                    print("FAIL", name, "on", program, traceback.format_exc(), flush=True)
+                    failed += 1
+                finally:
+                    place.close()
+    if not GO:
+        print("SKIP the commands on the Go server: NATS_SERVER is not set, run tests/prepare.sh")
+    print(f"{passed} passed, {failed} failed, {0 if GO else 1} skipped")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
