@@ -183,14 +183,14 @@ void js_account_loaded(struct js_account *a)
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
     bool wanted = account != NULL && js->enabled && !atomic_load(&account->system);
+    if (account != a->account) /* at once: the reload ends before the account's streams have closed */
+        leave(a);
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
     if (a->state == JS_ACCOUNT_ON && (!wanted || account != a->account)) {
         js_account_disable(a);
         return true;
     }
-    if (account != a->account)
-        leave(a);
     if (account == NULL)
         return true;
     if (account != a->account) { /* another one of that name */
