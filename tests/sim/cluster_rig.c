@@ -16,9 +16,9 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
     int at = snprintf(text, CONFIG_MAX,
                       "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
                       "accounts { SYS { users: [{user: s, password: s}] },"
-                      " A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+                      " A { jetstream: %s, users: [{user: a, password: a}] } }\n"
                       "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n",
-                      n, n, r->jetstream);
+                      n, n, r->limits != NULL ? r->limits : "enabled", r->jetstream);
     if (r->routes == 1)
         return text;
     at += snprintf(text + at, CONFIG_MAX - (size_t)at,

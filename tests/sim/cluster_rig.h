@@ -22,6 +22,7 @@ struct cluster_rig {
     unsigned routes;       /* the configurations name the first so many servers */
     const char *jetstream; /* more keys for the jetstream block */
     const char *cluster;   /* more keys for the cluster block */
+    const char *limits;    /* the jetstream block of account A, from the next reload or start on; or NULL */
     char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
 };
 

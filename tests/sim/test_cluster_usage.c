@@ -1,5 +1,5 @@
 /* The storage that servers and accounts report equals what their streams hold, also when messages expire
- * while servers are down. */
+ * while servers are down. An account's limit holds for all servers together. */
 #include "sim/cluster_rig.h"
 #include "unit.h"
 
@@ -93,7 +93,89 @@ static void all_replicas_were_down(void)
     play_each_end(SERVERS, 3, false);
 }
 
+/* ---- limits ---- */
+
+enum { LIMIT = 40000, BODY = 1000, STORED_MAX = BODY + 40 /* with its subject and record */ };
+
+static void open_limited(void)
+{
+    rig_open(&rig, 7, SERVERS, "");
+    rig.limits = "{max_store: 40000, max_mem: 40000}";
+    for (unsigned i = 0; i < SERVERS; i++)
+        CU_ASSERT_FATAL(rig_reload(&rig, i));
+    rig_run(&rig, 2 * RIG_SECOND);
+}
+
+/* Creates a stream whose name is its subject, and returns its leader. */
+static unsigned create(const char *name, unsigned replicas, const char *storage)
+{
+    char subject[64], config[128];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.%s", name);
+    snprintf(config, sizeof config, "{\"name\":\"%s\",\"num_replicas\":%u,\"storage\":\"%s\"}", name,
+             replicas, storage);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, subject, config, "\"leader\":\"s"));
+    return (unsigned)number(rig.reply, "\"cluster\"", "\"leader\":\"s") - 1;
+}
+
+/* Publishes until the account's limit refuses a message, and returns how many were stored. */
+static unsigned fill_up(const char *subject)
+{
+    char body[BODY + 1] = "";
+    unsigned stored = 0;
+    memset(body, 'x', BODY);
+    while (stored < 1000 &&
+           strstr(rig_request(&rig, 0, false, subject, body, RIG_SECOND), "\"error\"") == NULL)
+        stored++;
+    CU_ASSERT(strstr(rig.reply, "\"err_code\":10002") != NULL);
+    return stored;
+}
+
+static void check_limit_across_servers(const char *storage)
+{
+    char other[8] = "B";
+    open_limited();
+    unsigned first = create("A", 1, storage), second;
+    while ((second = create(other, 1, storage)) == first && other[0] < 'Z')
+        other[0]++;
+    CU_ASSERT_NOT_EQUAL_FATAL(first, second);
+    unsigned stored = fill_up("A");
+    CU_ASSERT(stored >= LIMIT / STORED_MAX && stored <= LIMIT / BODY);
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT_EQUAL(fill_up(other), 0);
+
+    /* A server that starts again learns the usage although that does not change. */
+    char info[64];
+    snprintf(info, sizeof info, "$JS.API.STREAM.INFO.%s", other);
+    rig_stop(&rig, second);
+    rig_start(&rig, second);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, info, "", "\"created\""));
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(fill_up(other), 0);
+
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.A", "", "\"success\":true"));
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT_EQUAL(fill_up(other), stored);
+    rig_close(&rig);
+}
+
+static void a_limit_holds_for_streams_on_different_servers(void)
+{
+    check_limit_across_servers("file");
+    check_limit_across_servers("memory");
+}
+
+static void a_flat_limit_counts_every_replica_at_once(void)
+{
+    open_limited();
+    create("A", 3, "file");
+    unsigned stored = fill_up("A");
+    CU_ASSERT(stored >= LIMIT / 3 / STORED_MAX && stored <= LIMIT / 3 / BODY);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
+    UNIT_TEST(a_flat_limit_counts_every_replica_at_once),
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
     UNIT_TEST(one_replica_of_three_was_down),
     UNIT_TEST(all_replicas_were_down),

@@ -125,6 +125,10 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
     int64_t more = now > before ? now - before : 0;
     if (limits == NULL)
         return js_fail(f, JS_ERR_NO_LIMITS);
-    int64_t taken = add(count_others(a, c).bytes, counted(a, c->num_replicas, c->max_bytes - more));
+    struct others others = count_others(a, c);
+    bool new_tier = a->limits.tiered && sum_of(c->num_replicas) != sum_of(old->num_replicas);
+    if (new_tier && limits->max_streams > 0 && others.streams >= limits->max_streams)
+        return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
+    int64_t taken = add(others.bytes, counted(a, c->num_replicas, c->max_bytes - more));
     return check_consumers(limits, c, f) && check_bytes(a, limits, c, more, taken, f);
 }

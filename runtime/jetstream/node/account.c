@@ -120,13 +120,10 @@ static int64_t or_none(int64_t n)
     return n > 0 ? n : -1;
 }
 
-/* "R3" holds for streams with three replicas. What all of them may store together is bounded here, each by
- * the meta table. */
-static void take_tiers(const struct claim_account_limits *from, struct meta_limits *to, int64_t *memory,
-                       int64_t *storage)
+/* Copies a JWT's tiers. "R3" is for streams with three replicas; a tier with another name has no effect. */
+static void take_tiers(const struct claim_account_limits *from, struct meta_limits *to)
 {
     *to = (struct meta_limits){.tiered = true};
-    *memory = *storage = 0;
     for (size_t i = 0; i < from->tier_count; i++) {
         const struct claim_jetstream *l = &from->tiers[i].limits;
         slice name = from->tiers[i].name;
@@ -142,14 +139,11 @@ static void take_tiers(const struct claim_account_limits *from, struct meta_limi
                                                  .memory_max_stream_bytes = or_none(l->memory_max_stream),
                                                  .storage_max_stream_bytes = or_none(l->disk_max_stream),
                                                  .max_bytes_required = l->max_bytes_required};
-        *memory = *memory < 0 || l->memory < 0 ? -1 : *memory + l->memory;
-        *storage = *storage < 0 || l->disk < 0 ? -1 : *storage + l->disk;
     }
 }
 
 static bool set_limits(struct js_account *a, const struct account_jetstream *js)
 {
-    int64_t memory = js->max_memory, storage = js->max_storage;
     struct meta_limits limits = {.has = {true},
                                  .tier = {{.max_memory = js->max_memory,
                                            .max_storage = js->max_storage,
@@ -160,10 +154,9 @@ static bool set_limits(struct js_account *a, const struct account_jetstream *js)
                                            .storage_max_stream_bytes = js->storage_max_stream_bytes,
                                            .max_bytes_required = js->max_bytes_required}}};
     if (js->tiered != NULL)
-        take_tiers(js->tiered, &limits, &memory, &storage);
+        take_tiers(js->tiered, &limits);
     atomic_store(&a->has_jetstream, true);
-    atomic_store(&a->max_memory, memory);
-    atomic_store(&a->max_storage, storage);
+    account_usage_set_limits(&a->usage, &limits);
     return meta_account_set(a->node->meta, a->account->name, &limits);
 }
 

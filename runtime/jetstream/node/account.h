@@ -10,10 +10,13 @@
 
 #include "base/names.h"
 #include "delivery/internal_sub.h"
+#include "jetstream/node/account_usage.h"
 #include "store/store.h"
 
 struct js_node;
 struct js_task;
+
+enum { JS_USAGE_REPORT_MAX = 174 /* bytes */ };
 
 enum js_account_state {
     JS_ACCOUNT_OFF,
@@ -40,10 +43,15 @@ struct js_account {
     struct js_loader *loader;
     struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.h */
 
-    _Atomic int64_t memory, storage, max_memory, max_storage; /* bytes; a limit of -1 is none */
+    struct account_usage usage;
     _Atomic int64_t limit_logged; /* when quota.c last logged a refusal by those limits */
-    uint8_t sent_usage[32];       /* the last report to the other servers; clustered_usage.h */
-    unsigned usage_turns;
+
+    /* What was last reported to the other servers; clustered_usage.h. */
+    uint8_t sent_usage[JS_USAGE_REPORT_MAX];
+    uint64_t usage_seen;
+    unsigned usage_rounds;
+    bool reports_tiers;
+
     struct js_account *next;
     uint8_t name[]; /* its key in js_node.accounts_by_name */
 };

@@ -76,12 +76,13 @@ static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
 {
     struct js_node *n = ctx;
     struct js_account *a = js_account_find(n, account);
-    if (a == NULL || replicas > 1)
+    unsigned tier = replicas == 0 ? USAGE_ALL : usage_tier(replicas);
+    if (a == NULL)
         return (struct js_usage){0};
-    int64_t memory = atomic_load(&a->memory), storage = atomic_load(&a->storage);
-    struct js_usage used = {(uint64_t)(memory > 0 ? memory : 0), (uint64_t)(storage > 0 ? storage : 0), 0, 0};
+    struct js_usage used = {.memory = account_usage_local(&a->usage, tier, STORE_MEMORY),
+                            .storage = account_usage_local(&a->usage, tier, STORE_FILE)};
     if (n->clustered != NULL)
-        js_clustered_usage_add(n->clustered, account, &used);
+        js_clustered_usage_add(n->clustered, account, tier, &used);
     return used;
 }
 

@@ -26,12 +26,6 @@ struct net_loop *js_view_api_loop(const struct js_node *n)
     return n->api_loop;
 }
 
-static uint64_t bytes_of(const _Atomic int64_t *used)
-{
-    int64_t n = atomic_load(used);
-    return n > 0 ? (uint64_t)n : 0;
-}
-
 void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx)
 {
@@ -43,10 +37,10 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
         struct meta_totals t = meta_account_totals(m, 0);
         fn(ctx, &(struct js_account_view){.name = a->account->name,
                                           .tag = accounts_tag(accounts_now(n->options.accounts), a->account),
-                                          .memory = bytes_of(&a->memory),
-                                          .storage = bytes_of(&a->storage),
-                                          .max_memory = atomic_load(&a->max_memory),
-                                          .max_storage = atomic_load(&a->max_storage),
+                                          .memory = account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY),
+                                          .storage = account_usage_local(&a->usage, USAGE_ALL, STORE_FILE),
+                                          .max_memory = account_usage_limit(&a->usage, STORE_MEMORY),
+                                          .max_storage = account_usage_limit(&a->usage, STORE_FILE),
                                           .reserved_memory = t.reserved[STORE_MEMORY],
                                           .reserved_storage = t.reserved[STORE_FILE],
                                           .requests = m->requests,

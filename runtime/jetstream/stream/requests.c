@@ -206,6 +206,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;
+    s->options.quota.changed(s->options.quota.ctx, 0);
     mappings_free(&s->mappings);
     s->mappings = mappings;
     s->forget_at = STORE_TIME_NONE;

@@ -98,7 +98,8 @@ struct stream_quota {
     /* Reserves bytes in the account's quota and returns JS_OK. Otherwise it reserves nothing and returns
      * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED or JS_ERR_NO_LIMITS. */
     enum js_error (*reserve)(void *ctx, int64_t bytes);
-    /* Adds `bytes`, which may be negative, to the usage. It reports changes that `reserve` did not cover. */
+    /* Adds `bytes`, which may be negative, to the usage. It reports changes that `reserve` did not cover.
+     * An update reports 0 bytes, because a new number of replicas moves the stream to another tier. */
     void (*changed)(void *ctx, int64_t bytes);
 };
 

@@ -178,13 +178,11 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 {
     struct js_restore *r = ctx;
     bool memory = r->config.storage == STORE_MEMORY;
-    const struct js_account *a = r->account;
-    int64_t of_account = atomic_load(memory ? &a->max_memory : &a->max_storage);
+    unsigned tier = usage_tier(r->config.num_replicas);
     int64_t of_server = atomic_load(memory ? &r->node->max_memory : &r->node->max_storage);
-    int64_t used = atomic_load(memory ? &a->memory : &a->storage);
     int64_t in_all = atomic_load(memory ? &r->node->memory : &r->node->storage);
     (void)msgs;
-    return (of_account < 0 || (used <= of_account && bytes <= (uint64_t)(of_account - used))) &&
+    return account_usage_check(&r->account->usage, tier, r->config.storage, bytes) == JS_OK &&
            (of_server < 0 || (in_all <= of_server && bytes <= (uint64_t)(of_server - in_all)));
 }
 

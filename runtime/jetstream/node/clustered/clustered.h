@@ -79,8 +79,9 @@ struct js_clustered {
     struct clustered_deferred *deferred; /* clustered_deferred.h */
     struct converging *converging;       /* clustered_converge.h */
     struct clustered_reopen *reopens;    /* clustered_reopen.h */
-    struct clustered_usage *usages;      /* clustered_usage.h */
+    struct names usages;                 /* clustered_usage.h */
     size_t usage_count;
+    unsigned usage_step;
     struct ledger catchups; /* [any loop] bytes in flight to replicas that are catching up */
 
     /* clustered_restored.h */

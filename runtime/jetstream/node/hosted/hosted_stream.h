@@ -89,6 +89,8 @@ struct hosted_stream {
     struct names consumers;          /* of struct hosted_consumer */
     struct names prepared_consumers; /* those that wait to be opened; hosted_consumer_prepare */
     struct js_account *js_account;
+    int64_t quota_bytes; /* what quota.c has added to the account's usage */
+    unsigned quota_tier; /* and in which tier */
     struct hosted_group group;
     struct work *works;                 /* the running tasks; task.h */
     struct confirmation *confirmations; /* newest first; confirm.h */

@@ -32,6 +32,19 @@ static bool server_has_room(void *ctx)
     return false;
 }
 
+/* Moves the stream's bytes to the tier of its current number of replicas, and returns that tier. */
+static unsigned follow_tier(struct hosted_stream *h)
+{
+    const struct stream_config *config = stream_config(h->engine);
+    unsigned tier = usage_tier(config->num_replicas);
+    if (tier != h->quota_tier && h->quota_bytes != 0) {
+        account_usage_add(&h->js_account->usage, h->quota_tier, config->storage, -h->quota_bytes);
+        account_usage_add(&h->js_account->usage, tier, config->storage, h->quota_bytes);
+    }
+    h->quota_tier = tier;
+    return tier;
+}
+
 /* What a stream removes while it opens was never counted: js_quota_count adds only what is left. */
 static void changed(void *ctx, int64_t bytes)
 {
@@ -39,28 +52,23 @@ static void changed(void *ctx, int64_t bytes)
     if (!hosted_stream_is_open(h))
         return;
     struct js_node *n = h->shard->node;
-    bool memory = in_memory(h);
-    atomic_fetch_add_explicit(memory ? &h->js_account->memory : &h->js_account->storage, bytes,
-                              memory_order_relaxed);
-    atomic_fetch_add_explicit(memory ? &n->memory : &n->storage, bytes, memory_order_relaxed);
+    account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
+    h->quota_bytes += bytes;
+    atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
 }
 
 static enum js_error reserve(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
     struct js_account *a = h->js_account;
-    bool memory = in_memory(h);
-    int64_t limit = atomic_load_explicit(memory ? &a->max_memory : &a->max_storage, memory_order_relaxed);
-    _Atomic int64_t *used = memory ? &a->memory : &a->storage;
-    if (limit >= 0 && atomic_load_explicit(used, memory_order_relaxed) + bytes > limit) {
-        if (may_log(h, &a->limit_logged))
-            log_wrn(h->shard->node->options.log,
-                    "JetStream %s resource limits exceeded for account: \"%.*s\"", memory ? "memory" : "file",
-                    LOG_SLICE(h->account->name));
-        return JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
-    }
-    changed(ctx, bytes);
-    return JS_OK;
+    enum js_error error =
+        account_usage_check(&a->usage, follow_tier(h), stream_config(h->engine)->storage, (uint64_t)bytes);
+    if (error == JS_OK)
+        changed(ctx, bytes);
+    else if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED && may_log(h, &a->limit_logged))
+        log_wrn(h->shard->node->options.log, "JetStream %s resource limits exceeded for account: \"%.*s\"",
+                in_memory(h) ? "memory" : "file", LOG_SLICE(h->account->name));
+    return error;
 }
 
 struct stream_quota js_quota_of(struct hosted_stream *h)
@@ -73,5 +81,5 @@ void js_quota_count(struct hosted_stream *h, bool on)
     JS_ASSERT_OWNER(h->shard);
     struct store_state st;
     store_state(stream_store(h->engine), &st);
-    changed(h, on ? (int64_t)st.bytes : -(int64_t)st.bytes);
+    changed(h, on ? (int64_t)st.bytes : -h->quota_bytes);
 }

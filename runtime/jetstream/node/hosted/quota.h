@@ -1,7 +1,8 @@
 /* quota.h: counts the bytes that each account and the whole server store, and enforces their limits.
  *
  * The streams of all shards update atomic counters without a lock, so streams on different loops can together
- * pass a limit slightly. A refusal is logged at most every ten seconds.
+ * pass a limit slightly. account_usage.h has the rules for an account.
+ * A refusal is logged at most every ten seconds.
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_QUOTA_H
