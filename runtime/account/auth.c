@@ -2,6 +2,7 @@
 #include "account/auth.h"
 
 #include "account/certmap.h"
+#include "base/hash.h"
 #include "identity/nkey.h"
 #include <crypt.h>
 #include <midge/base64.h>
@@ -299,6 +300,8 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
                             .seed = req->seed,
                             .before = req->login};
     struct account *account;
+    if (a->verdict == AUTH_FETCH)
+        a->debug[0] = '\0';
     enum login_verdict v = login_judge(&ask, t, &a->login, &account, &a->permissions, a->debug);
     a->generation = accounts_generation(t);
     if (v == LOGIN_UNKNOWN) {
@@ -570,6 +573,38 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST])
     bool ok = EVP_Digest(both, len + a->password_len, digest, NULL, EVP_sha256(), NULL) == 1;
     OPENSSL_cleanse(both, sizeof both);
     return ok;
+}
+
+/* Returns the string after a JSON key, or an empty slice. It is no parser: a wrong result costs only
+ * fairness. */
+static slice peek_string(slice json, const char *key)
+{
+    const uint8_t *at = memmem(json.ptr, json.len, key, strlen(key));
+    slice rest = at == NULL ? SLICE_EMPTY : slice_from(json, (size_t)(at - json.ptr) + strlen(key));
+    at = rest.len == 0 ? NULL : memchr(rest.ptr, '"', rest.len);
+    return at == NULL ? SLICE_EMPTY
+                      : slice_first(slice_from(rest, (size_t)(at - rest.ptr) + 1), CODEC_NKEY_PUBLIC);
+}
+
+uint64_t auth_tenant(const struct auth *a)
+{
+    enum { PEEK_MAX = 2048 }; /* characters of the payload */
+    if (a->account != NULL)
+        return a->account->id;
+    const char *dot = a->kind == WORK_TOKEN ? memchr(a->jwt_text, '.', a->token_text_len) : NULL;
+    if (dot == NULL)
+        return 0;
+    slice payload = slice_first(
+        slice_from(slice_make(a->jwt_text, a->token_text_len), (size_t)(dot - a->jwt_text) + 1), PEEK_MAX);
+    const uint8_t *end = payload.len == 0 ? NULL : memchr(payload.ptr, '.', payload.len);
+    uint8_t json[PEEK_MAX];
+    size_t len = 0, error_at;
+    if (end != NULL)
+        payload.len = (size_t)(end - payload.ptr);
+    if (!codec_base64_decode(payload, CODEC_BASE64_URL_RAW, json, &len, &error_at))
+        return 0;
+    slice name = peek_string(slice_make(json, len), "\"issuer_account\"");
+    return hash_bytes(name.len > 0 ? name : peek_string(slice_make(json, len), "\"iss\""), 0);
 }
 
 bool auth_work_passed(const struct auth *a)

@@ -130,6 +130,9 @@ enum { AUTH_DIGEST = 32 };
 /* With AUTH_WORK: if the work is a password hash, stores a digest of the hash and the password, which is
  * equal for checks that must have the same result. Returns false for other work. */
 bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
+/* With AUTH_WORK: returns a number that is the same for the logins of one account. For a JWT it is derived
+ * from the unverified issuer, so it may only decide whose turn it is. */
+uint64_t auth_tenant(const struct auth *a);
 /* Returns whether auth_work has found the password right. */
 bool auth_work_passed(const struct auth *a);
 /* Replaces auth_work for a check whose digest has passed before. */

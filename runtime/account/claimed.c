@@ -132,24 +132,21 @@ static bool activates(const struct jwt *t, const struct jwt *exporter, const str
            (t->expires == 0 || t->expires > now) && !login_is_revoked(&e->revocations, importer, t->issued);
 }
 
-static bool is_activated(struct claimed_world *w, const struct claim_import *im, slice subject,
-                         slice importer)
+static bool is_activated(struct claimed_world *w, const struct jwt *importer, size_t i, slice subject)
 {
-    char err[JWT_ERROR_MAX];
+    const struct claim_import *im = (const struct claim_import *)importer->account.imports.items + i;
     const struct jwt *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
-    struct jwt *t = exporter == NULL ? NULL : jwt_read_kind(im->token, JWT_ACTIVATION, err);
-    bool ok = t != NULL && activates(t, exporter, im, subject, importer, w->now);
+    const struct jwt *t = exporter == NULL ? NULL : jwt_activation(importer, i);
+    bool ok = t != NULL && activates(t, exporter, im, subject, importer->subject, w->now);
     if (ok && t->expires > 0 && (w->next == 0 || t->expires < w->next))
         w->next = t->expires;
-    jwt_unref(t);
     return ok;
 }
 
 /* ---- imports ---- */
 
 /* `to` is old: of a stream it is put before the subject, of a service it is the exporter's subject. */
-static void take_import(struct claimed_world *w, const struct claim_import *im, slice importer,
-                        struct import_config *to)
+static void take_import(const struct claim_import *im, struct import_config *to)
 {
     bool service = im->type == CLAIM_SERVICE;
     *to = (struct import_config){.service = service,
@@ -164,7 +161,6 @@ static void take_import(struct claimed_world *w, const struct claim_import *im, 
     } else if (im->to.len > 0) {
         to->prefix = im->to;
     }
-    to->activated = is_activated(w, im, to->subject, importer);
 }
 
 static bool take_imports(struct claimed_world *w, const struct jwt *t, struct account_config *out)
@@ -172,8 +168,10 @@ static bool take_imports(struct claimed_world *w, const struct jwt *t, struct ac
     const struct claim_import *im = t->account.imports.items;
     size_t count = t->account.imports.count;
     struct import_config *to = arena_array(w->arena, count, sizeof *to);
-    for (size_t i = 0; to != NULL && i < count; i++)
-        take_import(w, &im[i], t->subject, &to[i]);
+    for (size_t i = 0; to != NULL && i < count; i++) {
+        take_import(&im[i], &to[i]);
+        to[i].activated = is_activated(w, t, i, to[i].subject);
+    }
     out->imports = to;
     out->import_count = count;
     return to != NULL;

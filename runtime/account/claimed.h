@@ -1,6 +1,6 @@
 /* claimed.h: accounts and permissions as tokens describe them, in the form that configuration has.
  *
- * So one table of accounts (accounts.h) serves both. Pure but for the tokens of activations, 0.1 ms each.
+ * So one table of accounts (accounts.h) serves both. The functions are pure.
  * Results lie in the arena or in the tokens, which must stay as long.
  * Facts: docs/spec/accounts-auth.md, 4.2 to 4.6, 16.1 and 17.4. */
 #ifndef ACCOUNT_CLAIMED_H

@@ -21,9 +21,9 @@ struct account_load_request {
     struct net_loop *loop;
     bool background;                   /* nobody waits for it: logins go first */
     bool found;                        /* the outcome */
+    bool busy;                         /* it was not found because of overload, so the client should retry */
     struct account_load_request *next; /* private, as what follows */
     void *owner;
-    bool remote; /* it counts as a background request to a remote resolver */
     void (*done)(struct net_task *task, struct net_loop *loop);
     char account[CODEC_NKEY_PUBLIC + 1];
 };
@@ -42,13 +42,14 @@ static inline bool accounts_can_load(const struct accounts_ref *ref, slice name)
 
 /* Loads the account, then runs `done` on `loop`. By then every loop has seen the table that holds the
  * account, or the account could not be had. Returns false, and never runs `done`, when nothing can load the
- * account or too many requests are waiting. */
+ * account or too many requests are waiting; the latter sets w->busy. An account that has expired is loaded
+ * again. */
 static inline bool accounts_fetch(const struct accounts_ref *ref, slice name, struct account_load_request *w,
                                   struct net_loop *loop, void (*done)(struct net_task *, struct net_loop *))
 {
+    *w = (struct account_load_request){.task = {.fn = done}, .loop = loop};
     if (!accounts_can_load(ref, name))
         return false;
-    *w = (struct account_load_request){.task = {.fn = done}, .loop = loop};
     memcpy(w->account, name.ptr, name.len);
     return ref->loader->fetch(ref->loader, w);
 }

@@ -59,6 +59,10 @@ static enum login_verdict find_account(struct judge *j)
     j->account = accounts_claims(j->table, name);
     if (j->account == NULL)
         return LOGIN_UNKNOWN;
+    if (j->account->expires > 0 && j->ask->now >= j->account->expires && j->ask->before == NULL) {
+        refuse(j, "Account JWT has expired"); /* It may have been renewed. */
+        return LOGIN_UNKNOWN;
+    }
     return trust_has(trust, j->account->issuer) ? LOGIN_OK
                                                 : refuse(j, "Account JWT not signed by trusted operator");
 }

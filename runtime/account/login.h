@@ -33,7 +33,7 @@ struct login_ask {
 
 enum login_verdict {
     LOGIN_OK,
-    LOGIN_UNKNOWN, /* the table has not the account: fetch it and ask again */
+    LOGIN_UNKNOWN, /* the account is not loaded or has expired: fetch it and check again */
     LOGIN_REFUSED,
     LOGIN_NO_PROXY,
     LOGIN_REVOKED,

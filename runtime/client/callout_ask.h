@@ -28,7 +28,8 @@ struct client_callout_result {
     struct account *account;    /* that it joins, or (refused) the service's; not a reference */
     struct login login;         /* LOGIN_OK: the taker's, as are the permissions */
     struct permissions *permissions;
-    slice name; /* that it goes by from now on, or empty */
+    bool overloaded; /* it is refused because this server is busy, so the client should retry */
+    slice name;      /* that it goes by from now on, or empty */
 };
 typedef void (*client_callout_done)(void *ctx, struct client_callout_result *r);
 

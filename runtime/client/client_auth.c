@@ -111,6 +111,8 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
         auth_cancel(a, &c->conn.loop->reader);
 }
 
+static void conclude(struct client *c, struct auth_attempt *t);
+
 static void answered(void *ctx, struct client_callout_result *r)
 {
     struct auth_attempt *t = ctx;
@@ -126,8 +128,8 @@ static void answered(void *ctx, struct client_callout_result *r)
     c->auth = NULL;
     take_answer(c, t, r);
     t->refusal = r->reason;
-    client_conclude(c, t);
-    free(t);
+    t->overloaded = r->overloaded;
+    conclude(c, t);
     net_conn_resume(&c->conn);
 }
 
@@ -179,7 +181,7 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     slice name = checked_name(accounts_now(&c->host->accounts), &t->auth, &t->request);
     if (ok && is_full(t->auth.account))
         return false; /* which it is told at once */
-    if (t->asked || t->request.login != NULL ||
+    if (t->asked || t->overloaded || t->request.login != NULL ||
         (!ok && t->auth.reason != AUTH_BY_CREDENTIALS && t->auth.reason != AUTH_PROXY_REQUIRED) ||
         t->auth.verdict == AUTH_FETCH ||
         !callout_applies(accounts_now(&c->host->accounts), ok ? t->auth.account : NULL, name, &config))
@@ -277,7 +279,9 @@ static void auth_job_done(void *ctx)
         if (fetch_account(c, t))
             return;
         c->auth = NULL;
-        client_log(c, LOG_DBG, "Account JWT lookup error: account missing");
+        t->overloaded = t->wish.busy;
+        if (t->auth.debug[0] == '\0' && !t->overloaded)
+            client_log(c, LOG_DBG, "Account JWT lookup error: account missing");
         auth_cancel(&t->auth, &l->reader);
     }
     if (verdict == AUTH_AGAIN) {

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 #define ANSWERS_BYTES ((size_t)64 << 20)
-enum { CALLOUTS_MAX = 4096, REPLY_MAX = 48 };
+enum { CALLOUTS_MAX = 16384, SERVICE_CALLOUTS_MAX = 4096 /* to one account's service */, REPLY_MAX = 48 };
 
 enum stage { MAKING, WAITING, READING, FETCHING };
 
@@ -96,6 +96,14 @@ static void refuse(struct callout *q, const char *reason)
     refuse_as(q, LOGIN_REFUSED, reason);
 }
 
+static void refuse_overloaded(struct callout *q)
+{
+    struct client_callout_result r = {
+        .verdict = LOGIN_REFUSED, .reason = "", .account = q->account, .overloaded = true};
+    log_limited(q->host->log, LOG_WRN, "Too many authentications at once");
+    end(q, &r);
+}
+
 static void on_timeout(void *ctx)
 {
     struct callout *q = ctx;
@@ -142,6 +150,10 @@ static void judge(struct callout *q)
         if (accounts_fetch(&q->host->accounts, slice_str(wanted), &q->wish, q->loop, account_fetched))
             return;
     }
+    if (r.verdict == LOGIN_UNKNOWN && q->wish.busy) {
+        refuse_overloaded(q);
+        return;
+    }
     if (r.verdict == LOGIN_UNKNOWN)
         snprintf(q->answer.reason, sizeof q->answer.reason,
                  "No valid account \"%s\" for auth callout response on account \"%.*s\": account missing",
@@ -178,7 +190,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     q->stage = READING;
     const struct env_job job = {.work = read_answer, .done = answer_read, .ctx = q};
     if (!codec_out_ok(&q->text) || env_job(q->loop->el, &job) < 0)
-        refuse(q, "Too many authentications at once");
+        refuse_overloaded(q);
     return true;
 }
 
@@ -429,12 +441,23 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     return q;
 }
 
+/* Returns whether the account's service has its whole share of this loop's callouts. A service that does not
+ * reply must leave room for those of other accounts. */
+static bool has_its_share(const struct callout_guest *g, slice account)
+{
+    const struct client_callouts *all = ((const struct client_loop *)g->loop->user)->callouts;
+    size_t count = 0;
+    for (const struct callout *q = all == NULL ? NULL : all->list; q != NULL; q = q->next)
+        count += slice_eq(q->config->account, account);
+    return count * g->host->loops->count >= SERVICE_CALLOUTS_MAX;
+}
+
 bool client_callout_begin(const struct callout_guest *g, const struct callout_config *config,
                           client_callout_done done, void *ctx)
 {
     struct client_host *h = g->host;
     int64_t timeout = client_settings(h)->auth_timeout, now = env_wall_ns(h->env) / INT64_C(1000000000);
-    if (atomic_fetch_add(&h->callouts, 1) >= CALLOUTS_MAX) {
+    if (atomic_fetch_add(&h->callouts, 1) >= CALLOUTS_MAX || has_its_share(g, config->account)) {
         atomic_fetch_sub(&h->callouts, 1);
         log_limited_key(h->log, LOG_WRN, SLICE_LIT("callout"), "Too many authorization callouts at once");
         return false;
@@ -468,7 +491,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
     if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)
         return true;
     q->done = client_callout_ignore;
-    refuse(q, "Too many authentications at once");
+    refuse_overloaded(q);
     return false;
 }
 

@@ -1,7 +1,5 @@
 #include "client/login_queue.h"
 
-#include "account/account.h"
-
 #define SECOND      INT64_C(1000000000)
 #define RETRY_NS    (SECOND / 100) /* after the job pool was full */
 #define IN_ORDER_NS SECOND
@@ -90,8 +88,7 @@ static void start_jobs(void *ctx)
 
 void login_queue_add(struct login_queue *q, struct net_loop *loop, struct login_entry *e)
 {
-    const struct account *a = e->auth->account; /* NULL for a JWT, which the job has yet to read */
-    struct login_lane *lane = &q->lanes[e->recheck ? LOGIN_LANES : a == NULL ? 0 : a->id % LOGIN_LANES];
+    struct login_lane *lane = &q->lanes[e->recheck ? LOGIN_LANES : auth_tenant(e->auth) % LOGIN_LANES];
     q->loop = loop;
     e->queue = q;
     e->since = loop->now;

@@ -16,7 +16,7 @@
 #define LOGIN_WAIT_MAX_NS (30 * INT64_C(1000000000))
 
 enum {
-    LOGIN_LANES = 256,   /* accounts share a lane if their ids are equal modulo this */
+    LOGIN_LANES = 256,   /* accounts share a lane if their auth_tenant is equal modulo this */
     LOGIN_VERIFIED = 256 /* remembered passwords */
 };
 

@@ -151,10 +151,10 @@ static void check_local(struct check *c, const struct claim_import *im)
         check_blocking(c, "Local Subject replaces To");
 }
 
-static void check_activated(struct check *c, const struct claim_import *im, slice importer)
+static void check_activated(struct check *c, const struct claim_import *im, const struct jwt *t,
+                            slice importer)
 {
-    char err[JWT_ERROR_MAX], a[QUOTED_MAX], b[QUOTED_MAX];
-    struct jwt *t = jwt_read_kind(im->token, JWT_ACTIVATION, err);
+    char a[QUOTED_MAX], b[QUOTED_MAX];
     if (t == NULL) {
         check_quoted(c, "import ", im->subject, " contains an invalid activation token");
         return;
@@ -171,10 +171,9 @@ static void check_activated(struct check *c, const struct claim_import *im, slic
     if (!check_is_subset(subject, t->activation.subject))
         check_blocking(c, "activation token import subject %s doesn't match import %s",
                        quoted(t->activation.subject, a), quoted(im->subject, b));
-    jwt_unref(t);
 }
 
-static void check_import(struct check *c, const struct claim_import *im, slice importer)
+static void check_import(struct check *c, const struct claim_import *im)
 {
     if (im->type == 0)
         check_blocking(c, "invalid import type: \"unknown\"");
@@ -189,8 +188,6 @@ static void check_import(struct check *c, const struct claim_import *im, slice i
     if (im->share && im->type != CLAIM_SERVICE)
         check_quoted(
             c, "sharing information (for latency tracking) is only valid for services: ", im->subject, "");
-    if (im->token.len > 0)
-        check_activated(c, im, importer);
 }
 
 /* Where requests of an import come from, with `*` for references. */
@@ -312,8 +309,11 @@ void check_account(struct check *c, const struct jwt *t)
     const struct claim_import *imports = a->imports.items;
     const struct claim_export *exports = a->exports.items;
     check_services_apart(c, imports, a->imports.count);
-    for (size_t i = 0; i < a->imports.count; i++)
-        check_import(c, &imports[i], t->subject);
+    for (size_t i = 0; i < a->imports.count; i++) {
+        check_import(c, &imports[i]);
+        if (imports[i].token.len > 0)
+            check_activated(c, &imports[i], jwt_activation(t, i), t->subject);
+    }
     for (size_t i = 0; i < a->exports.count; i++)
         check_export(c, &exports[i]);
     check_overlap(c, exports, a->exports.count);

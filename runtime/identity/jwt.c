@@ -415,6 +415,7 @@ static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT
     if (t == NULL)
         return NULL;
     atomic_init(&t->refs, 1);
+    atomic_init(&t->activations, NULL);
     if ((!known && !check_signer(t, &c, generic, old, err)) ||
         EVP_Digest(text.ptr, text.len, t->hash, NULL, EVP_sha256(), NULL) != 1) {
         free(t);
@@ -464,8 +465,10 @@ struct jwt *jwt_of_bootstrap(slice operator_key, slice account)
     put_base64(&out, slice_make(json, (size_t)n));
     struct chunks c = {.payload = codec_out_slice(&out)};
     struct jwt *t = codec_out_ok(&out) ? read_block(&c, false, err) : NULL;
-    if (t != NULL)
-        atomic_init(&t->refs, 1);
+    if (t == NULL)
+        return NULL;
+    atomic_init(&t->refs, 1);
+    atomic_init(&t->activations, NULL);
     return t;
 }
 
@@ -475,10 +478,56 @@ struct jwt *jwt_ref(struct jwt *t)
     return t;
 }
 
+/* The verified activations of an account's imports. An activation has none of its own. */
+struct jwt_activations {
+    size_t count;
+    struct jwt *of_import[];
+};
+
+static void free_activations(struct jwt_activations *all)
+{
+    for (size_t i = 0; all != NULL && i < all->count; i++)
+        free(all->of_import[i]);
+    free(all);
+}
+
 void jwt_unref(struct jwt *t)
 {
-    if (t != NULL && atomic_fetch_sub(&t->refs, 1) == 1)
-        free(t);
+    if (t == NULL || atomic_fetch_sub(&t->refs, 1) != 1)
+        return;
+    free_activations(atomic_load(&t->activations));
+    free(t);
+}
+
+static struct jwt_activations *read_activations(const struct jwt *account)
+{
+    char err[JWT_ERROR_MAX];
+    const struct claim_import *imports = account->account.imports.items;
+    size_t count = account->account.imports.count;
+    struct jwt_activations *all = calloc(1, sizeof *all + count * sizeof(struct jwt *));
+    for (; all != NULL && all->count < count; all->count++) {
+        slice text = imports[all->count].token;
+        if (text.len == 0)
+            continue;
+        all->of_import[all->count] = jwt_read_kind(text, JWT_ACTIVATION, err);
+        if (all->of_import[all->count] == NULL && strcmp(err, "out of memory") == 0) {
+            free_activations(all); /* That is no verdict to remember. */
+            return NULL;
+        }
+    }
+    return all;
+}
+
+const struct jwt *jwt_activation(const struct jwt *account, size_t i)
+{
+    struct jwt *t = (struct jwt *)(uintptr_t)account; /* only the cache is written */
+    struct jwt_activations *all = atomic_load(&t->activations), *first = NULL;
+    if (all == NULL && (all = read_activations(t)) != NULL &&
+        !atomic_compare_exchange_strong(&t->activations, &first, all)) {
+        free_activations(all); /* Another thread was faster. */
+        all = first;
+    }
+    return all == NULL || i >= all->count ? NULL : all->of_import[i];
 }
 
 /* ---- texts ---- */

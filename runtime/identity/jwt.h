@@ -36,7 +36,8 @@ enum jwt_kind {
 };
 
 struct jwt {
-    _Atomic int64_t refs; /* private */
+    _Atomic int64_t refs;                        /* private */
+    struct jwt_activations *_Atomic activations; /* private */
     enum jwt_kind kind;
     int version;
     uint8_t hash[JWT_HASH]; /* SHA-256 of the text */
@@ -68,6 +69,11 @@ struct jwt *jwt_of_bootstrap(slice operator_key, slice account);
 /* Adds a reference and returns `t`. */
 struct jwt *jwt_ref(struct jwt *t);
 void jwt_unref(struct jwt *t); /* Drops a reference; the last one frees the token. NULL is allowed. */
+
+/* Returns the activation JWT of an account's i-th import, which lives as long as `account`. Returns NULL if
+ * the import has none or an invalid one, or on allocation failure. The first call verifies all of the
+ * account's activations, so make it in a background job; later calls take constant time. */
+const struct jwt *jwt_activation(const struct jwt *account, size_t i);
 
 /* The text of a JWT that has already been verified. It takes half the memory of a token, which matters
  * when thousands are kept unused. Immutable and reference-counted. */

@@ -90,21 +90,15 @@ static void answer(struct claims_call *call)
     free(json.ptr);
 }
 
-/* Nobody waits for them, but an account imports from them. */
-static void fetch_exporters(const struct claims_call *call)
-{
-    slice rest = codec_out_ok(&call->texts) ? codec_out_slice(&call->texts) : SLICE_EMPTY, account;
-    while (next_text(&rest, &account))
-        accounts_lookup(&call->claims->host->accounts, account);
-}
-
 static void done(struct jwt_account_task *task)
 {
     struct claims_call *call = (struct claims_call *)task;
-    if (call->wish != NULL) {
-        fetch_exporters(call);
-        jwt_accounts_finish_load(call->claims->jwt_accounts, call->wish);
+    if (call->search != NULL) {
+        call->search->resolver = call->resolver;
+        account_search_finish(call->search);
     }
+    if (call->tag == CLAIMS_UPDATE || call->tag == CLAIMS_UPDATE_ANY)
+        account_searches_retry(jwt_accounts_searches(call->claims->jwt_accounts), slice_str(call->about));
     if (call->tag != CLAIMS_REPLY)
         answer(call);
     free(call->texts.ptr);
@@ -222,7 +216,7 @@ static void send_sync(struct jwt_account_task *task)
     struct sync *s = (struct sync *)task;
     struct claims *c = s->claims;
     char reply[CLAIMS_INBOX_MAX + 4];
-    snprintf(reply, sizeof reply, "%sPACK", c->inbox);
+    snprintf(reply, sizeof reply, "%s" CLAIMS_PACK_INBOX, c->inbox);
     if (s->ready && c->account != NULL)
         claims_send(c, SLICE_LIT("$SYS.REQ.CLAIMS.PACK"), slice_str(reply),
                     slice_make(s->hash, sizeof s->hash), NULL);
@@ -276,7 +270,9 @@ static bool subscribe(struct claims *c)
         {inbox, "", CLAIMS_REPLY, FOLDER},
         {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", "", CLAIMS_LOOKUP, FULL},
         {"$SYS.REQ.CLAIMS.PACK", "responder", CLAIMS_PACK, FULL},
+        {CLAIMS_DELETIONS_SUBJECT, "", CLAIMS_DELETIONS, FULL},
     };
+    _Static_assert(sizeof wanted / sizeof wanted[0] == CLAIMS_SUBS, "each has a place in `subs`");
     int mine = ALL | (c->resolver.kind == OPT_RESOLVER_FULL    ? FOLDER | FULL
                       : c->resolver.kind == OPT_RESOLVER_CACHE ? FOLDER
                                                                : 0);
@@ -295,6 +291,12 @@ static bool subscribe(struct claims *c)
     return ok;
 }
 
+bool claims_has_directory(const struct claims *c)
+{
+    return c->running && c->account != NULL &&
+           (c->resolver.kind == OPT_RESOLVER_FULL || c->resolver.kind == OPT_RESOLVER_CACHE);
+}
+
 /* Makes the source of missing accounts, the subscriptions and the timers match the configured resolver.
  * Timers whose settings have not changed keep running, so that frequent reloads cannot postpone them. */
 static void apply_resolver(struct claims *c)
@@ -308,7 +310,8 @@ static void apply_resolver(struct claims *c)
     if (new_kind)
         claims_drop_lookups(c);
     c->source.look = url ? claims_fetch : claims_look_up;
-    jwt_accounts_set_source(c->jwt_accounts, url || (has_dir && c->account != NULL) ? &c->source : NULL);
+    c->source.hurry = claims_start_fetches;
+    jwt_accounts_searches(c->jwt_accounts)->source = url || claims_has_directory(c) ? &c->source : NULL;
     if (c->account == NULL)
         return;
     if (!subscribe(c))
@@ -320,6 +323,10 @@ static void apply_resolver(struct claims *c)
         net_disarm(c->loop, &c->expiry);
     else if (new_kind || o->ttl_ns != old.ttl_ns)
         net_arm(c->loop, &c->expiry, c->loop->now + SECOND, on_expiry, c);
+    if (!has_dir)
+        net_disarm(c->loop, &c->refresh);
+    else if (new_kind || o->interval_ns != old.interval_ns)
+        claims_refresh_soon(c);
     if (!full)
         net_disarm(c->loop, &c->sync);
     else if (new_kind || o->interval_ns != old.interval_ns)
@@ -376,13 +383,14 @@ void claims_stop(struct claims *c)
     if (!c->running)
         return;
     c->running = false;
-    jwt_accounts_set_source(c->jwt_accounts, NULL);
+    jwt_accounts_searches(c->jwt_accounts)->source = NULL;
     claims_drop_lookups(c);
     if (c->account == NULL)
         return;
     net_disarm(c->loop, &c->sync);
     net_disarm(c->loop, &c->expiry);
-    for (size_t i = 0; i <= CLAIMS_SUBS; i++) {
+    net_disarm(c->loop, &c->refresh);
+    for (size_t i = 0; i < CLAIMS_SUBS; i++) {
         if (c->subs[i] != NULL)
             internal_sub_unsubscribe(&c->box, c->account, c->subs[i]);
     }
@@ -393,5 +401,7 @@ void claims_stop(struct claims *c)
 
 void claims_free(struct claims *c)
 {
+    if (c != NULL)
+        free(c->lookups.items);
     free(c);
 }

@@ -1,4 +1,4 @@
-/* Accounts that are not here: other servers are asked, or an account server. */
+/* The sources of accounts that this server lacks: other servers, or an account server. */
 #include "server/operator/claims_private.h"
 #include "server/operator/resolver_url.h"
 
@@ -6,192 +6,195 @@
 #include <stdlib.h>
 
 #define TIMEOUT_NS INT64_C(1900000000)
+/* How long a lookup goes on after every connection has returned an empty reply. One connection can lead to
+ * many servers, and their number is not known. */
+#define STRAGGLERS_NS INT64_C(1000000000)
 
-struct claims_lookup {
-    struct claims_lookup *next;
-    struct claims *claims;
-    struct account_load_request *wish;
-    struct net_timer timer;
-    char id[24];    /* the last token of its reply subject */
-    uint32_t asked; /* servers that may still answer */
-};
-
-static void unlink_lookup(struct claims_lookup *l)
+/* Passes a search to a job that reads the JWT in `text`. */
+static void read_jwt(struct claims *c, struct account_search *q, slice text, enum opt_resolver_kind resolver)
 {
-    struct claims_lookup **at = &l->claims->lookups;
-    while (*at != l)
-        at = &(*at)->next;
-    *at = l->next;
-    net_disarm(l->claims->loop, &l->timer);
+    struct claims_call *call = claims_call_new(c, CLAIMS_REPLY, slice_str(q->account), text, SLICE_EMPTY);
+    if (call != NULL) {
+        call->search = q;
+        call->resolver = resolver;
+    }
+    if (call != NULL && jwt_accounts_submit(c->jwt_accounts, &call->task))
+        return;
+    free(call);
+    q->busy = true;
+    account_search_finish(q);
 }
 
-static void give_up(struct claims_lookup *l)
+/* ---- other servers ---- */
+
+struct claims_lookup {
+    struct claims *claims;
+    struct account_search *search;
+    struct net_timer timer;
+    int64_t deadline;
+    uint32_t silent; /* receivers of the request that have not replied */
+};
+
+/* Frees the lookup and returns its search. */
+static struct account_search *end_lookup(struct claims_lookup *l)
 {
-    struct jwt_accounts *jwt_accounts = l->claims->jwt_accounts;
-    struct account_load_request *wish = l->wish;
-    unlink_lookup(l);
+    struct account_search *q = l->search;
+    names_take(&l->claims->lookups, slice_str(q->account));
+    net_disarm(l->claims->loop, &l->timer);
     free(l);
-    jwt_accounts_finish_load(jwt_accounts, wish);
+    return q;
 }
 
 static void on_timeout(void *ctx)
 {
     struct claims_lookup *l = ctx;
-    log_wrn(l->claims->host->log, "Account [%s]: fetching jwt timed out", l->wish->account);
-    give_up(l);
+    if (l->silent > 0)
+        log_limited_key(l->claims->host->log, LOG_WRN, SLICE_LIT("account lookup"),
+                        "Account [%s]: fetching jwt timed out", l->search->account);
+    account_search_finish(end_lookup(l));
 }
 
-void claims_look_up(struct jwt_account_source *s, struct account_load_request *w)
+uint32_t claims_request_jwt(struct claims *c, slice account)
 {
-    struct claims *c = (struct claims *)(void *)((uint8_t *)s - offsetof(struct claims, source));
+    char subject[128], reply[CLAIMS_INBOX_MAX + CODEC_NKEY_PUBLIC];
+    uint32_t receivers;
+    snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP", LOG_SLICE(account));
+    snprintf(reply, sizeof reply, "%s%.*s", c->inbox, LOG_SLICE(account));
+    claims_send(c, slice_str(subject), slice_str(reply), SLICE_EMPTY, &receivers);
+    return receivers;
+}
+
+void claims_look_up(struct account_source *s, struct account_search *q)
+{
+    struct claims *c = CONTAINER_OF(s, struct claims, source);
     struct claims_lookup *l = calloc(1, sizeof *l);
-    char subject[128], reply[CLAIMS_INBOX_MAX + 24];
-    if (l == NULL || !codec_nkey_is(slice_str(w->account), CODEC_NKEY_ACCOUNT)) {
+    if (l == NULL || !names_put(&c->lookups, slice_str(q->account), l)) {
         free(l);
-        jwt_accounts_finish_load(c->jwt_accounts, w);
+        q->busy = true;
+        account_search_finish(q);
         return;
     }
-    *l = (struct claims_lookup){.next = c->lookups, .claims = c, .wish = w};
-    snprintf(l->id, sizeof l->id, "%llu", (unsigned long long)++c->next_lookup);
-    c->lookups = l;
-    snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", w->account);
-    snprintf(reply, sizeof reply, "%s%s", c->inbox, l->id);
     int64_t wait = c->resolver.timeout_ns > 0 ? c->resolver.timeout_ns : TIMEOUT_NS;
-    claims_send(c, slice_str(subject), slice_str(reply), SLICE_EMPTY, &l->asked);
-    if (l->asked == 0 || !net_arm(c->loop, &l->timer, c->loop->now + wait, on_timeout, l))
-        give_up(l); /* there is nobody to ask */
+    *l = (struct claims_lookup){.claims = c, .search = q, .deadline = c->loop->now + wait};
+    l->silent = claims_request_jwt(c, slice_str(q->account));
+    if (l->silent == 0 || !net_arm(c->loop, &l->timer, l->deadline, on_timeout, l))
+        account_search_finish(end_lookup(l));
 }
 
-static struct claims_lookup *find(struct claims *c, slice id)
+static void on_empty_reply(struct claims_lookup *l)
 {
-    struct claims_lookup *l = c->lookups;
-    while (l != NULL && !slice_eq_str(id, l->id))
-        l = l->next;
-    return l;
+    struct net_loop *loop = l->claims->loop;
+    if (l->silent == 0 || --l->silent > 0 || loop->now + STRAGGLERS_NS >= l->deadline)
+        return;
+    if (!net_arm(loop, &l->timer, loop->now + STRAGGLERS_NS, on_timeout, l))
+        account_search_finish(end_lookup(l));
 }
 
-/* To a lookup, or what a full server sends since its tokens are others. */
-void claims_on_reply(struct claims *c, const struct internal_msg *letter)
+/* The last token of the subject is an account, CLAIMS_PACK_INBOX or CLAIMS_DELETIONS_INBOX. A JWT that no
+ * lookup waits for counts too: a second server may have a newer one than the first. */
+void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 {
-    slice id = slice_from(letter->subject, strlen(c->inbox));
-    struct claims_lookup *l = find(c, id);
-    bool pack = slice_eq_str(id, "PACK");
-    if (l != NULL && letter->data.len == 0) {
-        if (l->asked <= 1)
-            give_up(l);
-        else
-            l->asked--;
+    slice id = slice_from(reply->subject, strlen(c->inbox));
+    struct claims_lookup *l = names_get(&c->lookups, id);
+    if (l != NULL && reply->data.len == 0)
+        on_empty_reply(l);
+    else if (l != NULL)
+        read_jwt(c, end_lookup(l), reply->data, c->resolver.kind);
+    if (l != NULL || reply->data.len == 0)
         return;
-    }
-    if ((l == NULL && !pack) || letter->data.len == 0)
-        return;
-    struct account_load_request *wish = l == NULL ? NULL : l->wish;
-    struct claims_call *call = claims_call_new(
-        c, CLAIMS_REPLY, wish == NULL ? SLICE_EMPTY : slice_str(wish->account), letter->data, SLICE_EMPTY);
-    if (l != NULL) {
-        unlink_lookup(l);
-        free(l);
-    }
-    if (call != NULL)
-        call->wish = wish;
-    if (call != NULL && jwt_accounts_submit(c->jwt_accounts, &call->task))
-        return;
-    free(call);
-    if (wish != NULL)
-        jwt_accounts_finish_load(c->jwt_accounts, wish);
+    enum claims_tag tag = slice_eq_str(id, CLAIMS_DELETIONS_INBOX) ? CLAIMS_DELETED : CLAIMS_REPLY;
+    struct claims_call *call =
+        claims_call_new(c, tag, id.len == CODEC_NKEY_PUBLIC ? id : SLICE_EMPTY, reply->data, SLICE_EMPTY);
+    if (call != NULL && !jwt_accounts_submit(c->jwt_accounts, &call->task))
+        free(call); /* The next synchronization brings it again. */
 }
 
-/* ---- an account server: a few requests at a time, each a job ---- */
-
-enum { FETCHES_MAX = 2 }; /* of each queue: background loads never hold up a login */
+/* ---- an account server: each request is a job ---- */
 
 struct claims_fetch {
     struct claims *claims;
-    struct account_load_request *wish;
+    struct account_search *search;
+    enum account_need need; /* whose capacity it uses */
     struct url_resolver *resolver;
-    uint8_t *text;
-    size_t len;
-    char err[JWT_ERROR_MAX];
+    struct url_reply reply;
 };
-
-static void next_fetch(struct claims *c, struct claims_queue *q);
 
 static void fetch(void *ctx)
 {
     struct claims_fetch *f = ctx;
-    f->text = url_resolver_get(f->resolver, f->wish->account, &f->len, f->err);
+    url_resolver_fetch(f->resolver, f->search->account, &f->reply);
 }
 
 static void fetched(void *ctx)
 {
     struct claims_fetch *f = ctx;
     struct claims *c = f->claims;
-    struct claims_queue *q = &c->queues[f->wish->background];
-    q->fetching--;
-    struct claims_call *call = f->text == NULL ? NULL
-                                               : claims_call_new(c, CLAIMS_REPLY, slice_str(f->wish->account),
-                                                                 slice_make(f->text, f->len), SLICE_EMPTY);
-    if (f->text == NULL)
-        log_wrn(c->host->log, "Account fetch failed: %s", f->err);
-    if (call != NULL) {
-        call->wish = f->wish;
-        call->resolver = OPT_RESOLVER_URL;
-    }
-    if (call == NULL || !jwt_accounts_submit(c->jwt_accounts, &call->task)) {
-        free(call);
-        jwt_accounts_finish_load(c->jwt_accounts, f->wish);
+    c->fetching[f->need]--;
+    if (f->reply.body != NULL) {
+        read_jwt(c, f->search, slice_make(f->reply.body, f->reply.len), OPT_RESOLVER_URL);
+    } else {
+        log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("account server"), "Account fetch failed: %s",
+                        f->reply.err);
+        f->search->busy = f->reply.busy;
+        account_search_finish(f->search);
     }
     url_resolver_drop(f->resolver);
-    free(f->text);
+    free(f->reply.body);
     free(f);
-    next_fetch(c, q);
+    claims_start_fetches(&c->source);
 }
 
-static void next_fetch(struct claims *c, struct claims_queue *q)
+static void start_fetch(struct claims *c, struct account_search *q)
 {
-    while (q->first != NULL && q->fetching < FETCHES_MAX) {
-        struct account_load_request *w = q->first;
-        struct url_resolver *resolver = c->loop->stopping ? NULL : jwt_accounts_url_resolver(c->jwt_accounts);
-        struct claims_fetch *f = resolver == NULL ? NULL : calloc(1, sizeof *f);
-        struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
-        q->first = w->next;
-        if (f != NULL)
-            *f = (struct claims_fetch){.claims = c, .wish = w, .resolver = resolver};
-        if (f != NULL && env_job(c->loop->el, &job) >= 0) {
-            q->fetching++;
-            continue;
-        }
-        url_resolver_drop(resolver);
-        free(f);
-        jwt_accounts_finish_load(c->jwt_accounts, w);
-    }
-}
-
-void claims_fetch(struct jwt_account_source *s, struct account_load_request *w)
-{
-    struct claims *c = (struct claims *)(void *)((uint8_t *)s - offsetof(struct claims, source));
-    if (!codec_nkey_is(slice_str(w->account), CODEC_NKEY_ACCOUNT)) {
-        jwt_accounts_finish_load(c->jwt_accounts, w);
+    struct url_resolver *resolver = c->loop->stopping ? NULL : jwt_accounts_url_resolver(c->jwt_accounts);
+    struct claims_fetch *f = resolver == NULL ? NULL : calloc(1, sizeof *f);
+    const struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
+    if (f != NULL)
+        *f = (struct claims_fetch){.claims = c, .search = q, .need = q->need, .resolver = resolver};
+    if (f != NULL && env_job(c->loop->el, &job) >= 0) {
+        c->fetching[q->need]++;
         return;
     }
-    w->next = NULL;
-    struct claims_queue *q = &c->queues[w->background];
-    *(q->first == NULL ? &q->first : q->last) = w;
-    q->last = &w->next;
-    next_fetch(c, q);
+    url_resolver_drop(resolver);
+    free(f);
+    q->busy = true;
+    account_search_finish(q);
+}
+
+void claims_start_fetches(struct account_source *s)
+{
+    static const unsigned most[NEEDS] = {[NEED_LOGIN] = 32, [NEED_EXPORTER] = 16, [NEED_BACKGROUND] = 2};
+    struct claims *c = CONTAINER_OF(s, struct claims, source);
+    for (struct account_search **at = &c->unfetched; *at != NULL;) {
+        struct account_search *q = *at;
+        if (c->fetching[q->need] >= most[q->need]) {
+            at = &q->next;
+        } else {
+            *at = q->next;
+            start_fetch(c, q);
+        }
+    }
+}
+
+void claims_fetch(struct account_source *s, struct account_search *q)
+{
+    struct account_search **end = &CONTAINER_OF(s, struct claims, source)->unfetched;
+    while (*end != NULL)
+        end = &(*end)->next;
+    q->next = NULL;
+    *end = q;
+    claims_start_fetches(s);
 }
 
 void claims_drop_lookups(struct claims *c)
 {
-    for (struct claims_queue *q = c->queues; q < c->queues + 2; q++) {
-        while (q->first != NULL) {
-            struct account_load_request *w = q->first;
-            q->first = w->next;
-            jwt_accounts_finish_load(c->jwt_accounts, w);
-        }
-    }
-    for (struct claims_lookup *l = c->lookups, *next; l != NULL; l = next) {
-        next = l->next;
-        give_up(l);
+    while (c->unfetched != NULL || c->lookups.count > 0) {
+        struct account_search *q = c->unfetched;
+        if (q != NULL)
+            c->unfetched = q->next;
+        else
+            q = end_lookup(c->lookups.items[c->lookups.count - 1].value);
+        q->busy = true;
+        account_search_finish(q);
     }
 }

@@ -2,10 +2,13 @@
  *
  *    claims.c         receives requests and sends replies, on the first loop
  *    claims_update.c  executes a request, in a job
- *    claims_lookup.c  fetches JWTs from other servers or an account server */
+ *    claims_lookup.c  fetches JWTs from other servers or an account server
+ *    claims_refresh.c requests the deletions and updates that this server has missed */
 #ifndef SERVER_CLAIMS_PRIVATE_H
 #define SERVER_CLAIMS_PRIVATE_H
 
+#include "base/names.h"
+#include "server/operator/account_searches_private.h"
 #include "server/operator/claims.h"
 #include "server/operator/jwt_account_set_private.h"
 
@@ -17,35 +20,40 @@ enum claims_tag {
     CLAIMS_LIST,
     CLAIMS_LOOKUP,
     CLAIMS_PACK,
-    CLAIMS_REPLY, /* a reply to a request of this server */
-    CLAIMS_SUBS,
+    CLAIMS_DELETIONS, /* a request for the records of deletions.h */
+    CLAIMS_REPLY,     /* a reply to a request of this server */
+    CLAIMS_DELETED,   /* a reply with such records; it arrives as CLAIMS_REPLY */
 };
-enum { CLAIMS_INBOX_MAX = 48 };
+enum { CLAIMS_SUBS = 9, CLAIMS_INBOX_MAX = 48, CLAIMS_HASH_TEXT = 17 };
+
+/* Only midge servers use it. The request holds the sender's deletions_hash. A full resolver whose own differs
+ * replies with its records, one line in each message. */
+#define CLAIMS_DELETIONS_SUBJECT "$SYS.REQ.CLAIMS.DELETIONS"
+/* The last tokens of reply subjects. */
+#define CLAIMS_DELETIONS_INBOX "DELETIONS"
+#define CLAIMS_PACK_INBOX      "PACK"
 
 struct claims {
     struct internal_sub box; /* first */
-    struct jwt_account_source source;
+    struct account_source source;
     struct client_host *host;
     struct server_info *info;
     struct jwt_accounts *jwt_accounts;
     struct net_loop *loop;
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: not started */
-    struct sub *subs[CLAIMS_SUBS + 1];
+    struct sub *subs[CLAIMS_SUBS];
     struct opt_resolver resolver; /* a copy of only the kind and the durations */
     bool running;                 /* in operator mode, between claims_start and claims_stop */
     struct net_task reload;
     _Atomic bool reload_posted;
-    struct net_timer sync, expiry;
-    struct claims_lookup *lookups;
-    /* Requests to an account server, by account_load_request.background: how many are in flight, and which
-     * wait. */
-    struct claims_queue {
-        unsigned fetching;
-        struct account_load_request *first, **last;
-    } queues[2];
-    uint64_t next_lookup;
-    char inbox[CLAIMS_INBOX_MAX]; /* "$SYS._INBOX.XXXXXXXX." */
+    struct net_timer sync, expiry, refresh;
+    int64_t refresh_retry;            /* the pause before a round that nobody received is repeated */
+    size_t refreshed;                 /* accounts that the current round has requested */
+    struct names lookups;             /* of struct claims_lookup, by account */
+    struct account_search *unfetched; /* those that wait for their request to an account server */
+    unsigned fetching[NEEDS];         /* requests in flight */
+    char inbox[CLAIMS_INBOX_MAX];     /* "$SYS._INBOX.XXXXXXXX." */
 };
 
 /* A request that a job executes. It frees itself after the first loop has sent the reply. */
@@ -61,7 +69,7 @@ struct claims_call {
     char message[256], error[JWT_ERROR_MAX];
     /* ... or a list of texts, each preceded by its length. */
     struct codec_out texts;
-    struct account_load_request *wish; /* the load request that waits for this JWT, or NULL */
+    struct account_search *search; /* the search that waits for this JWT, or NULL */
     uint8_t bytes[];
 };
 
@@ -77,10 +85,20 @@ void claims_put_text(struct claims_call *call, slice text);
 /* [first loop, like the rest] Publishes in the system account. *taken, unless NULL, gets the number of
  * receivers. */
 void claims_send(struct claims *c, slice subject, slice reply, slice data, uint32_t *taken);
-/* The jwt_account_source callback that requests an account's JWT from other servers. */
-void claims_look_up(struct jwt_account_source *s, struct account_load_request *w);
-/* The jwt_account_source callback that fetches it from an account server. */
-void claims_fetch(struct jwt_account_source *s, struct account_load_request *w);
+/* Returns whether the module runs with a system account and a full or cache resolver. */
+bool claims_has_directory(const struct claims *c);
+/* Requests an account's JWT from other servers, and returns the number of receivers. */
+uint32_t claims_request_jwt(struct claims *c, slice account);
+/* The account_source callback that searches on other servers. */
+void claims_look_up(struct account_source *s, struct account_search *q);
+/* The account_source callback that fetches from an account server. */
+void claims_fetch(struct account_source *s, struct account_search *q);
+/* Starts the waiting fetches for which there is capacity. */
+void claims_start_fetches(struct account_source *s);
+/* Schedules the first round of claims_refresh.c, which then repeats itself on the timer `refresh`. */
+void claims_refresh_soon(struct claims *c);
+/* [any thread] Returns a deletions_hash as it is sent. */
+slice claims_hash_text(uint64_t hash, char text[CLAIMS_HASH_TEXT]);
 /* Handles the reply to a lookup, or the JWTs that another full resolver sends to synchronize. */
 void claims_on_reply(struct claims *c, const struct internal_msg *l);
 /* Fails all lookups, and the fetches that have not started. */

@@ -31,12 +31,12 @@ void claims_put_text(struct claims_call *c, slice text)
 /* ---- taking a token in ---- */
 
 /* Into the set, if the account is in use, or wanted by one that is. NULL, or why it has no effect. */
-static const char *take_in(struct jwt_account_work *w, struct jwt *t, bool wanted)
+static const char *take_in(struct jwt_account_work *w, struct jwt *t)
 {
     struct jwt *old = jwt_account_set_find(w->set, t->subject);
     if (old != NULL && memcmp(old->hash, t->hash, sizeof old->hash) == 0)
         return NULL;
-    if (old == NULL && !wanted && !jwt_account_demands_has(w->demands, t->subject) &&
+    if (old == NULL && !jwt_account_demands_has(w->demands, t->subject) &&
         !jwt_account_set_wants(w->set, t->subject))
         return NULL;
     const char *why = jwt_account_set_put(w->set, t, w->now);
@@ -77,6 +77,13 @@ static bool is_by_identity(const struct claims *c, const struct jwt *t)
                                     slice_eq(o->operators[0]->subject, t->issuer);
 }
 
+/* A push undoes a deletion, unless no trusted operator has signed the JWT. */
+static void restore(const struct jwt_account_work *w, const struct jwt *t)
+{
+    if (trust_has(w->set->trust, t->issuer))
+        deletions_restore(resolver_deletions(w->resolver), t->subject);
+}
+
 static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt *t)
 {
     const struct words *say = words_of(resolver_kind(w->resolver));
@@ -87,7 +94,9 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
         tell(c, c->account, say->error, "subject does not match jwt content");
     } else if (is_by_identity(c->claims, t)) {
         tell(c, t->subject, say->error, "operator requires issuer to be a signing key");
-    } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL) {
+    } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL &&
+               !(is_dir_resolver(w) && resolver_has(w->resolver, t->subject))) {
+        restore(w, t);
         tell(c, t->subject, say->skipped, NULL);
     } else if (check.blocking > 0 && is_dir_resolver(w)) {
         tell(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
@@ -96,7 +105,9 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     } else {
         /* A folder keeps what it may not use: its operator may be trusted later. Memory does not. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
-        const char *unused = why == NULL ? take_in(w, t, false) : NULL;
+        const char *unused = why == NULL ? take_in(w, t) : NULL;
+        if (why == NULL)
+            restore(w, t);
         if (unused != NULL)
             log_err(c->claims->host->log, "Account [%.*s] is not updated: %s", LOG_SLICE(t->subject), unused);
         if (unused == NULL && why == NULL && !is_dir_resolver(w))
@@ -175,35 +186,136 @@ static bool read_accounts(slice json, struct codec_json_strings *accounts, struc
     return codec_json_read(&table, accounts, json, &options, &error);
 }
 
+/* A verified request to delete accounts. */
+struct delete_request {
+    struct jwt *jwt;
+    struct jwt_text *text;
+    struct codec_json_strings accounts; /* in `memory` and `jwt` */
+    void *memory;
+    char err[JWT_ERROR_MAX];
+};
+
+/* Returns NULL, or why the request is refused. The caller frees it in either case. */
+static const char *read_request(const struct claims *c, slice text, struct delete_request *r)
+{
+    size_t room = 8 * text.len + 64;
+    *r = (struct delete_request){.memory = malloc(room)};
+    r->jwt = jwt_read_generic(text, r->err);
+    if (r->jwt == NULL)
+        return r->err;
+    r->text = jwt_text_new(text);
+    if (r->text == NULL || r->memory == NULL)
+        return "out of memory";
+    /* The signature's base64 may contain line breaks, which a line of deletions.h may not. */
+    r->text->len = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] > ' ')
+            r->text->bytes[r->text->len++] = text.ptr[i];
+    }
+    struct codec_arena arena = codec_arena_on(r->memory, room);
+    if (!read_accounts(r->jwt->generic.json, &r->accounts, &arena))
+        return "malformed request";
+    return delete_fault(c, r->jwt, &r->accounts);
+}
+
+static void free_request(struct delete_request *r)
+{
+    jwt_text_unref(r->text);
+    jwt_unref(r->jwt);
+    free(r->memory);
+}
+
+/* Deletes one account and records that. Returns false if its file could not be removed. */
+static bool delete_account(struct jwt_account_work *w, const struct delete_request *r, slice account)
+{
+    const struct jwt *loaded = jwt_account_set_find(w->set, account);
+    int64_t cutoff = resolver_issued(w->resolver, account);
+    cutoff = r->jwt->issued > cutoff ? r->jwt->issued : cutoff;
+    cutoff = loaded != NULL && loaded->issued > cutoff ? loaded->issued : cutoff;
+    w->changed = jwt_account_set_remove(w->set, account) || w->changed;
+    return resolver_remove(w->resolver, account) &&
+           deletions_add(resolver_deletions(w->resolver), account, cutoff, r->text);
+}
+
 static void run_delete(struct claims_call *c, struct jwt_account_work *w)
 {
-    char err[JWT_ERROR_MAX], message[160];
-    struct codec_json_strings accounts = {NULL, 0};
-    struct jwt *t = jwt_read_generic(c->data, err);
-    size_t room = 8 * c->data.len + 64, done = 0;
-    void *memory = malloc(room);
-    struct codec_arena arena = codec_arena_on(memory, memory == NULL ? 0 : room);
-    const char *why = t == NULL ? err
-                      : !read_accounts(t->generic.json, &accounts, &arena)
-                          ? "malformed request"
-                          : delete_fault(c->claims, t, &accounts);
+    char message[160];
+    struct delete_request r;
+    const char *why = read_request(c->claims, c->data, &r);
+    size_t done = 0, all = r.accounts.count;
+    for (size_t i = 0; why == NULL && i < all; i++)
+        done += delete_account(w, &r, r.accounts.items[i]);
     if (why != NULL) {
         snprintf(message, sizeof message, "delete accounts request by %.*s failed",
-                 LOG_SLICE(t == NULL ? SLICE_EMPTY : slice_first(t->subject, 100)));
-        tell(c, SLICE_EMPTY, message, "%s", why);
-    }
-    for (size_t i = 0; why == NULL && i < accounts.count; i++) {
-        done += resolver_remove(w->resolver, accounts.items[i]);
-        w->changed = jwt_account_set_remove(w->set, accounts.items[i]) || w->changed;
-    }
-    if (why == NULL) {
+                 LOG_SLICE(r.jwt == NULL ? SLICE_EMPTY : slice_first(r.jwt->subject, 100)));
+    } else {
         snprintf(message, sizeof message,
-                 done == accounts.count ? "deleted %zu accounts" : "deleted %zu accounts, failed for %zu",
-                 done, accounts.count - done);
-        tell(c, SLICE_EMPTY, message, done == accounts.count ? NULL : "their files could not be removed");
+                 done == all ? "deleted %zu accounts" : "deleted %zu accounts, failed for %zu", done,
+                 all - done);
+        why = resolver_flush(w->resolver) < 0 ? "the deletion could not be recorded"
+              : done < all                    ? "their files could not be removed"
+                                              : NULL;
     }
-    free(memory);
-    jwt_unref(t);
+    tell(c, SLICE_EMPTY, message, why == NULL ? NULL : "%s", why);
+    free_request(&r);
+}
+
+/* ---- deletions that other servers have recorded ---- */
+
+static bool names(const struct delete_request *r, slice account)
+{
+    for (size_t i = 0; i < r->accounts.count; i++) {
+        if (slice_eq(r->accounts.items[i], account))
+            return true;
+    }
+    return false;
+}
+
+/* Removes the account from the directory and the set, as far as its record covers their JWTs. */
+static void apply_deletion(struct jwt_account_work *w, slice account)
+{
+    const struct jwt *loaded = jwt_account_set_find(w->set, account);
+    if (loaded != NULL && resolver_has_deleted(w->resolver, loaded))
+        w->changed = jwt_account_set_remove(w->set, account) || w->changed;
+    if (!resolver_has(w->resolver, account) ||
+        !deletions_cover(resolver_deletions(w->resolver), account, resolver_issued(w->resolver, account)))
+        return;
+    if (resolver_remove(w->resolver, account))
+        log_inf(w->set->log, "Account [%.*s] is deleted, as on another server", LOG_SLICE(account));
+    else
+        log_err(w->set->log, "Account [%.*s] is deleted, but its file could not be removed",
+                LOG_SLICE(account));
+}
+
+static void run_deleted(struct claims_call *c, struct jwt_account_work *w)
+{
+    struct delete_request r;
+    slice line = c->data;
+    const char *why = read_request(c->claims, deletions_read_request(&line), &r);
+    struct deletion e = {.request = r.text};
+    if (why != NULL)
+        log_dbg(w->set->log, "Ignoring another server's deletion of accounts: %s", why);
+    while (why == NULL && is_dir_resolver(w) && deletions_read_record(&line, &e)) {
+        slice account = slice_make(e.account, sizeof e.account);
+        if (names(&r, account) && deletions_merge(resolver_deletions(w->resolver), &e))
+            apply_deletion(w, account);
+    }
+    free_request(&r);
+}
+
+static void run_deletions(struct claims_call *c, struct jwt_account_work *w)
+{
+    char hash[CLAIMS_HASH_TEXT];
+    const struct deletions *d = resolver_deletions(w->resolver);
+    struct codec_out line = {.grow = c->texts.grow};
+    if (slice_eq(c->data, claims_hash_text(deletions_hash(d), hash)))
+        return;
+    for (size_t at = 0; at < d->count; line.len = 0) {
+        deletions_write_line(d, &at, &line);
+        if (codec_out_ok(&line))
+            claims_put_text(c, codec_out_slice(&line));
+    }
+    free(line.ptr);
 }
 
 /* ---- telling what there is ---- */
@@ -247,16 +359,6 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
 
 /* ---- what others have ---- */
 
-/* From whom an account imports that is not here, for who can ask others. */
-static void name_exporters(struct claims_call *c, const struct jwt_account_set *s, const struct jwt *t)
-{
-    const struct claim_import *im = t->account.imports.items;
-    for (size_t i = 0; i < t->account.imports.count; i++) {
-        if (im[i].account.len == CODEC_NKEY_PUBLIC && jwt_account_set_find(s, im[i].account) == NULL)
-            claims_put_text(c, im[i].account);
-    }
-}
-
 /* Keeps a token that another server has, unless there is a newer one, and gives back the one that counts: of
  * an older one nothing may take effect. NULL: err says why. */
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
@@ -274,11 +376,43 @@ static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, str
     return newest;
 }
 
-/* A token, or lines of KEY|TOKEN. */
-static void run_answer(struct claims_call *c, struct jwt_account_work *w)
+/* Returns whether another server's JWT is deleted here, or adds nothing to the one that is loaded. */
+static bool is_outdated(const struct jwt_account_work *w, const struct jwt *t)
+{
+    const struct jwt *loaded = jwt_account_set_find(w->set, t->subject);
+    if (resolver_has_deleted(w->resolver, t))
+        return true;
+    return resolver_kind(w->resolver) == OPT_RESOLVER_CACHE && loaded != NULL &&
+           (loaded->issued > t->issued || memcmp(loaded->hash, t->hash, sizeof t->hash) == 0);
+}
+
+/* Stores a JWT from another server, and hands it to the search that waits for it or else to the set. */
+static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice account, slice text)
 {
     char err[JWT_ERROR_MAX] = "";
-    struct log *log = c->claims->host->log;
+    struct jwt *t = jwt_read_kind(text, JWT_ACCOUNT, err);
+    const char *why = t == NULL ? err : !slice_eq(t->subject, account) ? "account validation failed" : NULL;
+    if (why == NULL && is_outdated(w, t)) {
+        jwt_unref(t);
+        return;
+    }
+    if (why == NULL && is_dir_resolver(w)) { /* otherwise an account server keeps it */
+        t = keep_newest(w, text, t, err);
+        why = t == NULL ? err : NULL;
+    }
+    if (why == NULL)
+        why = c->search != NULL ? trust_account_fault(w->set->trust, t, w->now) : take_in(w, t);
+    if (why == NULL && c->search != NULL && c->search->jwt == NULL && slice_eq(account, c->account))
+        c->search->jwt = jwt_ref(t);
+    if (why != NULL)
+        log_limited_key(w->set->log, LOG_WRN, SLICE_LIT("account reply"),
+                        "Account [%.*s] of another server cannot be used: %s", LOG_SLICE(account), why);
+    jwt_unref(t);
+}
+
+/* The data is a JWT, or lines of KEY|JWT. */
+static void run_answer(struct claims_call *c, struct jwt_account_work *w)
+{
     /* A late answer must not add an account from a resolver that a reload has replaced. */
     slice rest = c->resolver == resolver_kind(w->resolver) ? c->data : SLICE_EMPTY;
     while (rest.len > 0) {
@@ -288,32 +422,18 @@ static void run_answer(struct claims_call *c, struct jwt_account_work *w)
         const uint8_t *bar = line.len == 0 ? NULL : memchr(line.ptr, '|', line.len);
         slice text = bar == NULL ? line : slice_from(line, (size_t)(bar - line.ptr) + 1);
         slice account = bar == NULL ? c->account : slice_first(line, (size_t)(bar - line.ptr));
-        if (line.len == 0)
-            continue;
-        struct jwt *t = jwt_read_kind(text, JWT_ACCOUNT, err);
-        bool foreign = t != NULL && !slice_eq(t->subject, account);
-        if (t != NULL && !foreign && is_dir_resolver(w)) /* otherwise an account server keeps it */
-            t = keep_newest(w, text, t, err);
-        const char *why = t == NULL ? err
-                          : foreign ? "account validation failed"
-                                    : take_in(w, t, c->wish != NULL);
-        if (why == NULL && c->wish != NULL)
-            name_exporters(c, w->set, t);
-        if (why != NULL)
-            log_wrn(log, "Account [%.*s] of another server cannot be used: %s", LOG_SLICE(account), why);
-        jwt_unref(t);
+        if (line.len > 0)
+            take_reply(c, w, account, text);
     }
-    if (c->wish != NULL)
-        c->wish->found = jwt_account_set_find(w->set, c->account) != NULL;
 }
 
 void claims_run(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct claims_call *c = (struct claims_call *)task;
     static void (*const run[])(struct claims_call *, struct jwt_account_work *) = {
-        [CLAIMS_UPDATE] = run_update, [CLAIMS_UPDATE_ANY] = run_update, [CLAIMS_DELETE] = run_delete,
-        [CLAIMS_LIST] = run_list,     [CLAIMS_LOOKUP] = run_lookup,     [CLAIMS_PACK] = run_pack,
-        [CLAIMS_REPLY] = run_answer,
+        [CLAIMS_UPDATE] = run_update, [CLAIMS_UPDATE_ANY] = run_update,   [CLAIMS_DELETE] = run_delete,
+        [CLAIMS_LIST] = run_list,     [CLAIMS_LOOKUP] = run_lookup,       [CLAIMS_PACK] = run_pack,
+        [CLAIMS_REPLY] = run_answer,  [CLAIMS_DELETIONS] = run_deletions, [CLAIMS_DELETED] = run_deleted,
     };
     if (w->resolver != NULL)
         run[c->tag](c, w);

@@ -32,6 +32,12 @@ struct jwt *jwt_account_set_find(const struct jwt_account_set *s, slice account)
     return found ? s->list[at] : NULL;
 }
 
+bool jwt_account_set_is_usable(const struct jwt_account_set *s, slice account, int64_t now)
+{
+    const struct jwt *t = jwt_account_set_find(s, account);
+    return t != NULL && (t->expires <= 0 || now < t->expires);
+}
+
 static bool put(struct jwt_account_set *s, struct jwt *t)
 {
     bool found;
@@ -143,7 +149,7 @@ static const char *take(struct jwt_account_set *s, struct jwt *t, slice account,
     const char *why =
         slice_eq(t->subject, account) ? jwt_account_set_put(s, t, now) : "it is the JWT of another account";
     if (why != NULL)
-        log_wrn(s->log, "Account [%.*s] cannot be used: %s", LOG_SLICE(account), why);
+        log_limited(s->log, LOG_WRN, "Account [%.*s] cannot be used: %s", LOG_SLICE(account), why);
     return why;
 }
 
@@ -218,6 +224,14 @@ const char *jwt_account_set_load(struct jwt_account_set *s, struct resolver *r, 
     if (why == NULL)
         jwt_account_set_complete(s, r, account, now);
     return why;
+}
+
+bool jwt_account_set_refresh(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
+                             char err[RESOLVER_ERROR_MAX])
+{
+    const struct jwt *loaded = jwt_account_set_find(s, account);
+    return (loaded == NULL || !resolver_keeps(r, loaded)) &&
+           jwt_account_set_load(s, r, account, now, err) == NULL;
 }
 
 const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolver *r, struct jwt *was,

@@ -29,6 +29,9 @@ struct jwt_account_set *jwt_account_set_copy(const struct jwt_account_set *s);
 /* Returns the account's JWT, borrowed from the set, or NULL. */
 struct jwt *jwt_account_set_find(const struct jwt_account_set *s, slice account);
 
+/* Returns whether the account is in the set and has not expired. */
+bool jwt_account_set_is_usable(const struct jwt_account_set *s, slice account, int64_t now);
+
 /* Adds `t` with a reference of its own, replacing the account's previous JWT. Returns NULL, or a static text
  * if `t` is untrusted or invalid, or on allocation failure. */
 const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_t now);
@@ -45,6 +48,10 @@ void jwt_account_set_complete(struct jwt_account_set *s, struct resolver *r, sli
  * one failed, which may be `err`. */
 const char *jwt_account_set_load(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
                                  char err[RESOLVER_ERROR_MAX]);
+
+/* Like jwt_account_set_load, unless the set already has the resolver's JWT. Returns whether it loaded one. */
+bool jwt_account_set_refresh(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now,
+                             char err[RESOLVER_ERROR_MAX]);
 
 /* Like jwt_account_set_load, for the account of `was`. It reuses `was` if the resolver still has that JWT. */
 const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolver *r, struct jwt *was,

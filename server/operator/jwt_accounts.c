@@ -4,6 +4,8 @@
 #include "fabric/leaf/leaf_nodes.h"
 #include "identity/check.h"
 #include "identity/trust_count.h"
+#include "base/errtext.h"
+#include "server/operator/account_searches_private.h"
 #include "server/operator/resolver_url.h"
 #include "server/operator/jwt_account_demands_private.h"
 #include "server/operator/jwt_account_set_private.h"
@@ -43,10 +45,10 @@ struct jwt_accounts {
     struct account_load_request *working;
     struct jwt_account_task *tasks, **last_task, *running;
     size_t task_count;
-    size_t remote_count;               /* background wishes that the source has */
-    struct jwt_account_source *source; /* NULL: what is not here is nowhere */
+    struct account_searches searches;
+    bool has_source; /* when the job began */
     struct net_timer timer;
-    bool busy, again;
+    bool busy, again, held;
 };
 
 static struct log *log_of(const struct jwt_accounts *t)
@@ -400,10 +402,11 @@ static bool load_wished(struct jwt_accounts *t, struct jwt_account_set *s, int64
     size_t loaded = 0;
     for (struct account_load_request *w = t->working; w != NULL; w = w->next) {
         slice account = slice_str(w->account);
-        w->found = jwt_account_set_find(s, account) != NULL;
-        if (w->found)
+        w->found = jwt_account_set_is_usable(s, account, now);
+        /* A cached file may have missed a revocation, so other servers are asked first. */
+        if (w->found || (t->has_source && resolver_kind(t->resolver) == OPT_RESOLVER_CACHE))
             continue;
-        w->found = jwt_account_set_load(s, t->resolver, account, now, why) == NULL;
+        w->found = jwt_account_set_refresh(s, t->resolver, account, now, why);
         loaded += w->found;
     }
     jwt_account_set_load_ahead(s, t->resolver, loaded, now);
@@ -417,6 +420,10 @@ static bool run_tasks(struct jwt_accounts *t, struct jwt_account_set *s, int64_t
     struct jwt_account_work w = {.set = s, .resolver = t->resolver, .demands = t->demands, .now = now};
     for (struct jwt_account_task *task = t->running; task != NULL; task = task->next)
         task->run(task, &w);
+    char why[ERRTEXT_MAX];
+    int rc = resolver_flush(t->resolver);
+    if (rc < 0)
+        log_limited(log_of(t), LOG_ERR, "The deletions of accounts cannot be recorded: %s", errtext(rc, why));
     return w.changed;
 }
 
@@ -505,37 +512,48 @@ static void finish(struct jwt_accounts *t, struct jwt_account_task *task)
     }
 }
 
-/* Who has his account may go on; for the others somebody else may know it. */
+/* Completes the requests that the job has satisfied, and passes the others to the remote source. */
 static void sort_wishes(struct jwt_accounts *t, struct account_load_request *w)
 {
-    while (w != NULL) {
-        struct account_load_request *next = w->next;
+    struct account_load_request *found = NULL, **last = &found;
+    for (struct account_load_request *next; w != NULL; w = next) {
+        next = w->next;
         w->next = NULL;
-        if (!w->found && t->source != NULL && t->loop != NULL &&
-            (!w->background || t->remote_count < JWT_ACCOUNTS_REMOTE_MAX)) {
-            w->remote = w->background;
-            t->remote_count += w->remote;
-            t->source->look(t->source, w);
+        if (w->found) {
+            *last = w;
+            last = &w->next;
+        } else if (t->searches.source != NULL && t->loop != NULL) {
+            account_searches_add(&t->searches, w);
         } else {
+            w->busy = t->loop == NULL;
             jwt_accounts_finish_load(t, w);
         }
-        w = next;
     }
+    answer(t, found);
 }
 
 void jwt_accounts_finish_load(struct jwt_accounts *t, struct account_load_request *w)
 {
-    t->remote_count -= w->remote;
-    w->remote = false;
-    if (!w->found && w->background)
+    if (w->busy && !w->background)
+        log_limited_key(log_of(t), LOG_WRN, SLICE_LIT("account overload"),
+                        "Account fetch failed: the resolver is too busy for %s", w->account);
+    else if (!w->found && w->background)
         log_limited_key(
             log_of(t), LOG_WRN, SLICE_LIT("account demand"),
             "Account fetch failed: the resolver has no usable JWT for %s, which another server uses",
             w->account);
     else if (!w->found)
-        log_wrn(log_of(t), "Account fetch failed: no JWT found for %s", w->account);
-    w->next = NULL;
+        log_limited_key(log_of(t), LOG_WRN, SLICE_LIT("account login"),
+                        "Account fetch failed: no JWT found for %s", w->account);
     answer(t, w);
+}
+
+/* Completes requests for which no job can run. */
+static void refuse(struct jwt_accounts *t, struct account_load_request *first)
+{
+    for (struct account_load_request *w = first; w != NULL; w = w->next)
+        w->busy = true;
+    answer_now(t, first);
 }
 
 /* Look again when something in the set runs out, and once it is quiet, for what the job could not free yet.
@@ -584,7 +602,7 @@ static void done(void *ctx)
 
 static void begin(struct jwt_accounts *t)
 {
-    if (t->busy || t->loop == NULL || (t->first == NULL && t->tasks == NULL && !t->again))
+    if (t->busy || t->held || t->loop == NULL || (t->first == NULL && t->tasks == NULL && !t->again))
         return;
     t->working = t->first;
     t->first = NULL;
@@ -594,6 +612,7 @@ static void begin(struct jwt_accounts *t)
     t->last_task = &t->tasks;
     t->busy = true;
     t->again = false;
+    t->has_source = t->searches.source != NULL;
     /* On a thread of its own each takes the heap that the one before has left. The pool's threads have one
      * each, and large tables would leave their holes in all of them. */
     const struct env_job job = {.work = work, .done = done, .ctx = t, .waits = true};
@@ -604,7 +623,7 @@ static void begin(struct jwt_accounts *t)
     t->working = NULL;
     t->running = NULL;
     t->busy = false;
-    answer(t, w);
+    refuse(t, w);
     finish(t, tasks);
 }
 
@@ -620,9 +639,15 @@ bool jwt_accounts_submit(struct jwt_accounts *t, struct jwt_account_task *task)
     return true;
 }
 
-void jwt_accounts_set_source(struct jwt_accounts *t, struct jwt_account_source *s)
+void jwt_accounts_hold(struct jwt_accounts *t, bool on)
 {
-    t->source = s;
+    t->held = on;
+    begin(t);
+}
+
+struct account_searches *jwt_accounts_searches(struct jwt_accounts *t)
+{
+    return &t->searches;
 }
 
 static void on_wish(struct net_task *task, struct net_loop *l)
@@ -632,7 +657,7 @@ static void on_wish(struct net_task *task, struct net_loop *l)
     (void)l;
     w->next = NULL;
     if (t->loop == NULL) {
-        answer(t, w);
+        refuse(t, w);
         return;
     }
     *t->last = w;
@@ -646,9 +671,10 @@ static bool fetch(struct account_loader *loader, struct account_load_request *w)
     if (atomic_fetch_add(&t->wishes[w->background], 1) >=
         (w->background ? JWT_ACCOUNT_DEMANDS_MAX : JWT_ACCOUNTS_LOGINS_MAX)) {
         atomic_fetch_sub(&t->wishes[w->background], 1);
+        w->busy = true;
         return false;
     }
-    w->found = false;
+    w->found = w->busy = false;
     w->owner = t;
     w->done = w->task.fn;
     w->task.fn = on_wish;
@@ -664,6 +690,7 @@ static void demand(struct account_loader *loader, slice account)
 void jwt_accounts_start(struct jwt_accounts *t, struct net_loop *first)
 {
     t->loop = first;
+    account_searches_start(&t->searches, t, t->config.host, first);
     jwt_account_demands_run_on(t->demands, first);
     arm(t);
 }
@@ -676,11 +703,12 @@ void jwt_accounts_stop(struct jwt_accounts *t)
     t->loop = NULL;
     jwt_account_demands_run_on(t->demands, NULL);
     struct jwt_account_task *tasks = t->tasks;
-    answer(t, t->first);
+    refuse(t, t->first);
     t->first = NULL;
     t->last = &t->first;
     t->tasks = NULL;
     t->last_task = &t->tasks;
+    account_searches_stop(&t->searches);
     finish(t, tasks);
 }
 
@@ -716,6 +744,7 @@ void jwt_accounts_free(struct jwt_accounts *t)
     resolver_close(t->resolver);
     resolver_close(t->next_resolver);
     jwt_account_demands_free(t->demands);
+    account_searches_free(&t->searches);
     epoch_reader_leave(&t->reader);
     url_resolver_drop(t->url);
     url_resolver_drop(t->next_url);

@@ -9,10 +9,9 @@
  * which reads the JWTs, builds the table and publishes it. A reload does the same on the control thread. Both
  * hold the lock meanwhile, and no loop ever waits for it. "[locked]" means that the caller holds that lock.
  *
- * Limits: JWT_ACCOUNTS_LOGINS_MAX logins may wait for an account, and JWT_ACCOUNTS_TASKS_MAX tasks may be
- * queued; more are refused. Background loads are counted separately, and at most JWT_ACCOUNTS_REMOTE_MAX of
- * them wait for a remote resolver, so that accounts that never resolve cannot crowd out logins or locally
- * stored accounts. See docs/spec/accounts-auth.md, 13.4, 14 and 16. */
+ * Limits: JWT_ACCOUNTS_LOGINS_MAX logins may wait for accounts, and JWT_ACCOUNTS_TASKS_MAX tasks may be
+ * queued; more are refused as busy. Background loads are counted separately. account_searches_private.h has
+ * the limits for remote resolvers. See docs/spec/accounts-auth.md, 13.4, 14 and 16. */
 #ifndef SERVER_JWT_ACCOUNTS_H
 #define SERVER_JWT_ACCOUNTS_H
 
@@ -20,7 +19,7 @@
 #include "delivery/import.h"
 #include "server/wiring/settings.h"
 
-enum { JWT_ACCOUNTS_LOGINS_MAX = 4096, JWT_ACCOUNTS_TASKS_MAX = 4096, JWT_ACCOUNTS_REMOTE_MAX = 256 };
+enum { JWT_ACCOUNTS_LOGINS_MAX = 65536, JWT_ACCOUNTS_TASKS_MAX = 4096 };
 
 struct jwt_accounts;
 struct jwt_account_set;
@@ -75,17 +74,6 @@ struct jwt_account_task {
  * stopping or the job cannot run. Returns false, and calls neither, if the queue is full or the loader has
  * stopped. */
 bool jwt_accounts_submit(struct jwt_accounts *t, struct jwt_account_task *task);
-
-/* A remote source of the accounts that the local resolver lacks. `look` runs on the first loop and takes over
- * the load request. It must pass that to jwt_accounts_finish_load, after a task has added the JWT or the
- * search has failed. */
-struct jwt_account_source {
-    void (*look)(struct jwt_account_source *s, struct account_load_request *w);
-};
-/* [first loop] Sets the remote source; NULL removes it. */
-void jwt_accounts_set_source(struct jwt_accounts *t, struct jwt_account_source *s);
-/* [first loop] Completes a load request with the result in w->found. Logs a failure. */
-void jwt_accounts_finish_load(struct jwt_accounts *t, struct account_load_request *w);
 
 /* Logs the trusted operators and the invalid preloaded accounts at startup. `now` is in Unix seconds. */
 void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_t now);

@@ -2,12 +2,15 @@
 #include "server/operator/resolver.h"
 
 #include "base/errtext.h"
+#include "delivery/event.h"
 #include "server/process/parallel_for.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80 };
+enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80, DELETIONS_FILE_MAX = 256 << 20 };
+
+#define DELETIONS_FILE "deletions"
 
 struct kept {
     char account[CODEC_NKEY_PUBLIC];
@@ -23,6 +26,7 @@ struct resolver {
     char dir[DISK_PATH_MAX - NAME_MAX_FILE];
     struct kept *list;
     size_t count, room;
+    struct deletions deletions;
 };
 
 static bool is_dir_resolver(const struct resolver *r)
@@ -116,18 +120,18 @@ static bool note(struct resolver *r, const struct jwt *t, struct jwt_text *text,
 
 /* ---- files ---- */
 
-static void path_of(const struct resolver *r, slice account, const char *end, char path[DISK_PATH_MAX])
+static void path_of(const struct resolver *r, slice name, const char *end, char path[DISK_PATH_MAX])
 {
-    snprintf(path, DISK_PATH_MAX, "%s/%.*s%s", r->dir, CODEC_NKEY_PUBLIC, (const char *)account.ptr, end);
+    snprintf(path, DISK_PATH_MAX, "%s/%.*s%s", r->dir, (int)name.len, (const char *)name.ptr, end);
 }
 
-static uint8_t *read_file(struct disk *disk, const char *path, size_t *len)
+static uint8_t *read_file(struct disk *disk, const char *path, uint64_t most, size_t *len)
 {
     struct disk_file *f;
     struct disk_stat st;
     if (disk_open(disk, path, DISK_READ, &f) < 0)
         return NULL;
-    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= JWT_MAX ? malloc((size_t)st.size + 1) : NULL;
+    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= most ? malloc((size_t)st.size + 1) : NULL;
     ssize_t n = text == NULL ? -1 : disk_pread(f, text, (size_t)st.size, 0);
     disk_close(f);
     if (n < 0) {
@@ -139,12 +143,12 @@ static uint8_t *read_file(struct disk *disk, const char *path, size_t *len)
 }
 
 /* Whole or not at all: under another name first. */
-static int write_file(struct resolver *r, slice account, slice text)
+static int write_file(struct resolver *r, slice name, const char *suffix, slice text)
 {
     char path[DISK_PATH_MAX], made[DISK_PATH_MAX];
     struct disk_file *f;
-    path_of(r, account, ".jwt", path);
-    path_of(r, account, ".new", made);
+    path_of(r, name, suffix, path);
+    path_of(r, name, ".new", made);
     int rc = disk_open(r->disk, made, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &f);
     if (rc < 0)
         return rc;
@@ -196,11 +200,11 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
     if (t->subject.len != CODEC_NKEY_PUBLIC || !codec_nkey_is(t->subject, CODEC_NKEY_ACCOUNT))
         return "invalid public key";
     const struct kept *k = find(r, t->subject);
-    if (resolver_keeps(r, t) || (merge && k != NULL && is_newer(k, t)))
+    if (resolver_keeps(r, t) || (merge && ((k != NULL && is_newer(k, t)) || resolver_has_deleted(r, t))))
         return NULL;
     if (k == NULL && !has_room(r))
         return "jwt store is full";
-    if (is_dir_resolver(r) && write_file(r, t->subject, text) < 0)
+    if (is_dir_resolver(r) && write_file(r, t->subject, ".jwt", text) < 0)
         return "the file could not be written";
     if (is_dir_resolver(r))
         return note(r, t, NULL, now) ? NULL : "out of memory";
@@ -230,6 +234,70 @@ bool resolver_remove(struct resolver *r, slice account)
         return false;
     forget(r, k);
     return true;
+}
+
+bool resolver_has(const struct resolver *r, slice account)
+{
+    return find(r, account) != NULL;
+}
+
+int64_t resolver_issued(const struct resolver *r, slice account)
+{
+    const struct kept *k = find(r, account);
+    return k == NULL ? 0 : k->issued;
+}
+
+/* ---- deleted accounts ---- */
+
+struct deletions *resolver_deletions(struct resolver *r)
+{
+    return &r->deletions;
+}
+
+bool resolver_has_deleted(const struct resolver *r, const struct jwt *t)
+{
+    return deletions_cover(&r->deletions, t->subject, t->issued);
+}
+
+int resolver_flush(struct resolver *r)
+{
+    if (!r->deletions.dirty || !is_dir_resolver(r))
+        return 0;
+    struct codec_out text = {.grow = delivery_text_grow};
+    for (size_t at = 0; at < r->deletions.count; codec_out_byte(&text, '\n'))
+        deletions_write_line(&r->deletions, &at, &text);
+    int rc =
+        codec_out_ok(&text) ? write_file(r, SLICE_LIT(DELETIONS_FILE), "", codec_out_slice(&text)) : -ENOMEM;
+    r->deletions.dirty = rc < 0;
+    free(text.ptr);
+    return rc;
+}
+
+static int read_deletions(struct resolver *r)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    size_t len = 0;
+    path_of(r, SLICE_LIT(DELETIONS_FILE), "", path);
+    int rc = disk_stat(r->disk, path, &st);
+    if (rc < 0)
+        return rc == -ENOENT ? 0 : rc;
+    uint8_t *text = read_file(r->disk, path, DELETIONS_FILE_MAX, &len);
+    if (text == NULL)
+        return -EIO;
+    for (slice rest = slice_make(text, len); rc == 0 && rest.len > 0;) {
+        const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
+        slice line = end == NULL ? rest : slice_first(rest, (size_t)(end - rest.ptr));
+        rest = slice_from(rest, line.len + 1);
+        struct deletion e = {.request = jwt_text_new(deletions_read_request(&line))};
+        rc = e.request == NULL ? -ENOMEM : 0;
+        while (rc == 0 && deletions_read_record(&line, &e))
+            deletions_merge(&r->deletions, &e);
+        jwt_text_unref(e.request);
+    }
+    r->deletions.dirty = false;
+    free(text);
+    return rc;
 }
 
 /* ---- opening ---- */
@@ -269,7 +337,7 @@ static void look_into(void *ctx, size_t i)
     char path[DISK_PATH_MAX], err[JWT_ERROR_MAX];
     size_t len = 0;
     path_of(r, account, ".jwt", path);
-    uint8_t *text = read_file(r->disk, path, &len);
+    uint8_t *text = read_file(r->disk, path, JWT_MAX, &len);
     struct jwt *t = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
     if (t != NULL && slice_eq(t->subject, account))
         describe(k, t);
@@ -310,6 +378,8 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
     int rc = disk_mkdir(r->disk, r->dir);
     if (rc == 0 || rc == -EEXIST)
         rc = read_folder(r, now);
+    if (rc == 0)
+        rc = read_deletions(r);
     if (rc < 0)
         snprintf(err, RESOLVER_ERROR_MAX, "resolver directory %.500s: %s", r->dir, errtext(rc, why));
     return rc >= 0;
@@ -355,6 +425,7 @@ void resolver_close(struct resolver *r)
         return;
     for (size_t i = 0; i < r->count; i++)
         jwt_text_unref(r->list[i].text);
+    deletions_free(&r->deletions);
     free(r->list);
     free(r);
 }
@@ -373,7 +444,7 @@ uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
         account.len != CODEC_NKEY_PUBLIC)
         return NULL;
     path_of(r, account, ".jwt", path);
-    return read_file(r->disk, path, len);
+    return read_file(r->disk, path, JWT_MAX, len);
 }
 
 struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])

@@ -1,5 +1,6 @@
 /* resolver.h: stores account JWTs, in memory or in a directory with the Go server's layout (one file KEY.jwt
- * for each account, mode 0600).
+ * for each account, mode 0600). A directory also keeps the records of deletions.h in the file `deletions`,
+ * which the Go server ignores.
  *
  * A stored JWT is only known to be signed by the key that it names. The caller decides whether that key is
  * trusted. `account` is always a public key, and `now` is in Unix seconds.
@@ -12,6 +13,7 @@
 
 #include "base/disk.h"
 #include "server/config/options_operator.h"
+#include "server/operator/deletions.h"
 
 enum { RESOLVER_ERROR_MAX = JWT_ERROR_MAX };
 
@@ -34,11 +36,21 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
 
 /* Stores `text`, whose parsed form is `t`; a file is fsynced. With `merge` it keeps a stored JWT that is
- * newer, or of the same second with a greater hash. A full cache evicts its least recently used account.
- * Returns NULL or a static error text. */
+ * newer, or of the same second with a greater hash, and skips a deleted JWT. A full cache evicts its least
+ * recently used account. Returns NULL or a static error text. */
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now);
 /* Returns whether `t` is the JWT that is stored for its account. */
 bool resolver_keeps(const struct resolver *r, const struct jwt *t);
+/* Returns whether a JWT is stored for the account. */
+bool resolver_has(const struct resolver *r, slice account);
+/* Returns when the stored JWT was issued, or 0 if there is none. */
+int64_t resolver_issued(const struct resolver *r, slice account);
+/* Returns the records of deleted accounts, which the caller may change. */
+struct deletions *resolver_deletions(struct resolver *r);
+/* Returns whether a record covers the JWT. */
+bool resolver_has_deleted(const struct resolver *r, const struct jwt *t);
+/* Makes changed records durable. Returns 0 or a negative errno; the next call tries again. */
+int resolver_flush(struct resolver *r);
 /* Removes the account's JWT, if there is one. Returns false if its file could not be removed. */
 bool resolver_remove(struct resolver *r, slice account);
 /* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */

@@ -59,8 +59,14 @@ static void remove_credentials(char *url)
         memmove(host, at + 1, strlen(at + 1) + 1);
 }
 
-uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
-                          char err[JWT_ERROR_MAX])
+static bool is_overload(const char *reason)
+{
+    return strncmp(reason, "429", 3) == 0 || strncmp(reason, "503", 3) == 0 ||
+           strncmp(reason, "504", 3) == 0 || strstr(reason, "timeout") != NULL;
+}
+
+static uint8_t *get(const struct url_resolver *r, const char *account, size_t *len, bool *busy,
+                    char err[JWT_ERROR_MAX])
 {
     char *url, reason[HTTP_ERROR_MAX];
     if (asprintf(&url, "%s%s", r->url, account) < 0) {
@@ -71,6 +77,7 @@ uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, siz
         .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = JWT_MAX};
     uint8_t *body = http_fetch(&request, len, reason);
     if (body == NULL) {
+        *busy = is_overload(reason);
         uint8_t quoted[4 * SHOWN_MAX + 3];
         struct codec_out out = codec_out_on(quoted, sizeof quoted);
         remove_credentials(url);
@@ -80,4 +87,17 @@ uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, siz
     }
     free(url);
     return body;
+}
+
+uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
+                          char err[JWT_ERROR_MAX])
+{
+    bool busy;
+    return get(r, account, len, &busy, err);
+}
+
+void url_resolver_fetch(const struct url_resolver *r, const char *account, struct url_reply *reply)
+{
+    reply->busy = false;
+    reply->body = get(r, account, &reply->len, &reply->busy, reply->err);
 }

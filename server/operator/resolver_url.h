@@ -25,4 +25,14 @@ void url_resolver_drop(struct url_resolver *r);
 uint8_t *url_resolver_get(const struct url_resolver *r, const char *account, size_t *len,
                           char err[JWT_ERROR_MAX]);
 
+struct url_reply {
+    uint8_t *body; /* the caller frees it; NULL after a failure */
+    size_t len;
+    bool busy; /* the account server is overloaded: it has timed out, or replied 429, 503 or 504 */
+    char err[JWT_ERROR_MAX];
+};
+
+/* Does the same as url_resolver_get, and also classifies a failure. */
+void url_resolver_fetch(const struct url_resolver *r, const char *account, struct url_reply *reply);
+
 #endif

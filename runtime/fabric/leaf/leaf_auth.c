@@ -88,7 +88,9 @@ static void conclude(struct leaf_check *c)
     struct leaf *f = c->leaf;
     f->check = NULL;
     f->principal.judged_by = c->auth.generation;
-    if (c->auth.verdict != AUTH_OK) {
+    if (c->overloaded) {
+        link_refuse(&f->link, "Authentication Timeout", "Authentication Timeout");
+    } else if (c->auth.verdict != AUTH_OK) {
         refuse(f, c);
     } else {
         know_user(f, c);
@@ -205,6 +207,7 @@ static void answered(void *ctx, struct client_callout_result *r)
     auth_cancel(&c->auth, reader);
     c->auth.reason = r->verdict == LOGIN_NO_PROXY ? AUTH_PROXY_REQUIRED : AUTH_BY_CREDENTIALS;
     c->auth.debug[0] = '\0';
+    c->overloaded = r->overloaded;
     if (r->verdict == LOGIN_OK) {
         c->auth.account = account_ref(r->account);
         c->auth.permissions = r->permissions;
@@ -239,8 +242,8 @@ static bool call_out(struct leaf_check *c, bool parked)
     const struct accounts *t = table_of(f);
     struct callout_config config;
     bool ok = c->auth.verdict == AUTH_OK;
-    if (c->asked || c->request.login != NULL || (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) ||
-        leaf_nodes_of(f)->options.login_count > 0 ||
+    if (c->asked || c->overloaded || c->request.login != NULL ||
+        (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) || leaf_nodes_of(f)->options.login_count > 0 ||
         !callout_applies(t, ok ? c->auth.account : NULL, name_of(t, c), &config))
         return false;
     const struct codec_connect said = {.jwt = o->jwt,
@@ -265,6 +268,7 @@ static bool call_out(struct leaf_check *c, bool parked)
     c->asked = true;
     if (!client_callout_begin(&g, &config, answered, c)) {
         auth_cancel(&c->auth, &c->loop->reader); /* nobody else may let it in */
+        c->overloaded = true;
         return false;
     }
     if (!parked)
@@ -313,6 +317,7 @@ static void done(void *ctx)
     if (verdict == AUTH_FETCH) {
         if (fetch(c))
             return;
+        c->overloaded = c->wish.busy;
         auth_cancel(&c->auth, &c->loop->reader);
     }
     if (verdict == AUTH_AGAIN) {

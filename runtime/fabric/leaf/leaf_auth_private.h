@@ -23,6 +23,7 @@ struct leaf_check {
     struct login_entry entry;
     /* an account fetch, and an auth callout, have been started */
     bool fetched, asked;
+    bool overloaded;                   /* the server was too busy to check the credentials */
     bool again;                        /* a reauthentication, which only keeps or closes the connection */
     struct codec_leaf_connect connect; /* its strings follow */
     uint8_t strings[];

@@ -1,0 +1,270 @@
+// resolvers.mjs: account JWTs that expire, are revoked or are deleted while a server does not look, and logins that wait
+// for a resolver that is slow or overloaded.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { createConnection } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePort, isMidge, nats, next, Peer, runAll, skip, sleep, WAIT_MS, within } from './peer.mjs';
+import { FREE, keyPair, LIMITS, now, sign } from './tokens.mjs';
+
+const PONG = 'PONG';
+const VIOLATION = "-ERR 'Authorization Violation'";
+const TIMEOUT = "-ERR 'Authentication Timeout'";
+
+const operator = keyPair('O');
+const folder = mkdtempSync(join(tmpdir(), 'resolvers-'));
+let issued = now() - 1000;
+
+// An account with one bearer user.
+class Account {
+    constructor(claims = {}, top = {}) {
+        this.pair = keyPair('A');
+        this.key = this.pair.getPublicKey();
+        this.userKey = keyPair('U').getPublicKey();
+        this.user = sign(this.pair, { sub: this.userKey, iat: issued, nats: { ...FREE, bearer_token: true } });
+        this.issue(claims, top);
+    }
+
+    // Replaces its JWT by a newer one.
+    issue(claims = {}, top = {}) {
+        this.jwt = sign(operator, { sub: this.key, iat: ++issued, ...top, nats: { limits: LIMITS, type: 'account', version: 2, ...claims } });
+        return this.jwt;
+    }
+
+    connect(peer) {
+        return peer.connect({ authenticator: nats.jwtAuthenticator(this.user) });
+    }
+
+    // Sends a CONNECT, and resolves when it is written. `verdict` then resolves to the first line after INFO.
+    async beginLogin(peer) {
+        const socket = createConnection(peer.port, '127.0.0.1').on('error', () => {});
+        await within(once(socket, 'data'), 'INFO');
+        const verdict = once(socket, 'data').then(([data]) => (socket.destroy(), `${data}`.split('\r\n')[0]));
+        await new Promise((done) => socket.write(`CONNECT {"verbose":false,"jwt":"${this.user}"}\r\nPING\r\n`, done));
+        return { verdict };
+    }
+
+    async login(peer) {
+        return within((await this.beginLogin(peer)).verdict, 'a verdict');
+    }
+}
+
+const system = new Account();
+const trust = `operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { system_account: system.key, type: 'operator', version: 2 } })}\n`;
+const preload = (...accounts) => `resolver_preload { ${[system, ...accounts].map((a) => `${a.key}: ${a.jwt}`).join(', ')} }\n`;
+
+async function until(what, holds) {
+    for (const end = Date.now() + 2 * WAIT_MS; !(await holds()); await sleep(50))
+        assert(Date.now() < end, `timed out waiting until ${what}`);
+}
+
+// ---- an account server ----
+
+// Serves the accounts' current JWTs. `held` collects the responses for the keys in `hold` instead of sending them.
+async function accountServer(...accounts) {
+    const web = { asked: [], hold: new Set(), held: [], status: 404 };
+    const server = createServer((request, response) => {
+        const key = request.url.split('/').at(-1);
+        const reply = () => {
+            const jwt = [system, ...accounts].find((a) => a.key === key)?.jwt;
+            response.writeHead(key === '' || jwt ? 200 : web.status).end(jwt ?? '');
+        };
+        web.asked.push(key);
+        return web.hold.has(key) ? web.held.push(reply) : reply();
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    web.count = (account) => web.asked.filter((key) => key === account.key).length;
+    web.release = () => (web.hold.clear(), web.held.splice(0).forEach((reply) => reply()));
+    web.peer = await Peer.start(`${trust}resolver: URL("http://127.0.0.1:${server.address().port}/")`);
+    web.close = async () => (await web.peer.close(), server.close());
+    return web;
+}
+
+async function loginsShareOneFetchAndAccountsAreFetchedSideBySide() {
+    const [slow, other] = [Array.from({ length: 8 }, () => new Account()), new Account()];
+    const web = await accountServer(...slow, other);
+    slow.forEach((a) => web.hold.add(a.key));
+    const logins = await Promise.all([...slow, ...Array(20).fill(slow[0])].map((a) => a.beginLogin(web.peer)));
+    await until('all accounts are requested', () => slow.every((a) => web.count(a) > 0));
+    assert.equal(await other.login(web.peer), PONG);
+    web.release();
+    for (const { verdict } of logins) // On a very slow machine a held fetch times out.
+        assert.notEqual(await verdict, VIOLATION);
+    assert.equal(web.count(slow[0]), 1);
+    await web.close();
+}
+
+async function anOverloadedAccountServerIsNoVerdictOnTheUser() {
+    const web = await accountServer();
+    assert.equal(await new Account().login(web.peer), VIOLATION);
+    web.status = 503;
+    assert.equal(await new Account().login(web.peer), TIMEOUT);
+    await web.close();
+}
+
+async function anExpiredAccountIsFetchedAgain() {
+    const account = new Account();
+    const web = await accountServer(account);
+    await until('the user is in', async () => (account.issue({}, { exp: now() + 2 }), (await account.login(web.peer)) === PONG));
+    await until('the account has expired', async () => (await account.login(web.peer)) === VIOLATION);
+    account.issue();
+    await until('the user is in again', async () => (await account.login(web.peer)) === PONG);
+    await web.close();
+}
+
+async function noClientSeesItsAccountBeforeItsExporters() {
+    const [far, near, account] = [new Account(), new Account(), new Account()];
+    const exports = [{ subject: 'svc.>', type: 'service' }];
+    const from = (a, subject) => ({ account: a.key, subject, type: 'service' });
+    far.issue({ exports, imports: [from(near, 'svc.back')] }); // The two import from each other.
+    near.issue({ exports, imports: [from(far, 'svc.far')] });
+    account.issue({ imports: [from(near, 'svc.near'), from(new Account(), 'gone')] });
+    const web = await accountServer(far, near, account);
+    web.hold.add(far.key);
+    const order = [];
+    const first = (await account.beginLogin(web.peer)).verdict.then((v) => order.push(v));
+    await until('the far exporter is requested', () => web.count(far) > 0);
+    const second = (await account.beginLogin(web.peer)).verdict.then((v) => order.push(v));
+    assert.equal(await system.login(web.peer), PONG);
+    order.push('released');
+    web.release();
+    await within(Promise.all([first, second]), 'both logins');
+    assert.deepEqual(order, ['released', PONG, PONG]);
+    await web.close();
+}
+
+// ---- directories ----
+
+// Starts one server for each resolver, all in one cluster. Each has `dir` and an `admin` request function.
+async function cluster(resolvers, ...preloaded) {
+    const ports = await Promise.all(resolvers.map(() => freePort()));
+    const routes = ports.map((port) => `"nats://127.0.0.1:${port}"`).join(', ');
+    const peers = [];
+    for (const [i, resolver] of resolvers.entries()) {
+        const dir = mkdtempSync(join(folder, 'jwt-'));
+        const peer = await Peer.start(`${trust}resolver { ${resolver}, dir: "${dir}" }\n${preload(...preloaded)}
+            cluster { name: c, listen: "127.0.0.1:${ports[i]}", routes: [${routes}], pool_size: -1 }`);
+        peer.has = (account) => existsSync(join(dir, `${account.key}.jwt`));
+        peer.admin = async (subject, data) => {
+            const nc = await system.connect(peer);
+            const reply = await nc.request(subject, data, { timeout: WAIT_MS });
+            await nc.close();
+            assert.equal(reply.json().error, undefined);
+        };
+        peers.push(peer);
+    }
+    return peers;
+}
+
+const FULL = 'type: full, allow_delete: true, interval: "200ms"';
+const deletionOf = (account) => sign(operator, { sub: operator.getPublicKey(), iat: ++issued, nats: { accounts: [account.key] } });
+const closeAll = (peers) => Promise.all(peers.map((peer) => peer.close()));
+const verdictBecomes = (account, peer, wanted) => until(wanted, async () => (await account.login(peer)) === wanted);
+
+async function aCacheLearnsWhatItMissed() {
+    const [revoked, deleted, pushed] = [new Account(), new Account(), new Account()];
+    const [full, cache] = await cluster([FULL, 'type: cache']);
+    for (const account of [revoked, deleted, pushed]) {
+        await full.admin('$SYS.REQ.CLAIMS.UPDATE', account.jwt);
+        await verdictBecomes(account, cache, PONG);
+    }
+    await cache.stop();
+    await full.admin('$SYS.REQ.CLAIMS.UPDATE', revoked.issue({ revocations: { [revoked.userKey]: now() } }));
+    await full.admin('$SYS.REQ.CLAIMS.DELETE', deletionOf(deleted));
+    await cache.restart();
+    await until('the cache has dropped the deleted account', () => !cache.has(deleted));
+    assert.equal(await revoked.login(cache), VIOLATION);
+    assert.equal(await deleted.login(cache), VIOLATION);
+
+    // A push replaces the file of an account that is not loaded, and the file counts when no server answers.
+    await full.stop();
+    await cache.admin('$SYS.REQ.CLAIMS.UPDATE', pushed.issue({ revocations: { [pushed.userKey]: now() } }));
+    assert.equal(await pushed.login(cache), VIOLATION);
+    await cache.admin('$SYS.REQ.CLAIMS.UPDATE', pushed.issue());
+    assert.equal(await pushed.login(cache), PONG);
+
+    // It also refreshes an account that it has loaded from its file while it was alone.
+    await cache.stop();
+    await full.restart();
+    await full.admin('$SYS.REQ.CLAIMS.UPDATE', pushed.issue({ revocations: { [pushed.userKey]: now() } }));
+    await full.stop();
+    await cache.restart();
+    assert.equal(await pushed.login(cache), PONG);
+    await full.restart();
+    await verdictBecomes(pushed, cache, VIOLATION);
+    await closeAll([full, cache]);
+}
+
+async function aLookupWaitsForALaterServerThatHasTheAccount() {
+    const account = new Account();
+    const [cache] = await cluster(['type: cache']);
+    const hub = await system.connect(cache); // One connection answers for two servers.
+    const lookups = hub.subscribe(`$SYS.REQ.ACCOUNT.${account.key}.CLAIMS.LOOKUP`);
+    await hub.flush();
+    const { verdict } = await account.beginLogin(cache);
+    const lookup = await next(lookups);
+    lookup.respond('');
+    await hub.flush();
+    lookup.respond(account.jwt);
+    assert.equal(await verdict, PONG);
+    await hub.close();
+    await cache.close();
+}
+
+async function aDeletedAccountStaysDeletedUntilItIsPushed() {
+    const account = new Account();
+    const [one, two] = await cluster([FULL, FULL], account);
+    await two.stop();
+    await one.admin('$SYS.REQ.CLAIMS.DELETE', deletionOf(account));
+    one.child.kill('SIGHUP');
+    await one.logs(/Reloaded server configuration/);
+    assert.equal(await account.login(one), VIOLATION);
+    await one.stop();
+    await one.restart();
+    await two.restart();
+    await until('the second server has dropped it', () => !two.has(account));
+    assert.deepEqual([await account.login(one), await account.login(two)], [VIOLATION, VIOLATION]);
+
+    // The same JWT restores it, also on the server that still has the deletion.
+    await two.stop();
+    await one.admin('$SYS.REQ.CLAIMS.UPDATE', account.jwt);
+    await two.restart();
+    await until('the second server has it again', () => two.has(account));
+    await verdictBecomes(account, two, PONG);
+    assert.equal(await account.login(one), PONG);
+    await closeAll([one, two]);
+}
+
+async function aDeletionFromAnotherServerNeedsTheOperatorsSignature() {
+    const [kept, named, deleted] = [new Account(), new Account(), new Account()];
+    const [full] = await cluster([FULL], kept, named, deleted);
+    const other = await system.connect(full);
+    const request = await next(other.subscribe('$SYS.REQ.CLAIMS.DELETIONS'));
+    const stranger = keyPair('O');
+    const record = (account) => ` ${account.key}:${now()}:1`;
+    request.respond(sign(stranger, { sub: stranger.getPublicKey(), nats: { accounts: [kept.key] } }) + record(kept));
+    request.respond(deletionOf(named) + record(kept));
+    request.respond(`${deletionOf(named)} ${named.key}:x:1`);
+    request.respond(deletionOf(deleted) + record(deleted));
+    await until('the last one has taken effect', () => !full.has(deleted));
+    assert(full.has(kept) && full.has(named));
+    await other.close();
+    await full.close();
+}
+
+const probe = await Peer.start();
+const onMidge = await isMidge(probe.port);
+await probe.close();
+process.on('exit', () => rmSync(folder, { recursive: true }));
+if (!onMidge)
+    skip('most of this differs from the Go server on purpose');
+
+await runAll({
+    loginsShareOneFetchAndAccountsAreFetchedSideBySide, anOverloadedAccountServerIsNoVerdictOnTheUser,
+    anExpiredAccountIsFetchedAgain, noClientSeesItsAccountBeforeItsExporters, aCacheLearnsWhatItMissed,
+    aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
+    aDeletionFromAnotherServerNeedsTheOperatorsSignature,
+});
