@@ -2,6 +2,7 @@
 #include "mqtt/queue_private.h"
 
 #include <assert.h>
+#include <midge/ack.h>
 #include <midge/headers.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -255,6 +256,30 @@ void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e)
     }
     release(s, e);
     e->restored = true;
+}
+
+/* The consumer may choose the same member again. So the message returns after a pause that doubles, and that
+ * is random, to fall out of step with the members' pull requests. One that fits no member is dropped in the
+ * end. */
+void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_decline why)
+{
+    enum { DOUBLINGS_MAX = 11 /* of one millisecond */, UNFIT_DELIVERIES_MAX = 32 };
+    struct codec_ack_reply ack;
+    if (!mqtt_entry_is_shared(e) || e->ack == NULL || !codec_ack_reply_read(slice_str(e->ack), &ack) ||
+        (why == MQTT_DECLINE_UNFIT && ack.delivered >= UNFIT_DELIVERIES_MAX)) {
+        mqtt_entry_give_up(s, e);
+        return;
+    }
+    char body[64];
+    uint64_t random, pause = (uint64_t)MQTT_SECOND / 1000
+                             << (ack.delivered < DOUBLINGS_MAX ? ack.delivered : DOUBLINGS_MAX);
+    env_random(s->loop->env, &random, sizeof random);
+    snprintf(body, sizeof body, "-NAK {\"delay\":%llu}",
+             (unsigned long long)(pause / 2 + random % (pause / 2)));
+    tell_consumer(s, e, slice_str(body));
+    take_out(&s->queue, e);
+    destroy(s, e);
+    mqtt_session_wake(s);
 }
 
 /* ---- the client's acknowledgements ---- */

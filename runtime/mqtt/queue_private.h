@@ -19,6 +19,14 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
 /* Ends an entry whose message cannot be sent. If the client may have seen its QoS 2 packet id, the entry
  * moves on to PUBREL; otherwise it is freed. */
 void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
+
+enum mqtt_decline {
+    MQTT_DECLINE_DENIED, /* this client's permissions forbid the message */
+    MQTT_DECLINE_UNFIT,  /* it exceeds this client's Maximum Packet Size */
+};
+/* Ends an entry that this client cannot have. The entry of a shared subscription goes back to the group for
+ * another member; any other is given up. */
+void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_decline why);
 /* Notes that the first unsent entry of the list is sent. */
 void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
 /* Sends an unacknowledged PUBLISH again, unless the outbox is full. */

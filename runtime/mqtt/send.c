@@ -209,6 +209,12 @@ static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct
     return sent;
 }
 
+/* Ends an entry that `put` has not sent. */
+static void decline(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
+{
+    mqtt_entry_decline(s, e, is_allowed(s, e, m->subject) ? MQTT_DECLINE_UNFIT : MQTT_DECLINE_DENIED);
+}
+
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
 {
     if (outbox_is_full(s->client))
@@ -216,7 +222,7 @@ void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struc
     e->sent_at = s->loop->now;
     e->dup = true;
     if (!put(s, e, m, true))
-        mqtt_entry_give_up(s, e);
+        decline(s, e, m);
 }
 
 /* A message that was sent is loaded again if it is needed. The record needs the subject of a retained one. */
@@ -246,7 +252,7 @@ static bool send_next(struct mqtt_session *s)
         mqtt_entries_sent(list, s->loop->now);
         drop_payload(s, e);
     } else {
-        mqtt_entry_give_up(s, e);
+        decline(s, e, e->message);
     }
     return true;
 }
@@ -288,8 +294,7 @@ static bool is_wanted(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
     const struct mqtt_message *m = e->message;
     slice publisher;
-    if (!mqtt_has_topic(m->subject) || !is_allowed(s, e, m->subject) ||
-        mqtt_has_expired(m->hdr, env_wall_ns(s->loop->env) / 1000000))
+    if (!mqtt_has_topic(m->subject) || mqtt_has_expired(m->hdr, env_wall_ns(s->loop->env) / 1000000))
         return false;
     if (e->retained) /* the client has got the newer message live, perhaps ahead of this queue */
         return !m->replaced;
@@ -317,11 +322,17 @@ static bool admit_next(struct mqtt_session *s)
         mqtt_entry_finish(s, e);
         return true;
     }
+    if (!is_allowed(s, e, e->message->subject)) {
+        mqtt_entry_decline(s, e, MQTT_DECLINE_DENIED);
+        return true;
+    }
     e->qos = e->message->qos < e->filter->qos ? e->message->qos : e->filter->qos;
     e->options = e->filter->options;
     if (e->qos == 0 && q->publishes.unsent == NULL) {
-        put(s, e, e->message, false);
-        mqtt_entry_finish(s, e);
+        if (put(s, e, e->message, false))
+            mqtt_entry_finish(s, e);
+        else
+            decline(s, e, e->message);
         return true;
     }
     uint16_t id = e->qos > 0 && has_room ? mqtt_queue_next_id(q) : 0;

@@ -2,6 +2,8 @@
 
 #include "codec/utf8.h"
 
+#include <stdlib.h>
+
 static const char hex_digits[] = "0123456789ABCDEF";
 
 /* No subject may contain these bytes. */
@@ -121,16 +123,35 @@ bool mqtt_is_string(slice text)
            (text.len <= UINT16_MAX && memchr(text.ptr, 0, text.len) == NULL && utf8_valid(text));
 }
 
+/* Returns whether the subject is the one that its own topic has. A stray slash makes it a second spelling,
+ * which permissions about the first would not cover. Returns false on allocation failure. */
+static bool is_canonical(slice subject)
+{
+    uint8_t small[1024];
+    size_t room = subject.len + MQTT_SUBJECT_ROOM(subject.len);
+    uint8_t *topic = room <= sizeof small ? small : malloc(room);
+    if (topic == NULL)
+        return false;
+    uint8_t *back = topic + subject.len;
+    size_t len = mqtt_subject_of(slice_make(topic, mqtt_topic_of(subject, topic)), false, back);
+    bool same = slice_eq(slice_make(back, len), subject);
+    if (topic != small)
+        free(topic);
+    return same;
+}
+
 bool mqtt_has_topic(slice subject)
 {
     uint8_t all = 0;
+    bool has_slash = false;
     for (size_t i = 0; i < subject.len; i++) {
         uint8_t b = subject.ptr[i];
         if (b == '+' || b == '#' || b == 0)
             return false;
         all |= b;
+        has_slash |= b == '/';
     }
-    if (subject.len == 0 || slice_eq_str(subject, "/") || (all >= 0x80 && !utf8_valid(subject)))
+    if (subject.len == 0 || (has_slash && !is_canonical(subject)) || (all >= 0x80 && !utf8_valid(subject)))
         return false;
     return subject.len <= UINT16_MAX || mqtt_topic_of(subject, NULL) <= UINT16_MAX;
 }

@@ -24,7 +24,8 @@ size_t mqtt_subject_of(slice topic, bool filter, uint8_t *out);
 /* Writes the topic of a subject and returns its length. `out` has room for subject.len bytes, or is NULL. */
 size_t mqtt_topic_of(slice subject, uint8_t *out);
 
-/* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. */
+/* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. A
+ * subject with slashes has a topic only if that leads back to it. */
 bool mqtt_has_topic(slice subject);
 
 /* Returns whether the text is a valid MQTT string: at most 65,535 bytes of UTF-8 without NUL. */

@@ -189,6 +189,28 @@ tests['topic aliases in both directions'] = only5(async (peer) => {
     await device.end();
 });
 
+tests['a shared subscription keeps what one member cannot have for another'] = only5(async (peer) => {
+    const as = (username, more) => connect5(peer, { username, password: 'p', ...more });
+    const [denied, small, boss] = [await as('few'), await as('all', { properties: { maximumPacketSize: 100 } }), await as('all')];
+    for (const device of [denied, small])
+        await device.subscribe('$share/team/jobs/+', { qos: 1 });
+    for (let i = 0; i < 10; i++)
+        await boss.publish('jobs/pay', `${i}`.repeat(200), { qos: 1 });
+    await boss.publish('jobs/ship', 'x'.repeat(200), { qos: 1 });
+    assert.equal((await denied.next()).topic, 'jobs/ship');
+    const full = await as('all');
+    await full.subscribe('$share/team/jobs/+', { qos: 1 });
+    await Promise.all([denied, small].map((device) => device.end()));
+    const jobs = new Set();
+    while (jobs.size < 10) {
+        const job = await full.next();
+        if (job.topic === 'jobs/pay')
+            jobs.add(job.text);
+    }
+    assert.deepEqual([denied.got, small.got], [[], []]);
+    await Promise.all([full, boss].map((device) => device.end()));
+}, { more: 'authorization { users: [{user: all, password: p}, {user: few, password: p, permissions: {subscribe: {deny: "jobs.pay"}}}] }' });
+
 tests['subscription identifiers, shared subscriptions, reason codes'] = only5(async (peer) => {
     const devices = await Promise.all([1, 2].map(() => connect5(peer)));
     for (const device of devices)

@@ -84,7 +84,8 @@ static void test_escapes(void)
         slice s = slice_make(subject, mqtt_subject_of(slice_str(topic), false, (uint8_t *)subject));
         CU_ASSERT_TRUE_FATAL(codec_subject_is_literal(s) && mqtt_has_topic(s) && comes_from(topic, subject));
     }
-    static const char *const no_topics[] = {"", "/", "c++", "a.#", "a\xff"};
+    static const char *const no_topics[] = {
+        "", "/", "c++", "a.#", "a\xff", "cmd.op/en", "cmd./open", "cmd.open/", "cmd/.open", "a/41", "a/2A"};
     EACH(no_topics)
     CU_ASSERT_FALSE(mqtt_has_topic(slice_str(no_topics[i])));
 }
