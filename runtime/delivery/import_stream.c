@@ -101,8 +101,12 @@ static bool send_on(struct delivery *d, struct origin *from, struct account *a,
     if (there.subject.len == 0)
         return false;
     frame.peer = p->peer.behind;
-    bool sent = d->trace == NULL ? d->ops[frame.peer->kind]->send(d, from, p->importer, &frame, &there)
-                                 : send_on_traced(d, from, p, &frame, &there);
+    /* The message is new to the importer's account, also at the leaf cluster that has published it. */
+    struct origin crossed = *from;
+    crossed.imported = true;
+    bool sent = d->trace == NULL ? d->ops[frame.peer->kind]->send(d, &crossed, p->importer, &frame, &there)
+                                 : send_on_traced(d, &crossed, p, &frame, &there);
+    from->stall = crossed.stall;
     m->body = there.body;
     m->hdr = there.hdr;
     m->data = there.data;

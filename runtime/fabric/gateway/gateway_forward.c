@@ -87,7 +87,8 @@ static bool send_answer(const struct gateways *gs, struct delivery *d, struct ac
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    bool by_leaf = from->from == FROM_LEAF && !from->imported;
+    /* The leaf cluster has not seen what an import or a mapping has made of its message. */
+    bool by_leaf = from->from == FROM_LEAF && !from->imported && !from->mapped;
     slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
     if (to->peer->answers)
         return send_answer(d->host->gateways_ctx, d, a, to, m);
