@@ -126,7 +126,7 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
     bool asks = ctx->judge.judge != NULL, called = server != NULL;
     if ((asks && ctx->judge.staples && called &&
          SSL_set_tlsext_status_type(t->ssl, TLSEXT_STATUSTYPE_ocsp) != 1) ||
-        (asks && !(ctx->judge.staples && called) && !tls_aside_begin(t))) {
+        (asks && c != NULL && !(ctx->judge.staples && called) && !tls_aside_begin(t))) {
         net_tls_free(t);
         return NULL;
     }
@@ -167,7 +167,7 @@ struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, sli
 struct net_tls *net_tls_new_on(const struct net_tls_transport *transport, struct net_tls *outer,
                                struct net_tls_context *ctx, const char *server)
 {
-    assert(ctx->judge.judge == NULL && server != NULL);
+    assert(!ctx->judge.staples && server != NULL);
     struct net_tls *t = session_new(NULL, ctx, SLICE_EMPTY, server);
     if (t != NULL) {
         t->transport = *transport;

@@ -97,7 +97,8 @@ struct net_tls_transport {
     void *ctx;
 };
 /* Creates a client session on a transport, which is copied. With `outer` it runs inside that session and owns
- * it. The context must have no judge. Returns NULL on allocation failure; `outer` is then still the caller's.
+ * it. A judge runs inside the handshake. Returns NULL on allocation failure; `outer` is then still the
+ * caller's.
  */
 struct net_tls *net_tls_new_on(const struct net_tls_transport *transport, struct net_tls *outer,
                                struct net_tls_context *ctx, const char *server);

@@ -137,9 +137,6 @@ static bool asks_nobody(const struct opt_tls *t)
 
 static const char *check_ocsp(const struct options *o)
 {
-    const struct opt_tls *resolver = o->operator.resolver.tls;
-    if (resolver != NULL && resolver->ocsp_peer.verify)
-        return "\"ocsp_peer\" is not supported for resolver_tls";
     return asks_nobody(o->tls) || asks_nobody(o->websocket.l.tls) || asks_nobody(o->mqtt.l.tls) ||
                    asks_nobody(o->leafnodes.tls)
                ? "OCSP peer verification for client connections requires TLS verify (mTLS) to be enabled"

@@ -114,11 +114,11 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
                     struct net_tls_config *config, struct net_tls_judge *judge, char *err, size_t err_size)
 {
     struct net_staple *staple = NULL;
-    bool leafs = purpose == TLS_OF_LEAFS || purpose == TLS_OF_HUBS;
+    bool may_staple = purpose != TLS_OF_LEAFS && purpose != TLS_OF_HUBS && purpose != TLS_OF_RESOLVER;
     bool peers = purpose == TLS_OF_ROUTES || purpose == TLS_OF_GATEWAYS;
     if (o == NULL)
         return true;
-    if (!leafs && t->cert_count > 0 && !staple_new(o, purpose, t, &staple, err, err_size)) {
+    if (may_staple && t->cert_count > 0 && !staple_new(o, purpose, t, &staple, err, err_size)) {
         if (o->loop == NULL)
             return false;
         log_wrn(o->log, "Can't restart OCSP features: %s", err); /* a running server goes on */
@@ -177,7 +177,7 @@ static bool asks(const struct opt_tls *t)
 static bool asks_anybody(const struct options *o)
 {
     bool yes = asks(o->tls) || asks(o->websocket.l.tls) || asks(o->mqtt.l.tls) || asks(o->leafnodes.tls) ||
-               asks(o->cluster.tls) || asks(o->gateway.tls);
+               asks(o->cluster.tls) || asks(o->gateway.tls) || asks(o->operator.resolver.tls);
     for (size_t i = 0; !yes && i < o->gateway.remote_count; i++)
         yes = asks(o->gateway.remotes[i].tls_block);
     for (size_t i = 0; !yes && i < o->leafnodes.remote_count; i++)

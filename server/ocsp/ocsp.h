@@ -22,7 +22,8 @@ enum tls_purpose {
     TLS_OF_ROUTES,
     TLS_OF_GATEWAYS,
     TLS_OF_LEAFS,
-    TLS_OF_HUBS, /* outbound leaf connections */
+    TLS_OF_HUBS,     /* outbound leaf connections */
+    TLS_OF_RESOLVER, /* requests to an account server */
 };
 
 struct ocsp_config {

@@ -84,6 +84,8 @@ static void run_tell(struct net_task *task, struct net_loop *l)
 static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const char *reason)
 {
     size_t len = strlen(reason) + 1;
+    if (o->loop == NULL) /* The resolver's first request comes before the loops run. */
+        return;
     struct news *n = malloc(sizeof *n + len);
     if (n == NULL) {
         log_err(o->log, "out of memory: the event for a refused certificate is not sent");

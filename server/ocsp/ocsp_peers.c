@@ -21,6 +21,7 @@ const char *ocsp_kind(enum tls_purpose p)
            : p == TLS_OF_GATEWAYS ? "Gateway"
            : p == TLS_OF_LEAFS    ? "Leafnode"
            : p == TLS_OF_HUBS     ? "Leafnode"
+           : p == TLS_OF_RESOLVER ? "Resolver"
                                   : "Client";
 }
 

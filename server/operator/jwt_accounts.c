@@ -285,7 +285,7 @@ static bool prepare_url_resolver(struct jwt_accounts *t, const struct opt_resolv
     t->next_url = NULL;
     if (o->kind != OPT_RESOLVER_URL)
         return true;
-    t->next_url = url_resolver_new(t->config.host->env, o, err);
+    t->next_url = url_resolver_new(t->config.host->env, t->config.host->ocsp, o, err);
     if (t->next_url == NULL || t->now != NULL)
         return t->next_url != NULL;
     uint8_t *body = url_resolver_get(t->next_url, "", &len, why);

@@ -17,7 +17,7 @@ struct url_resolver {
     char url[];
 };
 
-struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver *options,
+struct url_resolver *url_resolver_new(struct env *env, struct ocsp *ocsp, const struct opt_resolver *options,
                                       char err[SETTINGS_ERROR_MAX])
 {
     struct url_resolver *r = calloc(1, sizeof *r + options->url.len + 1);
@@ -28,7 +28,7 @@ struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver
     atomic_init(&r->refs, 1);
     r->env = env;
     memcpy(r->url, slice_ptr(options->url), options->url.len);
-    if (options->tls != NULL && (r->tls = settings_tls(NULL, TLS_OF_HUBS, options->tls, err)) == NULL) {
+    if (options->tls != NULL && (r->tls = settings_tls(ocsp, TLS_OF_RESOLVER, options->tls, err)) == NULL) {
         free(r);
         return NULL;
     }

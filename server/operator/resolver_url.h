@@ -11,8 +11,9 @@
 
 struct url_resolver;
 
-/* Returns a resolver with one reference, or NULL with a reason. */
-struct url_resolver *url_resolver_new(struct env *env, const struct opt_resolver *options,
+/* Returns a resolver with one reference, or NULL with a reason. `ocsp` checks the account server if
+ * `ocsp_peer` is set; it must outlive the resolver, and may be NULL. */
+struct url_resolver *url_resolver_new(struct env *env, struct ocsp *ocsp, const struct opt_resolver *options,
                                       char err[SETTINGS_ERROR_MAX]);
 
 /* Both accept NULL. */

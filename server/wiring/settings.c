@@ -61,7 +61,8 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .pair_count = t->cert_count,
         .ca_file = text(t->ca_file),
         .verify = t->verify,
-        .dials = purpose == TLS_OF_ROUTES || purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS,
+        .dials = purpose == TLS_OF_ROUTES || purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS ||
+                 purpose == TLS_OF_RESOLVER,
         .insecure = t->insecure,
         .min_version = t->min_version == 0x0304 ? 13 : 12,
         .ciphers = text(t->ciphers),
@@ -69,7 +70,9 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .curves = text(t->curves),
         .pins = t->pinned.items,
         /* Routes take theirs from the link settings, which a reload replaces without a new context. */
-        .pin_count = purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS ? t->pinned.count : 0,
+        .pin_count = purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS || purpose == TLS_OF_RESOLVER
+                         ? t->pinned.count
+                         : 0,
         .rate_limit = purpose == TLS_OF_MONITORING || t->rate_limit < 0 ? 0
                       : t->rate_limit > INT32_MAX                       ? INT32_MAX
                                                                         : (uint32_t)t->rate_limit,

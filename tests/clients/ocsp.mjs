@@ -6,11 +6,13 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpsServer } from 'node:https';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect as secure } from 'node:tls';
 import { Authority } from './authority.mjs';
-import { next, Peer, runAll, sleep, WAIT_MS, within } from './peer.mjs';
+import { isMidge, next, Peer, runAll, sleep, WAIT_MS, within } from './peer.mjs';
+import { keyPair, sign } from './tokens.mjs';
 
 const block = (c, more = '') => `tls { cert_file: "${c.cert}", key_file: "${c.key}", ca_file: "${c.ca}", timeout: 10, ${more} }`;
 const as = (c) => ({ tls: { certFile: c.cert, keyFile: c.key, caFile: c.ca } });
@@ -286,8 +288,56 @@ const routesNeedAStaple = () => withAuthority(async (a) => {
     return one;
 });
 
+// Two servers are linked by a route or a gateway, or refuse each other because one certificate is revoked.
+const peersAreAskedAbout = (kind, created, refused) => () => withAuthority(async (a) => {
+    const [first, good, bad] = ['first', 'good', 'bad'].map((name) => a.issue(name));
+    a.revoked.add(bad.serial);
+    const start = (name, c, more, to) => Peer.start(kind === 'route'
+        ? `cluster { name: c, listen: "127.0.0.1:-1", pool_size: -1, ${block(c, more)}, routes: [${to ? `"tls://${to}"` : ''}] }`
+        : `gateway { name: ${name}, listen: "127.0.0.1:-1", ${block(c, more)}, gateways: [${to ? `{name: one, url: "tls://${to}"}` : ''}] }`);
+    const listener = kind === 'route' ? 'route connections' : 'gateways connections';
+    for (const [accepts, dials, checker] of [[first, bad, 0], [bad, good, 1], [first, good, -1]]) {
+        const one = await start('one', accepts, `ocsp_peer: ${checker !== 1}`);
+        const peers = [one, await start('two', dials, `ocsp_peer: ${checker !== 0}`, await one.addressOf(listener))];
+        await (checker < 0 ? one.logs(created) : peers[checker].logs(refused));
+        await Promise.all(peers.map((peer) => peer.close()));
+    }
+});
+const routesAreAskedAbout = peersAreAskedAbout('route', /Route connection created/, /TLS route handshake error.*not OCSP valid/);
+const gatewaysAreAskedAbout = peersAreAskedAbout('gateway', /Inbound gateway connection from "two"/, /TLS gateway handshake error.*not OCSP valid/);
+
+const anAccountServerIsAskedAboutAndPinned = () => withAuthority(async (a) => {
+    const c = a.issue('accounts'), operator = keyPair('O');
+    const server = createHttpsServer({ cert: readFileSync(c.cert), key: readFileSync(c.key) }, (_, response) => response.end()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const config = (more) => `operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { type: 'operator', version: 2 } })}
+        resolver: URL("https://127.0.0.1:${server.address().port}/")
+        resolver_tls { ca_file: "${c.ca}", ${more} }
+        ocsp_cache: false`;
+    const pin = createHash('sha256').update(a.certificate('accounts').publicKey.export({ type: 'spki', format: 'der' })).digest('hex');
+    const peer = await Peer.start(config(`ocsp_peer: true, pinned_certs: ["${pin}"]`));
+    await peer.logs(/Server is ready/);
+    await peer.stop();
+    if (await onMidge()) { // The Go server ignores both keys.
+        assert.equal(a.asked.length, 1);
+        assert.match(await fails(peer, config(`pinned_certs: ["${'0'.repeat(64)}"]`)), /could not fetch.*pinned/);
+        a.revoked.add(c.serial);
+        assert.match(await fails(peer, config('ocsp_peer: true')), /could not fetch.*server not OCSP valid/);
+    }
+    server.close();
+    return peer;
+});
+
+async function onMidge() {
+    const probe = await Peer.start();
+    const yes = await isMidge(probe.port);
+    await probe.close();
+    return yes;
+}
+
 await runAll({
     itShowsWhatItsCertificateAsksFor, itKeepsWhatItWasTold, anAnswerMayHoldForEver, anotherResponderCanBeNamed, aRevokedServerDoesNotStart, aRevokedServerEnds,
     itAsksAboutClients, aDelegateMayAnswer, anAuthorityMayBeAway, anAnswerMayTakeItsWay, aSilentAuthorityKeepsNobodyOut, answersAreKept, refusalsAreTold, whoAsksMustSeeCertificates,
-    leafNodesAreAskedAboutBothWays, routesNeedAStaple,
+    leafNodesAreAskedAboutBothWays, routesNeedAStaple, anAccountServerIsAskedAboutAndPinned,
+    ...((await onMidge()) && { routesAreAskedAbout, gatewaysAreAskedAbout }),
 });
