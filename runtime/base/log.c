@@ -281,7 +281,7 @@ uint64_t log_lost(struct log *l)
 /* ---- writing --------------------------------------------------------------------------------------------
  */
 
-static void write_line(struct log *l, enum log_level level, slice text)
+static void write_text(struct log *l, enum log_level level, slice text)
 {
     struct log_impl *i = impl(l);
     while (text.len > 0 && text.ptr[text.len - 1] == '\n')
@@ -298,6 +298,33 @@ static void write_line(struct log *l, enum log_level level, slice text)
     log_queue_line(queue, &line);
     if (level == LOG_FTL)
         log_queue_flush(queue, FATAL_WAIT_MS);
+}
+
+/* A terminal would obey such a byte. */
+static bool is_control(uint8_t b)
+{
+    return (b < ' ' && b != '\0' && b != '\t' && b != '\n' && b != '\r') || b == 0x7f;
+}
+
+/* Writes control characters as \xNN, because names that users chose appear in many lines. A trace shows the
+ * protocol's bytes as they are. */
+static void write_line(struct log *l, enum log_level level, slice text)
+{
+    size_t count = 0, first = text.len;
+    for (size_t i = 0; level != LOG_TRC && i < text.len; i++) {
+        if (is_control(text.ptr[i]) && count++ == 0)
+            first = i;
+    }
+    char *escaped = count == 0 ? NULL : malloc(text.len + 3 * count + 1), *to = escaped;
+    for (size_t i = 0; escaped != NULL && i < text.len; i++) {
+        if (is_control(text.ptr[i]))
+            to += snprintf(to, sizeof "\\xNN", "\\x%02x", text.ptr[i]);
+        else
+            *to++ = (char)text.ptr[i];
+    }
+    write_text(l, level,
+               escaped != NULL ? slice_make(escaped, (size_t)(to - escaped)) : slice_first(text, first));
+    free(escaped);
 }
 
 /* A text formatted into the caller's short buffer, or into the heap when it is longer. */

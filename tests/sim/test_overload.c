@@ -2,6 +2,8 @@
  * log. */
 #include "base/log_budget.h"
 #include "client/login_queue.h"
+#include "fabric/link/link.h"
+#include "identity/nkey.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
@@ -180,9 +182,113 @@ static void test_a_cluster_serves_api_requests_in_turn(void)
     sim_server_free(servers[0]);
 }
 
+static void test_a_flood_of_connections_leaves_room_in_the_log(void)
+{
+    static const uint16_t ports[] = {6222, 7222, 7422};
+    for (size_t p = 0; p < sizeof ports / sizeof ports[0]; p++) {
+        char *text = NULL;
+        size_t len = 0;
+        FILE *log = open_memstream(&text, &len);
+        struct sim_server *s = sim_server_new(
+            1, 1,
+            "listen: \"10.0.0.1:4222\"\ncluster { name: c, listen: \"10.0.0.1:6222\" }\n"
+            "gateway { name: c, listen: \"10.0.0.1:7222\" }\nleafnodes { listen: \"10.0.0.1:7422\" }\n"
+            "accounts { SYS {} }\nsystem_account: SYS\n");
+        sim_server_log(s, log);
+        for (int i = 0; i < 2 * LOG_PORT_BURST; i++) {
+            struct sim_client *peer = sim_peer_new(s, ports[p]);
+            sim_client_send(peer, "nonsense\r\n");
+            if (i % 100 == 99)
+                sim_server_run(s, SECOND / 50);
+        }
+        sim_server_run(s, SECOND);
+        sim_server_free(s);
+        fclose(log);
+        unsigned lines = occurrences(text, "[ERR]") + occurrences(text, "[INF]");
+        CU_ASSERT(lines >= LOG_PORT_BURST && lines < LOG_PORT_BURST * 3 / 2);
+        CU_ASSERT(occurrences(text, "connections, some are not logged") > 0);
+        free(text);
+    }
+}
+
+/* ---- auth callout and JWTs ---- */
+
+static void test_a_silent_callout_service_has_a_bound_that_clients_retry(void)
+{
+    enum { SHARE = 4096 };
+    struct sim_server *s = sim_server_new(
+        1, 1,
+        "listen: \"10.0.0.1:4222\"\nauthorization { timeout: 5000, users: [{user: auth, password: p}]\n"
+        "auth_callout { issuer: ABJHLOVMPA4CI6R5KLNGOB4GSLNIY7IOUPAJC4YFNDLQVIOBYQGUWVLA,"
+        " auth_users: [auth] } }\nping_interval: \"2h\"\n");
+    struct sim_client *waiting = NULL;
+    for (size_t i = 0; i < SHARE; i++) {
+        waiting = sim_peer_new(s, 4222);
+        log_in(waiting, "guest", "p");
+        if (i % 64 == 63)
+            sim_server_run(s, SECOND / 10);
+    }
+    sim_server_run(s, SECOND);
+    struct sim_client *late = sim_client_new(s, false);
+    log_in(late, "guest", "p");
+    sim_client_expect(late, "Authentication Timeout");
+    CU_ASSERT(strstr(sim_client_text(waiting), "-ERR") == NULL);
+    sim_server_free(s);
+}
+
+/* Returns a JWT that the key with seed {issuer} has signed about that with seed {subject}. */
+static char *jwt_about(enum codec_nkey_kind issuer_kind, uint8_t issuer, enum codec_nkey_kind kind,
+                       uint8_t subject, const char *nats, char name[CODEC_NKEY_PUBLIC + 1])
+{
+    uint8_t key[CODEC_NKEY_KEY];
+    char text[2048];
+    CU_ASSERT_FATAL(nkey_public_of_seed((const uint8_t[CODEC_NKEY_KEY]){subject}, key));
+    codec_nkey_encode_public(kind, key, name);
+    name[CODEC_NKEY_PUBLIC] = '\0';
+    struct codec_out out = codec_out_on(text, sizeof text);
+    CU_ASSERT_FATAL(jwt_write(&out, &(struct jwt_head){.subject = slice_str(name), .issued = 1},
+                              slice_str(nats), issuer_kind, (const uint8_t[CODEC_NKEY_KEY]){issuer}));
+    return strndup(text, out.len);
+}
+
+static void test_jwt_logins_take_turns_by_account(void)
+{
+    static const char account[] = "{\"type\":\"account\",\"version\":2,\"limits\":{\"conn\":-1}}",
+                      user[] = "{\"type\":\"user\",\"version\":2,\"bearer_token\":true}";
+    char keys[3][CODEC_NKEY_PUBLIC + 1], text[4096];
+    char *jwts[] = {jwt_about(CODEC_NKEY_OPERATOR, 1, CODEC_NKEY_OPERATOR, 1,
+                              "{\"type\":\"operator\",\"version\":2}", keys[2]),
+                    jwt_about(CODEC_NKEY_OPERATOR, 1, CODEC_NKEY_ACCOUNT, 2, account, keys[0]),
+                    jwt_about(CODEC_NKEY_OPERATOR, 1, CODEC_NKEY_ACCOUNT, 3, account, keys[1]),
+                    jwt_about(CODEC_NKEY_ACCOUNT, 2, CODEC_NKEY_USER, 4, user, keys[2]),
+                    jwt_about(CODEC_NKEY_ACCOUNT, 3, CODEC_NKEY_USER, 4, user, keys[2])};
+    snprintf(text, sizeof text,
+             "listen: \"10.0.0.1:4222\"\nauthorization { timeout: 50 }\noperator: %s\nresolver: MEMORY\n"
+             "resolver_preload { %s: %s, %s: %s }\n",
+             jwts[0], keys[0], jwts[1], keys[1], jwts[2]);
+    struct sim_server *s = sim_server_new_in(1, 1, text, &(struct sim_options){.job_delay = SECOND / 100});
+    struct sim_client *other = sim_client_new(s, false);
+    for (size_t i = 0; i < BURST; i++)
+        burst[i] = sim_client_new(s, false);
+    for (size_t i = 0; i < BURST; i++)
+        sim_client_send(burst[i], "CONNECT {\"verbose\":false,\"jwt\":\"%s\"}\r\nPING\r\n", jwts[3]);
+    sim_server_run(s, SECOND / 50);
+    sim_client_send(other, "CONNECT {\"verbose\":false,\"jwt\":\"%s\"}\r\nPING\r\n", jwts[4]);
+    sim_client_expect(other, "PONG");
+    CU_ASSERT(count_told("PONG") < BURST / 4);
+    sim_server_run(s, 20 * SECOND);
+    CU_ASSERT_EQUAL(count_told("PONG"), BURST);
+    sim_server_free(s);
+    for (size_t i = 0; i < sizeof jwts / sizeof jwts[0]; i++)
+        free(jwts[i]);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_an_account_keeps_its_share_of_the_api),
     UNIT_TEST(test_a_cluster_serves_api_requests_in_turn),
+    UNIT_TEST(test_a_flood_of_connections_leaves_room_in_the_log),
+    UNIT_TEST(test_a_silent_callout_service_has_a_bound_that_clients_retry),
+    UNIT_TEST(test_jwt_logins_take_turns_by_account),
     UNIT_TEST(test_a_burst_gets_in_and_another_account_passes_it),
     UNIT_TEST(test_who_waits_too_long_gets_an_error_that_clients_retry),
     UNIT_TEST(test_the_server_stops_while_logins_wait),

@@ -144,6 +144,8 @@ static void test_levels(void)
     CU_ASSERT_EQUAL(k.count, 6);
     CU_ASSERT_EQUAL(k.level, LOG_FTL);
     CU_ASSERT_STRING_EQUAL(k.text, "seen");
+    log_inf(l, "stream '%s'", "a\x1b[2J\x7f");
+    CU_ASSERT_STRING_EQUAL(k.text, "stream 'a\\x1b[2J\\x7f'");
     log_free(l);
 }
 

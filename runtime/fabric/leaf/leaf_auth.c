@@ -129,9 +129,9 @@ static const struct leaf_login *login_by_certificate(struct leaf *f, const struc
             if (!names(f->cert, &c, o->logins[k].user))
                 continue;
             if (req->user.len > 0)
-                log_wrn(f->link.params->log,
-                        "User \"%.*s\" found in connect proto, but user required from cert",
-                        LOG_SLICE(req->user));
+                log_limited_key(f->link.params->log, LOG_WRN, SLICE_LIT("leaf user"),
+                                "User \"%.*s\" found in connect proto, but user required from cert",
+                                LOG_SLICE(req->user));
             return &o->logins[k];
         }
     }

@@ -33,14 +33,26 @@ static void escape(const char *text, char *to)
     *to = '\0';
 }
 
+/* The budgets are atomic, so a const link may use them. */
+static bool take_line(const struct link *l, const struct log_budget *budget, int64_t burst, int64_t rate)
+{
+    return log_budget_take((struct log_budget *)(uintptr_t)budget, env_mono_ns(l->params->env), burst, rate);
+}
+
+/* Anybody can connect to a port again and again, so each connection's own budget is not enough. */
 static bool may_log(const struct link *l, enum log_level level)
 {
-    struct log_budget *budget = (struct log_budget *)(uintptr_t)&l->log_budget; /* it is atomic */
-    if ((level != LOG_ERR && level != LOG_WRN) ||
-        log_budget_take(budget, env_mono_ns(l->params->env), LOG_CONNECTION_BURST, LOG_CONNECTION_RATE))
+    bool is_fault = level == LOG_ERR || level == LOG_WRN;
+    if (is_fault && !take_line(l, &l->log_budget, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE)) {
+        log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("link log"),
+                        "%s - Too many errors, some are not logged", l->label);
+        return false;
+    }
+    if ((!is_fault && level != LOG_INF) || l->dial != NULL ||
+        take_line(l, &l->params->log_budgets[l->authenticated], LOG_PORT_BURST, LOG_PORT_RATE))
         return true;
-    log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("link log"),
-                    "%s - Too many errors, some are not logged", l->label);
+    log_limited_key(l->params->log, LOG_WRN, slice_str(l->kind->tls_name),
+                    "Too many %s connections, some are not logged", l->kind->tls_name);
     return false;
 }
 
@@ -799,6 +811,7 @@ static void on_auth_timeout(void *ctx)
 
 void link_authenticated(struct link *l)
 {
+    l->authenticated = true;
     net_disarm(l->conn.loop, &l->auth_timer);
 }
 

@@ -51,7 +51,11 @@ struct link_params {
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
+    /* Of the accepted connections together: [0] before their authentication, [1] after it. */
+    struct log_budget log_budgets[2];
 };
+
+enum { LOG_PORT_BURST = 1000, LOG_PORT_RATE = 20 }; /* lines, and lines a second, of each */
 
 /* The credentials required of an inbound route or gateway. */
 struct peer_login {
@@ -131,6 +135,7 @@ struct link {
     uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
     bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
     bool received_connect;                 /* the acceptor has received CONNECT */
+    bool authenticated;                    /* link_authenticated was called */
     bool silent;                           /* no PING may be sent until link_may_ping */
     struct log_budget log_budget;          /* for errors and warnings */
     bool auth_timeout_tls_only;            /* the authentication timeout covers only TLS; set by the kind */
