@@ -98,9 +98,9 @@ void permissions_replies_free(struct permissions_replies *r);
 bool permissions_tracks_replies(const struct permissions *p);
 
 /* [any, under the connection's lock] A message with this reply subject is delivered to the connection: unless
- * it may publish there anyway, the reply is opened to it. Checking that uses up one response of a record that
- * exists, as in Go (two requests with one reply subject and max 1 refuse both responses). `now` is monotonic.
- * When there is no memory for the record nothing is opened. */
+ * it may publish there anyway, the reply is opened to it. Each further request with the same reply subject
+ * adds its own allowance and restarts the time. `now` is monotonic. On allocation failure the reply
+ * subject is not opened. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 

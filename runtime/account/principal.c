@@ -21,7 +21,8 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
     struct permissions *old = p->perms;
     outbox_lock(o);
     p->perms = perms;
-    permissions_replies_free(&p->replies);
+    if (!permissions_tracks_replies(perms)) /* Otherwise the requests that it holds may still be answered. */
+        permissions_replies_free(&p->replies);
     outbox_unlock(o);
     permissions_unref(old);
     permissions_cache_free(p->publish_cache);

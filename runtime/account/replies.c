@@ -1,7 +1,6 @@
 /* allow_responses: the reply subjects that deliveries opened to a connection. */
 #include "account/permissions_private.h"
 
-#include "base/hash.h"
 #include <stdlib.h>
 
 #define PRUNE_EVERY_NS INT64_C(1000000000)
@@ -11,7 +10,7 @@ struct permissions_reply {
     struct table_link link; /* first */
     struct permissions_reply *older, *newer;
     int64_t since;
-    int64_t used;
+    int64_t used; /* responses so far, less the allowance of each further request with this subject */
     size_t len;
     uint8_t subject[];
 };
@@ -27,10 +26,9 @@ bool permissions_tracks_replies(const struct permissions *p)
     return p != NULL && p->responses;
 }
 
-static struct permissions_reply *find(const struct permissions *p, const struct permissions_replies *r,
-                                      slice subject)
+static struct permissions_reply *find(const struct permissions_replies *r, slice subject)
 {
-    struct table_link *link = table_first(&r->table, hash_bytes(subject, p->seed));
+    struct table_link *link = table_first(&r->table, table_hash(&r->table, subject));
     for (; link != NULL; link = table_next(link)) {
         struct permissions_reply *e = CONTAINER_OF(link, struct permissions_reply, link);
         if (slice_eq(slice_make(e->subject, e->len), subject))
@@ -83,19 +81,38 @@ static void prune(const struct permissions *p, struct permissions_replies *r, in
         reply_drop(r, r->oldest);
 }
 
+/* Adds the allowance of one more request to an open reply, and restarts its time. */
+static void renew(const struct permissions *p, struct permissions_replies *r, struct permissions_reply *e,
+                  int64_t now)
+{
+    if (spent(p, e, now))
+        e->used = 0;
+    else if (p->max_responses > 0 && e->used > INT64_MIN + p->max_responses)
+        e->used -= p->max_responses;
+    e->since = now;
+    list_drop(r, e);
+    list_add(r, e);
+}
+
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now)
 {
-    if (!permissions_tracks_replies(p) || permissions_publish_static(p, reply) ||
-        permissions_respond(p, r, reply, now))
+    if (!permissions_tracks_replies(p) || permissions_publish_static(p, reply))
         return;
+    struct permissions_reply *e = find(r, reply);
+    if (e != NULL) {
+        renew(p, r, e, now);
+        return;
+    }
     prune(p, r, now);
-    struct permissions_reply *e = malloc(sizeof(*e) + reply.len);
+    if (r->table.count == 0) /* The records can outlive these permissions. */
+        r->table.seed = p->seed;
+    e = malloc(sizeof(*e) + reply.len);
     if (e == NULL)
         return;
     *e = (struct permissions_reply){.since = now, .len = reply.len};
     memcpy(e->subject, reply.ptr, reply.len);
-    table_add(&r->table, &e->link, hash_bytes(reply, p->seed));
+    table_add(&r->table, &e->link, table_hash(&r->table, reply));
     list_add(r, e);
     r->bytes += reply.len;
 }
@@ -105,7 +122,7 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
 {
     if (!permissions_tracks_replies(p) || r->table.count == 0)
         return false;
-    struct permissions_reply *e = find(p, r, subject);
+    struct permissions_reply *e = find(r, subject);
     if (e == NULL)
         return false;
     if (spent(p, e, now)) {
@@ -121,6 +138,6 @@ bool permissions_could_respond(const struct permissions *p, struct permissions_r
 {
     if (!permissions_tracks_replies(p) || r->table.count == 0)
         return false;
-    const struct permissions_reply *e = find(p, r, subject);
+    const struct permissions_reply *e = find(r, subject);
     return e != NULL && !spent(p, e, now);
 }

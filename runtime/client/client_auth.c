@@ -27,7 +27,10 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
 {
     struct principal *p = &c->principal;
     if (p->account != account) {
-        client_drop_all_subs(c); /* they belong to the account that it leaves */
+        client_drop_all_subs(c); /* These and its open replies belong to the account that it leaves. */
+        outbox_lock(&c->conn.out);
+        permissions_replies_free(&p->replies);
+        outbox_unlock(&c->conn.out);
         principal_end_rate(p);
     }
     if (p->account == account && !c->authenticated && p->perms == NULL && perms == NULL) {

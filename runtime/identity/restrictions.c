@@ -17,6 +17,13 @@ static bool read_address(const char *text, struct cidr_block *net)
     return net->v4 || inet_pton(AF_INET6, text, net->address) == 1;
 }
 
+/* An IPv4 address that is written as IPv6 counts as IPv4, in a client's address and in a network. */
+static bool is_mapped(const struct cidr_block *net)
+{
+    static const uint8_t prefix[12] = {[10] = 0xff, [11] = 0xff};
+    return memcmp(net->address, prefix, sizeof prefix) == 0;
+}
+
 bool cidr_block_parse(slice cidr, struct cidr_block *net)
 {
     char text[64];
@@ -37,13 +44,14 @@ bool cidr_block_parse(slice cidr, struct cidr_block *net)
     if (!read_address(text, net) || bits > (net->v4 ? 32 : 128))
         return false;
     net->bits = (unsigned)bits + (net->v4 ? 96 : 0);
+    net->v4 = net->bits >= 96 && is_mapped(net);
     return true;
 }
 
 static bool contains(const struct cidr_block *net, const struct cidr_block *address)
 {
     unsigned whole = net->bits / 8, rest = net->bits % 8;
-    if (net->v4 != address->v4 || memcmp(net->address, address->address, whole) != 0)
+    if (net->v4 != is_mapped(address) || memcmp(net->address, address->address, whole) != 0)
         return false;
     return rest == 0 || ((net->address[whole] ^ address->address[whole]) >> (8 - rest)) == 0;
 }

@@ -9,6 +9,7 @@ struct scope {
     const struct jwt *user, *account;
     struct arena *arena;
     char *err;
+    bool queues; /* an entry may name a queue group after a space */
 };
 
 /* One `{{...}}` of a subject, and what it may become. */
@@ -175,6 +176,21 @@ static bool find_parts(const struct scope *s, slice subject, struct part *parts,
     return true;
 }
 
+/* Validates an expanded entry. Only the template may add a queue name, never a name or tag with a space. */
+static bool is_valid_entry(const struct scope *s, slice made, const struct part *parts, size_t count)
+{
+    const uint8_t *space = made.len == 0 ? NULL : memchr(made.ptr, ' ', made.len);
+    if (space == NULL || !s->queues)
+        return codec_subject_is_valid(made);
+    for (size_t i = 0; i < count; i++) {
+        const struct part *p = &parts[parts[i].first];
+        if (memchr(slice_ptr(p->values[p->chosen]), ' ', p->values[p->chosen].len) != NULL)
+            return false;
+    }
+    size_t at = (size_t)(space - made.ptr);
+    return codec_subject_is_valid(slice_first(made, at)) && codec_subject_is_valid(slice_from(made, at + 1));
+}
+
 static bool expand_one(const struct scope *s, slice subject, bool strict, slice *out, size_t *n)
 {
     struct part parts[PARTS_MAX];
@@ -190,7 +206,7 @@ static bool expand_one(const struct scope *s, slice subject, bool strict, slice 
     }
     do {
         slice made = put_together(s, subject, parts, count);
-        if (codec_subject_is_valid(made))
+        if (is_valid_entry(s, made, parts, count))
             out[(*n)++] = made;
         else if (strict)
             return fail(s, "generated invalid subject from \"", subject, "\"");
@@ -239,8 +255,9 @@ static bool expand_rules(const struct scope *s, const struct claim_rules *rules,
 bool scope_expand(const struct claim_permissions *template, const struct jwt *user, const struct jwt *account,
                   struct arena *arena, struct claim_permissions *out, char err[SCOPE_ERROR_MAX])
 {
-    const struct scope s = {user, account, arena, err};
+    const struct scope subscribe = {user, account, arena, err, true},
+                       publish = {user, account, arena, err, false};
     *out = *template;
-    return expand_rules(&s, &template->subscribe, &out->subscribe) &&
-           expand_rules(&s, &template->publish, &out->publish);
+    return expand_rules(&subscribe, &template->subscribe, &out->subscribe) &&
+           expand_rules(&publish, &template->publish, &out->publish);
 }

@@ -166,6 +166,21 @@ static bool same_callout(const struct callout_config *a, const struct callout_co
            same_list(a->accounts, a->account_count, b->accounts, b->account_count);
 }
 
+/* Returns the first setting of `a` that differs from `b`, for the message of a refused reload. */
+static slice callout_text(const struct callout_config *a, const struct callout_config *b)
+{
+    if (a == NULL)
+        return SLICE_LIT("<nil>");
+    if (b == NULL || !slice_eq(a->issuer, b->issuer))
+        return a->issuer;
+    if (!slice_eq(a->account, b->account))
+        return a->account;
+    if (!slice_eq(a->xkey, b->xkey))
+        return a->xkey;
+    return same_list(a->users, a->user_count, b->users, b->user_count) ? SLICE_LIT("allowed_accounts")
+                                                                       : SLICE_LIT("auth_users");
+}
+
 static void fixed_trust(struct compare *c)
 {
     const struct opt_operator *a = &c->a->operator, * b = & c->b->operator;
@@ -176,8 +191,8 @@ static void fixed_trust(struct compare *c)
     if ((a->resolver.kind == OPT_RESOLVER_NONE) != (b->resolver.kind == OPT_RESOLVER_NONE))
         fail(c, SLICE_LIT("config reload does not support moving to or from an account resolver"));
     if (!same_callout(c->a->callout, c->b->callout))
-        fixed(c, "AuthCallout", c->a->callout == NULL ? SLICE_LIT("<nil>") : c->a->callout->issuer,
-              c->b->callout == NULL ? SLICE_LIT("<nil>") : c->b->callout->issuer);
+        fixed(c, "AuthCallout", callout_text(c->a->callout, c->b->callout),
+              callout_text(c->b->callout, c->a->callout));
 }
 
 /* ---- options that may -------------------------------------------------------------------------------------

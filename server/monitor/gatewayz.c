@@ -231,7 +231,7 @@ void view_gatewayz(struct view_request *a)
     view_count_request(a, MONITOR_GATEWAYZ);
     if (!view_read_options(a, &gatewayz, &l->options))
         return;
-    if ((o->subs || o->subs_detail) && (o->accounts || o->account.len > 0)) {
+    if ((o->subs || o->subs_detail) && (o->accounts || o->account.len > 0) && remote_subs_are_shown(a)) {
         l->wanted = (struct remote_subs_options){.kind = DELIVERY_GATEWAY,
                                                  .account = o->account,
                                                  .by_account = true,

@@ -131,7 +131,7 @@ void view_routez(struct view_request *a)
     if (!view_read_options(a, &routez, &o))
         return;
     view_count_request(a, MONITOR_ROUTEZ);
-    if (o.subs || o.subs_detail) {
+    if ((o.subs || o.subs_detail) && remote_subs_are_shown(a)) {
         remote_subs_serve(a, o.subs_detail ? &detail : &subs);
         return;
     }
@@ -204,7 +204,8 @@ static void write_leafz(void *ctx)
     struct codec_json_writer *w = &a->json;
     struct leaf_view *list;
     size_t count;
-    if (!fabric_leaf_views(a->monitor->fabric, o->account, o->subs, &list, &count))
+    if (!fabric_leaf_views(a->monitor->fabric, o->account, o->subs && remote_subs_are_shown(a), &list,
+                           &count))
         codec_out_room(&a->text.out, TEXT_MAX + 1); /* a text that fails */
     codec_json_put_uint(w, "leafnodes", count);
     put_array(w, "leafs");

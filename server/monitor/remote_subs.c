@@ -213,3 +213,8 @@ void remote_subs_serve(struct view_request *a, const struct remote_subs_options 
     a->view_options = (void *)(uintptr_t)o;
     view_begin_heavy(a, begin);
 }
+
+bool remote_subs_are_shown(const struct view_request *a)
+{
+    return a->form != MONITOR_QUERY || !view_server_options(a)->http_local_only;
+}

@@ -32,4 +32,8 @@ void remote_subs_serve(struct view_request *a, const struct remote_subs_options 
  * account's id with `by_account`, and otherwise 0. A NULL `w` writes nothing. */
 void remote_subs_put(struct remote_subs *w, uint64_t connection, uint64_t account);
 
+/* Returns whether the request may list the subjects of other servers. `http_local_only` forbids it over HTTP.
+ */
+bool remote_subs_are_shown(const struct view_request *a);
+
 #endif

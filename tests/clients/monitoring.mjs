@@ -174,7 +174,10 @@ const tests = {
         });
         await peers[2].stop('SIGKILL');
 
+        const subjects = async () => (await peers[0].get('/routez', { subs: 1 })).routes.flatMap((r) => r.subscriptions_list ?? []);
+        assert.notDeepEqual(await subjects(), []);
         await reload(peers[0], 'server_name', 'http_local_only: true\nserver_name');
+        assert.deepEqual(await subjects(), []);
         assert.deepEqual(await rowsOf(peers[0], 'streams', { stream: 'SOLO' }), []); // not even from the last survey
         await eventually('only this server', async () => {
             const z = await peers[0].get('/clusterz', { list: 'streams' });

@@ -179,8 +179,12 @@ static void model_delivery(struct user *u, const char *subject, const char *repl
         }
     }
     say(answer, "Q%u\n", groups);
-    for (unsigned i = 0; *reply != 0 && i < copies + groups; i++)
-        permissions_note_reply(u->perms, &u->replies, slice_str(reply), 0);
+    for (unsigned i = 0; *reply != 0 && i < copies + groups; i++) {
+        /* In the Go server a second request with one reply subject uses up a response instead of adding some.
+         */
+        if (!permissions_respond(u->perms, &u->replies, slice_str(reply), 0))
+            permissions_note_reply(u->perms, &u->replies, slice_str(reply), 0);
+    }
 }
 
 static void model_pub(struct user *u, const char *subject, const char *reply, char *answer)

@@ -199,7 +199,70 @@ static void test_memory(void)
     jwt_unref(later.token);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_ahead), UNIT_TEST(test_expired),
-                                         UNIT_TEST(test_cache), UNIT_TEST(test_of_one_second),
+/* The order in which a server hears of a deletion, a restoration and a second deletion does not matter. */
+static void test_deletions_converge(void)
+{
+    struct made m = make(1, 0);
+    slice account = slice_make(m.account, sizeof m.account);
+    struct jwt_text *request = jwt_text_new(SLICE_LIT("request"));
+    struct deletions here = {0}, there = {0};
+    char lines[3][128];
+    struct codec_out out[3];
+    for (size_t step = 0; step < 3; step++) {
+        if (step == 1)
+            deletions_restore(&here, account);
+        else
+            CU_ASSERT(deletions_add(&here, account, 1000, request));
+        CU_ASSERT_EQUAL(deletions_cover(&here, account, 1000), step != 1);
+        CU_ASSERT_FALSE(deletions_cover(&here, account, 1001));
+        out[step] = codec_out_on(lines[step], sizeof lines[step]);
+        deletions_write_line(&here, &(size_t){0}, &out[step]);
+    }
+    for (size_t step = 3; step-- > 0;) {
+        struct deletion e = {.request = request};
+        slice line = codec_out_slice(&out[step]);
+        CU_ASSERT(slice_eq_str(deletions_read_request(&line), "request") && deletions_read_record(&line, &e));
+        CU_ASSERT_EQUAL(deletions_merge(&there, &e), step == 2);
+        CU_ASSERT_FALSE(deletions_read_record(&line, &e));
+    }
+    CU_ASSERT(deletions_hash(&here) == deletions_hash(&there) && deletions_cover(&there, account, 1000));
+    deletions_free(&here);
+    deletions_free(&there);
+    jwt_text_unref(request);
+    jwt_unref(m.token);
+}
+
+/* A push rebuilds the accounts table, which must not verify any activation again. */
+static void test_activations_are_read_once(void)
+{
+    uint8_t seed[CODEC_NKEY_KEY] = {1};
+    char activation[1024], nats[2048], text[4096], err[JWT_ERROR_MAX];
+    struct made m = make(1, 0);
+    const struct jwt_head head = {.subject = slice_make(m.account, sizeof m.account), .issued = 1000};
+    struct codec_out signed_import = codec_out_on(activation, sizeof activation),
+                     out = codec_out_on(text, sizeof text);
+    CU_ASSERT_FATAL(
+        jwt_write(&signed_import, &head,
+                  SLICE_LIT("{\"type\":\"activation\",\"version\":2,\"subject\":\"a\",\"kind\":\"stream\"}"),
+                  CODEC_NKEY_ACCOUNT, seed));
+    snprintf(nats, sizeof nats,
+             "{\"type\":\"account\",\"version\":2,\"imports\":[{\"token\":\"%.*s\"},{\"token\":\"x\"},{}]}",
+             (int)signed_import.len, activation);
+    CU_ASSERT_FATAL(jwt_write(&out, &head, slice_str(nats), CODEC_NKEY_OPERATOR, seed));
+    struct jwt *t = jwt_read(codec_out_slice(&out), err);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(t);
+    const struct jwt *first = jwt_activation(t, 0);
+    CU_ASSERT(first != NULL && first->kind == JWT_ACTIVATION && first == jwt_activation(t, 0));
+    CU_ASSERT(jwt_activation(t, 1) == NULL && jwt_activation(t, 2) == NULL && jwt_activation(t, 3) == NULL);
+    jwt_unref(t);
+    jwt_unref(m.token);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_deletions_converge),
+                                         UNIT_TEST(test_activations_are_read_once),
+                                         UNIT_TEST(test_ahead),
+                                         UNIT_TEST(test_expired),
+                                         UNIT_TEST(test_cache),
+                                         UNIT_TEST(test_of_one_second),
                                          UNIT_TEST(test_memory)};
 UNIT_MAIN("resolver", tests)

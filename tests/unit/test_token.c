@@ -274,6 +274,25 @@ static void expands(const char *rule_text, bool deny, const char *expected)
     jwt_unref(account);
 }
 
+static void test_templates_with_queue_names(void)
+{
+    char err[SCOPE_ERROR_MAX];
+    struct jwt *user =
+        read(CODEC_NKEY_ACCOUNT, USER, "{\"tags\":[\"odd:a b\"],\"type\":\"user\",\"version\":2}");
+    struct arena *arena = arena_new(0);
+    slice items[] = {SLICE_LIT("jobs.> workers"), SLICE_LIT("own.{{name()}} {{ name() }}"),
+                     SLICE_LIT("{{tag(odd)}}")};
+    struct claim_permissions in = {.subscribe = {.allow = {items, 3}, .deny = {items, 2}}}, out;
+    CU_ASSERT_FATAL(scope_expand(&in, user, user, arena, &out, err));
+    CU_ASSERT_FATAL(out.subscribe.allow.count == 2 && out.subscribe.deny.count == 2);
+    CU_ASSERT(slice_eq(out.subscribe.allow.items[0], items[0]));
+    CU_ASSERT(slice_eq_str(out.subscribe.deny.items[1], "own.ada ada"));
+    in.subscribe.deny.count = 3; /* A tag cannot narrow a deny entry to one queue. */
+    CU_ASSERT_FALSE(scope_expand(&in, user, user, arena, &out, err));
+    arena_free(arena);
+    jwt_unref(user);
+}
+
 /* covers: AA-66 AA-67 AA-68 AA-69 */
 static void test_templates(void)
 {
@@ -322,6 +341,11 @@ static void test_sources(void)
     CU_ASSERT(restriction_allows_address(&list, "2001:db8:7fff::1") &&
               !restriction_allows_address(&list, "2001:db8:8000::1"));
     CU_ASSERT(!restriction_allows_address(&list, "nonsense"));
+    slice mapped = SLICE_LIT("::ffff:127.0.0.1/128"), all_v6 = SLICE_LIT("::/0");
+    CU_ASSERT(restriction_allows_address(&(struct codec_json_strings){&mapped, 1}, "127.0.0.1"));
+    CU_ASSERT(!restriction_allows_address(&(struct codec_json_strings){&mapped, 1}, "127.0.0.2"));
+    CU_ASSERT(!restriction_allows_address(&(struct codec_json_strings){&all_v6, 1}, "127.0.0.1"));
+    CU_ASSERT(restriction_allows_address(&list, "::ffff:10.1.2.3"));
     struct cidr_block net;
     CU_ASSERT(!cidr_block_parse(SLICE_LIT("10.0.0.0"), &net) &&
               !cidr_block_parse(SLICE_LIT("10.0.0.0/33"), &net));
@@ -361,11 +385,18 @@ static void test_files(void) /* 3.8 */
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_container),    UNIT_TEST(test_version_1),
-    UNIT_TEST(test_id),           UNIT_TEST(test_repeated_members),
-    UNIT_TEST(test_account),      UNIT_TEST(test_growth),
-    UNIT_TEST(test_rules),        UNIT_TEST(test_templates),
-    UNIT_TEST(test_many_results), UNIT_TEST(test_sources),
-    UNIT_TEST(test_hours),        UNIT_TEST(test_files),
+    UNIT_TEST(test_container),
+    UNIT_TEST(test_version_1),
+    UNIT_TEST(test_id),
+    UNIT_TEST(test_repeated_members),
+    UNIT_TEST(test_account),
+    UNIT_TEST(test_growth),
+    UNIT_TEST(test_rules),
+    UNIT_TEST(test_templates),
+    UNIT_TEST(test_templates_with_queue_names),
+    UNIT_TEST(test_many_results),
+    UNIT_TEST(test_sources),
+    UNIT_TEST(test_hours),
+    UNIT_TEST(test_files),
 };
 UNIT_MAIN("token", tests)
