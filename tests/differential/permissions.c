@@ -165,6 +165,8 @@ static bool first_of_group(const struct user *u, unsigned at, const char *subjec
     return true;
 }
 
+static bool on_midge; /* as the INFO of the last login said */
+
 static void model_delivery(struct user *u, const char *subject, const char *reply, char *answer)
 {
     unsigned groups = 0, copies = 0;
@@ -182,7 +184,7 @@ static void model_delivery(struct user *u, const char *subject, const char *repl
     for (unsigned i = 0; *reply != 0 && i < copies + groups; i++) {
         /* In the Go server a second request with one reply subject uses up a response instead of adding some.
          */
-        if (!permissions_respond(u->perms, &u->replies, slice_str(reply), 0))
+        if (on_midge || !permissions_respond(u->perms, &u->replies, slice_str(reply), 0))
             permissions_note_reply(u->perms, &u->replies, slice_str(reply), 0);
     }
 }
@@ -252,8 +254,10 @@ static int login(const struct peer *peer, const char *user)
     int len = snprintf(
         line, sizeof line,
         "CONNECT {\"user\":\"%s\",\"pass\":\"p\",\"verbose\":false,\"pedantic\":false}\r\nPING\r\n", user);
-    if (fd >= 0 && send(fd, line, (size_t)len, MSG_NOSIGNAL) == len && read_answer(fd, in, sizeof in))
+    if (fd >= 0 && send(fd, line, (size_t)len, MSG_NOSIGNAL) == len && read_answer(fd, in, sizeof in)) {
+        on_midge = strstr(in, "\"go\":\"midge\"") != NULL;
         return fd;
+    }
     if (fd >= 0)
         close(fd);
     return -1;
