@@ -7,7 +7,7 @@
 
 #define SIM_CLIENT_PORT 4222
 
-enum { DEPLOYMENT_SERVERS = 16, DEPLOYMENT_CLIENTS = 800 };
+enum { DEPLOYMENT_SERVERS = 16, DEPLOYMENT_CLIENTS = 4200 };
 
 /* One simulated world with all its servers and clients. */
 struct deployment {
