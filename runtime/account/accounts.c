@@ -1,4 +1,5 @@
 /* The table of accounts and users: built, published, asked. */
+#include "account/share_inputs.h"
 #include "account/accounts.h"
 
 #include "account/callout.h"
@@ -16,6 +17,14 @@ enum {
     NAME_MAX_SHOWN = 500,
 };
 
+/* The exports, imports and mappings of one table, or of successive tables in which they are the same. */
+struct held_sharing {
+    struct sharing *sharing;
+    slice inputs;         /* share_inputs.h; empty: it is not reused */
+    _Atomic size_t users; /* tables that are not retired */
+    _Atomic size_t refs;  /* tables that are not freed */
+};
+
 struct accounts {
     struct epoch_node dead;
     uint64_t generation;
@@ -30,6 +39,7 @@ struct accounts {
     size_t account_count;
     struct account *system;
     struct sharing *sharing;
+    struct held_sharing *held; /* which owns `sharing` */
     struct user *users;
     size_t user_count, nkey_count; /* users: of both kinds */
     const struct user *no_auth;
@@ -223,6 +233,35 @@ static struct account_config *all_configs(const struct builder *b)
     return all;
 }
 
+/* Gives the table a held_sharing: that of the previous table if the inputs are equal, or else an empty one.
+ * Most pushes change only limits, keys or revocations. Returns false on allocation failure. */
+static bool hold_sharing(struct builder *b, const struct sharing_config *config)
+{
+    slice inputs = config->lenient ? sharing_inputs(config) : SLICE_EMPTY;
+    bool same = inputs.len > 0 && b->old != NULL && slice_eq(inputs, b->old->held->inputs);
+    struct held_sharing *held = same ? b->old->held : calloc(1, sizeof *held);
+    if (same || held == NULL)
+        free((void *)(uintptr_t)inputs.ptr);
+    else
+        held->inputs = inputs;
+    if (held == NULL)
+        return false;
+    atomic_fetch_add(&held->users, 1);
+    atomic_fetch_add(&held->refs, 1);
+    b->t->held = held;
+    b->t->sharing = held->sharing;
+    return true;
+}
+
+static void drop_sharing(struct held_sharing *held)
+{
+    if (held == NULL || atomic_fetch_sub(&held->refs, 1) != 1)
+        return;
+    sharing_free(held->sharing);
+    free((void *)(uintptr_t)held->inputs.ptr);
+    free(held);
+}
+
 static bool add_sharing(struct builder *b)
 {
     struct accounts *t = b->t;
@@ -238,8 +277,12 @@ static bool add_sharing(struct builder *b)
                                     .fault = sharing_fault,
                                     .ctx = b};
     b->err[0] = '\0';
-    t->sharing = all == NULL ? NULL : sharing_new(&config);
+    bool held = all != NULL && hold_sharing(b, &config), reused = t->sharing != NULL;
+    if (held && !reused)
+        t->sharing = t->held->sharing = sharing_new(&config);
     free(all);
+    if (reused)
+        return true;
     if (t->sharing == NULL)
         return b->err[0] != '\0' ? false : no_memory(b);
     for (size_t i = 0; i < t->account_count; i++) {
@@ -446,7 +489,7 @@ static void table_dead(struct epoch_node *node)
     for (size_t i = 0; t->claims != NULL && i <= t->account_count; i++)
         jwt_unref(t->claims[i]); /* one more: of an account that could not be added */
     trust_unref(t->trust);
-    sharing_free(t->sharing);
+    drop_sharing(t->held);
     free(t->claims);
     free(t->callout);
     name_index_free(&t->account_index);
@@ -465,7 +508,7 @@ static void table_dead(struct epoch_node *node)
 /* What it counts on others. Readers may still look into it, so its arrays stay as they are. */
 static void give_back(struct accounts *t, struct epoch_reader *r)
 {
-    if (t->sharing != NULL)
+    if (t->sharing != NULL && atomic_fetch_sub(&t->held->users, 1) == 1)
         sharing_release(t->sharing, r);
     /* An account that loses its last one is retired, and cannot be taken again (account_ref). */
     for (size_t i = 0; i < t->account_count; i++)

@@ -29,7 +29,7 @@ enum share_response {
     SHARE_CHUNKED,
 };
 
-/* ---- from configuration ---- */
+/* ---- from configuration; a new field also needs its line in share_inputs.c ---- */
 
 struct export_config {
     bool service;

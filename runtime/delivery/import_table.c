@@ -133,6 +133,12 @@ static size_t count_subs(const struct share *s)
     return s->service_count + mappings;
 }
 
+/* Returns whether the table has the very imports of the one in force, whose subscriptions then stay. */
+static bool keeps_imports(const struct imports *im, const struct accounts *t)
+{
+    return im->now != NULL && accounts_sharing(im->now->table) == accounts_sharing(t);
+}
+
 struct import_set *imports_prepare(struct imports *im, struct accounts *t, struct epoch_reader *r)
 {
     const struct sharing *sharing = accounts_sharing(t);
@@ -144,7 +150,7 @@ struct import_set *imports_prepare(struct imports *im, struct accounts *t, struc
         return NULL;
     set->imports = im;
     set->table = t;
-    for (size_t i = 0; i < sharing->count; i++) {
+    for (size_t i = 0; !keeps_imports(im, t) && i < sharing->count; i++) {
         if (!put_up(set, &sharing->shares[i], r)) {
             take_down(set, SIZE_MAX, r);
             free(set);
@@ -205,6 +211,11 @@ static void pass(struct net_task *task, struct net_loop *l)
 void imports_publish(struct imports *im, struct import_set *set, struct net_loops *loops)
 {
     struct import_set *old = im->now;
+    if (keeps_imports(im, set->table)) {
+        memcpy(set->subs, old->subs, old->count * sizeof set->subs[0]);
+        set->count = old->count;
+        old->count = 0;
+    }
     accounts_swap(im->accounts, set->table);
     im->now = set;
     if (old != NULL) {
