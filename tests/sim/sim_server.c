@@ -7,6 +7,7 @@
 #include "server/wiring/settings.h"
 #include "sim/sim_server_private.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -28,9 +29,10 @@ void sim_die(const char *fmt, ...)
 static int read_config(void *ctx, const char *path, size_t limit, struct arena *arena, slice *out,
                        bool *opened)
 {
-    (void)path;
     (void)limit;
-    *opened = true;
+    *opened = strncmp(path, "eyJ", 3) != 0; /* An operator's JWT is first tried as a path. */
+    if (!*opened)
+        return -ENOENT;
     *out = arena_copy(arena, slice_str(ctx));
     return 0;
 }

@@ -204,7 +204,7 @@ static void test_a_flood_of_connections_leaves_room_in_the_log(void)
         sim_server_run(s, SECOND);
         sim_server_free(s);
         fclose(log);
-        unsigned lines = occurrences(text, "[ERR]") + occurrences(text, "[INF]");
+        unsigned lines = occurrences(text, "\n");
         CU_ASSERT(lines >= LOG_PORT_BURST && lines < LOG_PORT_BURST * 3 / 2);
         CU_ASSERT(occurrences(text, "connections, some are not logged") > 0);
         free(text);
@@ -253,8 +253,8 @@ static char *jwt_about(enum codec_nkey_kind issuer_kind, uint8_t issuer, enum co
 
 static void test_jwt_logins_take_turns_by_account(void)
 {
-    static const char account[] = "{\"type\":\"account\",\"version\":2,\"limits\":{\"conn\":-1}}",
-                      user[] = "{\"type\":\"user\",\"version\":2,\"bearer_token\":true}";
+    static const char account[] = "{\"type\":\"account\",\"version\":2,\"limits\":{\"conn\":-1,\"subs\":-1}}",
+                      user[] = "{\"type\":\"user\",\"version\":2,\"bearer_token\":true,\"subs\":-1}";
     char keys[3][CODEC_NKEY_PUBLIC + 1], text[4096];
     char *jwts[] = {jwt_about(CODEC_NKEY_OPERATOR, 1, CODEC_NKEY_OPERATOR, 1,
                               "{\"type\":\"operator\",\"version\":2}", keys[2]),
