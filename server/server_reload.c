@@ -44,7 +44,7 @@ static void follow_jetstream(struct server *s)
                 "JetStream starts after the next restart, because it may have to join the hub's cluster");
     } else if (on) {
         if (server_open_jetstream(s, err))
-            js_node_start(s->jetstream, jetstream_started, s);
+            js_node_start_late(s->jetstream, jetstream_started, s);
         else
             log_wrn(server_log(s), "%s", err);
     }
@@ -297,6 +297,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
 
 struct barrier {
     struct net_task task; /* first */
+    struct net_loop *loop;
     sem_t passed;
 };
 
@@ -306,15 +307,22 @@ static void barrier_passed(void *ctx, bool stalled)
     sem_post(&((struct barrier *)ctx)->passed);
 }
 
+/* JetStream that the reload has enabled starts on all loops before it reads its streams. */
+static void barrier_again(void *ctx, bool stalled)
+{
+    (void)stalled;
+    net_await_all(((struct barrier *)ctx)->loop, barrier_passed, ctx);
+}
+
 static void run_barrier(struct net_task *task, struct net_loop *l)
 {
-    net_await_all(l, barrier_passed, task);
+    net_await_all(l, barrier_again, task);
 }
 
 /* A loop runs its tasks in order, so the barrier passes it after those of the reload. */
 void server_await_reload(struct server *s)
 {
-    struct barrier b = {.task.fn = run_barrier};
+    struct barrier b = {.task.fn = run_barrier, .loop = &s->host.loops->loops[0]};
     sem_init(&b.passed, 0, 0);
     net_post(&s->host.loops->loops[0], &b.task);
     while (sem_wait(&b.passed) != 0 && errno == EINTR)

@@ -107,13 +107,19 @@ struct await_all {
     struct net_loop *here;
     net_await_fn done;
     void *ctx;
+    unsigned rounds; /* of the workers, so far */
 };
 
 static void await_workers(void *ctx, bool stalled)
 {
-    const struct await_all all = *(struct await_all *)ctx;
-    struct net_loops *workers = net_workers(all.here->group);
-    free(ctx);
+    struct await_all *a = ctx;
+    struct net_loops *workers = net_workers(a->here->group);
+    if (workers != NULL && a->rounds++ == 0) {
+        net_await(a->here, workers->loops, workers->count, await_workers, a);
+        return;
+    }
+    const struct await_all all = *a;
+    free(a);
     if (workers == NULL)
         all.done(all.ctx, stalled);
     else

@@ -21,9 +21,8 @@ typedef void (*net_await_fn)(void *ctx, bool stalled);
  * once, with `stalled` false. */
 void net_await(struct net_loop *here, struct net_loop *first, unsigned count, net_await_fn done, void *ctx);
 
-/* [here, online] The same for all loops of `here`'s group, which serves connections, and then for its
- * workers.
- */
+/* [here, online] The same for all loops of `here`'s group, which serves connections, and then twice for its
+ * workers, so that they have also run what those tasks posted to other workers. */
 void net_await_all(struct net_loop *here, net_await_fn done, void *ctx);
 
 #endif

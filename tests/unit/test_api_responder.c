@@ -68,12 +68,16 @@ static void each_by_who_knows(void)
         {{ORPHAN, ABSENT}, SYSTEM, "", "", OTHERS, JS_OK},
         {{MEMBER, LEADS}, STREAM, "S", "", OURS, JS_OK},
         {{LEADER, FOLLOWS}, STREAM, "S", "", OTHERS, JS_OK},
-        {{MEMBER, ALONE}, STREAM, "S", "", ERROR, NOBODY},
-        {{ORPHAN, FOLLOWS}, STREAM, "S", "", ERROR, NOBODY},
+        {{MEMBER, ALONE}, STREAM, "S", "", LATE, NOBODY},
+        {{false, false, false, ALONE}, STREAM, "S", "", ERROR, NOBODY},
+        {{ORPHAN, FOLLOWS}, STREAM, "S", "", OTHERS, JS_OK}, /* the stream's leader carries it out */
+        {{ORPHAN, ABSENT}, STREAM, "S", "", OTHERS, JS_OK},
+        {{ORPHAN, ABSENT}, CALL, "S", "c", OTHERS, JS_OK},
+        {{false, true, false, ABSENT}, STREAM, "S", "", ERROR, NOBODY},
         {{ORPHAN, LEADS}, STREAM, "S", "", OURS, JS_OK},  /* the stream does not need the cluster */
         {{LEADER, ABSENT}, STREAM, "T", "", OURS, JS_OK}, /* it says that there is none */
         {{MEMBER, ABSENT}, STREAM, "T", "", OTHERS, JS_OK},
-        {{ORPHAN, ABSENT}, STREAM, "T", "", ERROR, NOBODY},
+        {{ORPHAN, ABSENT}, STREAM, "T", "", LATE, NOBODY},
         {{MEMBER, ALONE}, SINFO, "S", "", OURS, JS_OK}, /* members know how it was */
         {{ORPHAN, FOLLOWS}, SINFO, "S", "", LATE, NOBODY},
         {{ORPHAN, ABSENT}, SINFO, "T", "", LATE, NOBODY},

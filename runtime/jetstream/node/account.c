@@ -9,6 +9,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/early.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/recovery/start.h"
 
@@ -288,6 +289,7 @@ void js_account_close(struct js_account *a, struct net_loop *l)
 void js_account_free(struct js_account *a)
 {
     js_load_end(a);
+    js_early_free(a);
     js_load_mark_recovered(a, SLICE_EMPTY);
     sub_free(a->enqueue_sub);
     free(a->streams.items);

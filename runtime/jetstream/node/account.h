@@ -37,6 +37,7 @@ struct js_account {
     enum js_account_state state;
     atomic_bool has_jetstream;
     struct names streams;     /* of struct hosted_stream */
+    struct names early;       /* early.h */
     size_t closing;           /* streams that have yet to close */
     enum store_rc closing_rc; /* the first error among those that have */
     struct js_task *purge;    /* completed after the last one has closed */

@@ -5,6 +5,7 @@
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/early.h"
 #include "jetstream/node/removal.h"
 
 #include <stdlib.h>
@@ -67,6 +68,7 @@ static void closed(struct js_goal *g, enum js_goal_result result)
 
 static void close_all(struct js_account *a, bool destroy)
 {
+    js_early_end(a);
     a->closing = 1;
     a->closing_rc = STORE_OK;
     while (a->streams.count > 0) {

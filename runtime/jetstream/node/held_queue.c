@@ -17,6 +17,7 @@ static const struct bound {
     [HELD_EARLY_PULLS] = {.count = SIZE_MAX, .bytes = 256 * KIB},
     [HELD_READS] = {.count = 100000, .bytes = SIZE_MAX, .queue_bytes = 64 * MIB},
     [HELD_FOR_ACCOUNTS] = {.count = SIZE_MAX, .bytes = 64 * MIB, .queue_bytes = 8 * MIB},
+    [HELD_FOR_LEAD] = {.count = 10000, .bytes = 64 * MIB},
     [HELD_LATE] = {.count = SIZE_MAX, .bytes = 64 * MIB},
 };
 

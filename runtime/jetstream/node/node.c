@@ -259,6 +259,12 @@ void js_node_start(struct js_node *n, js_ready_fn ready, void *ctx)
         ready(ctx, "out of memory");
 }
 
+void js_node_start_late(struct js_node *n, js_ready_fn ready, void *ctx)
+{
+    n->has_clients = true;
+    js_node_start(n, ready, ctx);
+}
+
 static void hand_over(struct net_loop *l, void *ctx)
 {
     js_cluster_leave(((struct js_node *)ctx)->cluster, l->index);

@@ -79,6 +79,8 @@ typedef void (*js_ready_fn)(void *ctx, const char *failure);
  * current table. `ready` is called once, on any thread, when the server may accept clients or the start has
  * failed. After a failure JetStream stays off. */
 void js_node_start(struct js_node *, js_ready_fn ready, void *ctx);
+/* Does the same on a server that has clients already. Its streams have subscribed after two net_await_all. */
+void js_node_start_late(struct js_node *, js_ready_fn ready, void *ctx);
 
 /* The options that a reload may change. */
 struct js_node_limits {

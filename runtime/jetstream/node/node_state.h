@@ -52,6 +52,7 @@ struct js_node {
     /* The progress of the start; start.h. */
     js_ready_fn ready; /* NULL after it was called */
     void *ready_ctx;
+    bool has_clients; /* the server admits clients */
     struct net_timer progress;
     int64_t began;
     size_t opening, opened;            /* counts of streams in the store directory */

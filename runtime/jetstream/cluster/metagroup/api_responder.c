@@ -6,13 +6,12 @@ static enum js_disposition refuse_leaderless(struct js_failure *f, enum js_dispo
     return how;
 }
 
-static bool is_offline(const struct api_view *s, const struct asset_group *g)
+static size_t count_online(const struct api_view *s, const struct asset_group *g)
 {
-    for (size_t i = 0; i < g->peers.count; i++) {
-        if (s->online(s->ctx, g->peers.items[i]))
-            return false;
-    }
-    return true;
+    size_t online = 0;
+    for (size_t i = 0; i < g->peers.count; i++)
+        online += s->online(s->ctx, g->peers.items[i]);
+    return online;
 }
 
 /* What the leader of the cluster knows. */
@@ -42,15 +41,20 @@ static enum js_disposition asset_disposition(const struct api_view *s, const str
                      "%s", a->stopped);
         return error;
     }
-    if (a->question && s->leader && is_offline(s, a->group)) {
+    if (a->question && s->leader && count_online(s, a->group) == 0) {
         js_fail(f, a->consumer != NULL ? JS_ERR_CONSUMER_OFFLINE : JS_ERR_STREAM_OFFLINE);
         return error;
     }
     if (part == API_LEADS)
         return JS_HANDLE_HERE;
-    if (part == API_LEADERLESS) /* its members still know how a stream is */
-        return a->question && a->consumer == NULL ? JS_HANDLE_HERE : refuse_leaderless(f, JS_REFUSE);
-    return s->leaderless ? refuse_leaderless(f, error) : JS_HANDLE_ELSEWHERE;
+    /* A group with a quorum online needs no meta leader, and may have a leader that this server has not
+     * heard. */
+    bool may_be_led = !a->question && count_online(s, a->group) > a->group->peers.count / 2;
+    if (part == API_LEADERLESS && a->question && a->consumer == NULL)
+        return JS_HANDLE_HERE; /* Its members still know the stream's state. */
+    if (part == API_LEADERLESS)
+        return refuse_leaderless(f, may_be_led ? JS_REFUSE_LATER : JS_REFUSE);
+    return s->leaderless && !may_be_led ? refuse_leaderless(f, error) : JS_HANDLE_ELSEWHERE;
 }
 
 enum js_disposition api_responder(const struct api_view *s, enum js_request_scope asked, slice account,
@@ -74,6 +78,6 @@ enum js_disposition api_responder(const struct api_view *s, enum js_request_scop
     }
     if (s->leader) /* who says that it is not there */
         return JS_HANDLE_HERE;
-    return s->leaderless ? refuse_leaderless(f, a.question ? JS_REFUSE_LATER : JS_REFUSE)
-                         : JS_HANDLE_ELSEWHERE;
+    /* This server's table may be behind, so the asset's leader gets the time to reply first. */
+    return s->leaderless ? refuse_leaderless(f, JS_REFUSE_LATER) : JS_HANDLE_ELSEWHERE;
 }

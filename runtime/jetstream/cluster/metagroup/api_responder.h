@@ -3,7 +3,7 @@
  * Every server receives every request and decides for itself (docs/spec/jetstream-cluster.md 7.2). The
  * meta leader handles requests about the cluster, and the leader of a stream or consumer handles requests
  * about that. If a group has no leader, the other servers reply with an error, so that the client does not
- * wait for its timeout.
+ * wait for its timeout. They do not refuse a change that the leader of a stream or consumer can carry out.
  *
  * The function is pure. It runs on the thread that owns the assignment table. */
 #ifndef JETSTREAM_CLUSTER_API_RESPONDER_H

@@ -95,6 +95,11 @@ struct js_clustered {
     struct names unresolved; /* accounts that have assignments and are not loaded */
     struct net_timer resolve;
 
+    /* clustered_deferred.h */
+    struct held_queue for_lead;
+    struct held_budget for_lead_budget;
+    bool needs_lead; /* js_clustered_responder has left the current request to this server's next role */
+
     /* clustered_late.h */
     struct names late_origins; /* the servers whose requests were checked, by peer ID */
     struct table late_queries; /* held requests, by the token of their query */

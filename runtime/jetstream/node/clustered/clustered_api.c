@@ -120,17 +120,23 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
                                            slice stream, slice consumer, struct js_failure *why)
 {
     struct js_clustered *c = ((struct js_node *)node)->clustered;
-    const struct api_view scene = {.table = js_clustered_table(c),
-                                   .leader = c->lead != NULL,
-                                   .leaderless = is_leaderless(c),
-                                   .ctx = c,
-                                   .part = js_clustered_role,
-                                   .online = js_clustered_is_online};
+    struct api_view scene = {.table = js_clustered_table(c),
+                             .leader = c->lead != NULL,
+                             .leaderless = is_leaderless(c),
+                             .ctx = c,
+                             .part = js_clustered_role,
+                             .online = js_clustered_is_online};
     if (scene.leader && awaits_adoption(c, scene.table, asked, account, stream, consumer)) {
         js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
         return JS_REFUSE;
     }
-    return api_responder(&scene, asked, account, stream, consumer, why);
+    enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
+    if (d == JS_HANDLE_ELSEWHERE && js_clustered_is_elected(c)) {
+        struct js_failure unused = {0};
+        scene.leader = true;
+        c->needs_lead = api_responder(&scene, asked, account, stream, consumer, &unused) != d;
+    }
+    return d;
 }
 
 /* ---- requests ---- */
@@ -190,11 +196,14 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         js_clustered_rescue(c, l);
         return;
     }
+    c->needs_lead = false;
     if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
         !js_adopt_has_announced(c, info.server))
         js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, env_wall_ns(c->node->options.env));
     else
         js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
+    if (c->needs_lead)
+        js_clustered_await_lead(c, l);
     tick(c);
 }
 

@@ -1,28 +1,66 @@
 #include "jetstream/node/clustered/clustered_deferred.h"
 
+#include "base/duration.h"
 #include "jetstream/node/checks.h"
+#include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/node_state.h"
 
 #include <stdlib.h>
 
-#define TIMEOUT INT64_C(4000000000) /* after the election; clients usually wait five seconds */
-#define AGAIN   INT64_C(100000000)
+#define TIMEOUT (4 * NS_PER_SECOND) /* Clients usually wait five seconds. */
 
-#define COMMIT_TIMEOUT INT64_C(4000000000)
+/* ---- requests that wait until this server leads ---- */
+
+bool js_clustered_is_elected(const struct js_clustered *c)
+{
+    struct raft_status s;
+    if (c->lead != NULL || c->failed)
+        return false;
+    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    return s.role == RAFT_LEADER;
+}
+
+static void drop_overdue(struct js_clustered *c)
+{
+    while (c->for_lead.first != NULL && c->node->api_loop->now - c->for_lead.first->msg.came >= TIMEOUT)
+        held_drop_first(&c->for_lead);
+}
+
+void js_clustered_await_lead(struct js_clustered *c, const struct internal_msg *m)
+{
+    drop_overdue(c);
+    if (held_add(&c->for_lead, &c->for_lead_budget, HELD_FOR_LEAD, sizeof(struct held_request), m) == NULL)
+        log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("requests for the leader"),
+                        "JetStream request dropped: too many wait for the new metadata leader");
+}
+
+static bool serve(void *ctx, struct held_request *r)
+{
+    js_clustered_request(ctx, &r->msg, CLUSTERED_FETCHED);
+    return true;
+}
+
+void js_clustered_serve_as_leader(struct js_clustered *c)
+{
+    drop_overdue(c);
+    held_release(&c->for_lead, serve, c);
+}
+
+/* ---- tasks that wait for servers or for a commit ---- */
 
 struct clustered_deferred {
     struct clustered_deferred *next;
     struct js_clustered *clustered;
     struct js_task *task;
-    struct net_timer timer;
+    struct net_timer timer; /* fires at the deadline, or in the turn after a change */
+    int64_t deadline;
     enum js_error outcome; /* of a delete: its reply after the commit */
-    int64_t deadline;      /* of a delete; 0 for any other task */
 };
 
-/* Is there a server that has not yet told what room it has, or that only the configuration names? Whoever was
- * here and has gone is not waited for: who asks is to hear that. */
+/* Returns whether a member has not reported its limits yet, or a configured server has not joined. A server
+ * that was online and has gone is not expected, because the client has to learn of that. */
 static bool expects_more_servers(const struct js_clustered *c)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
@@ -36,105 +74,84 @@ static bool expects_more_servers(const struct js_clustered *c)
     return s.peers.count < c->node->options.clustering.expected;
 }
 
-/* Returns NULL on allocation failure. */
-static struct clustered_deferred *hold(struct js_clustered *c, struct js_task *t)
-{
-    struct clustered_deferred *e = malloc(sizeof *e);
-    if (e == NULL)
-        return NULL;
-    *e = (struct clustered_deferred){.next = c->deferred, .clustered = c, .task = t};
-    c->deferred = e;
-    return e;
-}
-
-static void unlist(const struct clustered_deferred *e)
-{
-    struct clustered_deferred **at = &e->clustered->deferred;
-    while (*at != e)
-        at = &(*at)->next;
-    *at = e->next;
-}
-
-static void again(void *ctx)
-{
-    struct clustered_deferred *e = ctx;
-    unlist(e);
-    js_clustered_task(e->clustered->node, e->task);
-    free(e);
-}
-
-bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
-{
-    JS_ASSERT_API_LOOP(c->node);
-    struct net_loop *l = c->node->api_loop;
-    if (l->now - c->led_since >= TIMEOUT || !expects_more_servers(c))
-        return false;
-    struct clustered_deferred *e = hold(c, t);
-    if (e == NULL)
-        return false;
-    net_arm(l, &e->timer, l->now + AGAIN, again, e);
-    return true;
-}
-
 static bool has_target(const struct meta_engine *table, const struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(table, t->account, t->stream);
     return s != NULL && (t->kind == JS_STREAM_DELETE || meta_engine_consumer(s, t->consumer) != NULL);
 }
 
-static void complete(const struct js_clustered *c, struct js_task *t, enum js_error error)
+static void complete_delete(const struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
     struct js_failure why = {0};
+    enum js_error error = has_target(c->table, t) ? JS_ERR_CLUSTER_NOT_AVAIL : outcome;
     if (error != JS_OK)
         js_fail(&why, error);
     js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL},
                 env_wall_ns(c->node->options.env));
 }
 
-static void check_commit(void *ctx)
+static void review(void *ctx)
 {
     struct clustered_deferred *e = ctx;
     struct js_clustered *c = e->clustered;
+    struct js_task *t = e->task;
     struct net_loop *l = c->node->api_loop;
-    bool committed = !has_target(c->table, e->task);
-    if (!committed && !has_target(js_clustered_table(c), e->task) && l->now < e->deadline) {
-        net_arm(l, &e->timer, e->deadline, check_commit, e);
+    bool deletes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
+    if (deletes && has_target(c->table, t) && !has_target(js_clustered_table(c), t) && l->now < e->deadline) {
+        net_arm(l, &e->timer, e->deadline, review, e);
         return;
     }
-    unlist(e);
-    complete(c, e->task, committed ? e->outcome : JS_ERR_CLUSTER_NOT_AVAIL);
+    struct clustered_deferred **at = &c->deferred;
+    while (*at != e)
+        at = &(*at)->next;
+    *at = e->next;
+    if (deletes)
+        complete_delete(c, t, e->outcome);
+    else
+        js_clustered_task(c->node, t);
     free(e);
+}
+
+/* Returns false on allocation failure. */
+static bool hold(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct clustered_deferred *e = malloc(sizeof *e);
+    if (e == NULL)
+        return false;
+    *e = (struct clustered_deferred){
+        .next = c->deferred, .clustered = c, .task = t, .deadline = deadline, .outcome = outcome};
+    c->deferred = e;
+    net_arm(c->node->api_loop, &e->timer, deadline, review, e);
+    return true;
+}
+
+bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
+{
+    int64_t deadline = c->led_since + TIMEOUT;
+    return c->node->api_loop->now < deadline && expects_more_servers(c) && hold(c, t, deadline, JS_OK);
 }
 
 void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
-    JS_ASSERT_API_LOOP(c->node);
-    struct net_loop *l = c->node->api_loop;
-    bool committed = !has_target(c->table, t);
-    struct clustered_deferred *e = committed ? NULL : hold(c, t);
-    if (e == NULL) {
-        complete(c, t, committed ? outcome : JS_ERR_CLUSTER_NOT_AVAIL);
-        return;
-    }
-    e->outcome = outcome;
-    e->deadline = l->now + COMMIT_TIMEOUT;
-    net_arm(l, &e->timer, e->deadline, check_commit, e);
+    if (!has_target(c->table, t) || !hold(c, t, c->node->api_loop->now + TIMEOUT, outcome))
+        complete_delete(c, t, outcome);
 }
 
-void js_clustered_wake_deletes(struct js_clustered *c)
+void js_clustered_wake_deferred(void *clustered)
 {
+    struct js_clustered *c = clustered;
     struct net_loop *l = c->node->api_loop;
     for (struct clustered_deferred *e = c->deferred; e != NULL; e = e->next) {
-        if (e->deadline == 0)
-            continue;
         net_disarm(l, &e->timer);
-        net_arm(l, &e->timer, l->now, check_commit, e);
+        net_arm(l, &e->timer, l->now, review, e);
     }
 }
 
 void js_clustered_drop_deferred(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
+    held_drop_all(&c->for_lead);
     while (c->deferred != NULL) { /* the API frees the tasks when it ends */
         struct clustered_deferred *e = c->deferred;
         c->deferred = e->next;

@@ -1,8 +1,9 @@
 /* clustered_deferred.h: holds requests that the meta leader cannot answer yet, for about four seconds at
  * most.
  *
- * A new cluster has a leader as soon as a quorum is there, but can place little until the last server is. And
- * the leader's table includes its proposals, so an asset that it lacks can return after an election.
+ * An elected leader is ready only after it has applied its first entry. A new cluster has a leader as soon as
+ * a quorum is there, but can place little until the last server is. And the leader's table includes its
+ * proposals, so an asset that it lacks can return after an election.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_DEFERRED_H
@@ -11,15 +12,22 @@
 #include "jetstream/api/api.h"
 #include "jetstream/node/clustered/clustered.h"
 
+/* Returns whether this server has won the meta group's election, and is not ready to lead yet. */
+bool js_clustered_is_elected(const struct js_clustered *);
+/* Holds a copy of a request that arrives in that state. Beyond the bound of HELD_FOR_LEAD it logs and drops
+ * it. */
+void js_clustered_await_lead(struct js_clustered *, const struct internal_msg *);
+/* Passes those requests to js_clustered_request again. Call it when the server is ready to lead. */
+void js_clustered_serve_as_leader(struct js_clustered *);
+
 /* Call it when a task has found no suitable peers. Returns true if more servers are expected; the task then
- * goes to js_clustered_task again soon. After false the caller must refuse the task. */
+ * goes to js_clustered_task again after the next change. After false the caller must refuse the task. */
 bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
 /* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */
 void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);
-/* Lets the held deletes check their outcome in the next turn. Call it when the table or its leader changes.
- */
-void js_clustered_wake_deletes(struct js_clustered *);
+/* Reviews the held tasks in the next turn. Call it when the table, its leader or a server's state changes. */
+void js_clustered_wake_deferred(void *clustered);
 /* Drops the held tasks without completing them, when the API loop stops. */
 void js_clustered_drop_deferred(struct js_clustered *);
 

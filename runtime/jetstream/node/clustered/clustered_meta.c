@@ -192,6 +192,8 @@ static void lead(struct js_clustered *c)
     meet(c, texts, &(struct peer_set){0});
     if (is_long(c))
         save_now(c, false);
+    if (c->lead != NULL)
+        js_clustered_serve_as_leader(c);
 }
 
 /* What was proposed and not committed never was. */
@@ -202,7 +204,7 @@ static void follow(struct js_clustered *c)
     meta_lead_free(c->lead);
     c->lead = NULL;
     js_clustered_rebuild_view(c, c->table);
-    js_clustered_wake_deletes(c);
+    js_clustered_wake_deferred(c);
 }
 
 /* ---- the group ---- */
@@ -228,6 +230,7 @@ static void run_note(struct net_task *t, struct net_loop *l)
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
             save_now(c, true);
             js_clustered_members_changed(c);
+            js_clustered_wake_deferred(c);
         }
         if (n->note == RAFT_NOTE_REMOVED)
             js_clustered_server_removed(c, n->peer);
@@ -256,7 +259,7 @@ static void fail(struct js_clustered *c, const struct js_failure *why)
 
 static void publish_index(struct js_clustered *c)
 {
-    js_clustered_wake_deletes(c);
+    js_clustered_wake_deferred(c);
     if (c->settled && !c->staging && !c->failed)
         atomic_store(&c->ordered_index, c->applied);
     js_stored_wake(c);
@@ -357,7 +360,8 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
 }
 
 const struct js_meta_upper js_clustered_upper = {
-    .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused}};
+    .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
+    .peers_changed = js_clustered_wake_deferred};
 
 /* ---- lifecycle ---- */
 

@@ -15,6 +15,7 @@
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/early.h"
 #include "jetstream/node/recovery/load.h"
 #include "jetstream/node/task.h"
 
@@ -453,6 +454,8 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
     struct meta_account *shown = meta_account(n->meta, a->account->name);
+    if (!c->settled && n->api_loop->now - n->began < JS_EARLY_NS)
+        js_early_begin(a);
     js_stored_wake(c);
     if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
         show_account(shown, js_clustered_table(c));

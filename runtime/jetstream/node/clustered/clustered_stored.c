@@ -8,6 +8,7 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/recovery/early.h"
 #include "jetstream/node/recovery/load.h"
 
 #define AGAIN INT64_C(250000000)
@@ -237,8 +238,13 @@ static void step(void *ctx)
         d->current = true;
         review_all(c);
     }
+    bool waits = js_adopt_step(c, d->current && reported) || !d->current;
+    if (!waits || l->now - c->node->began >= JS_EARLY_NS) {
+        for (struct js_account *a = c->node->accounts; a != NULL; a = a->next)
+            js_early_end(a);
+    }
     /* The timer repeats requests and announcements that may have been lost. */
-    if ((js_adopt_step(c, d->current && reported) || !d->current) && d->timer.slot == 0)
+    if (waits && d->timer.slot == 0)
         net_arm(l, &d->timer, l->now + AGAIN, step, c);
 }
 

@@ -8,6 +8,7 @@
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/early.h"
 #include "jetstream/node/recovery/preload.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
@@ -67,6 +68,11 @@ static void stream_opened(struct stream_goal *opening, enum stream_goal_result r
 
 static void open_stream(struct js_goal *g)
 {
+    struct hosted_stream *h = g->stream;
+    /* A stream that has subscribed early keeps its queue in either case. */
+    if (h->state == HOSTED_STREAM_PREPARED && !stream_config_equal(stream_config(h->engine), g->config))
+        (void)hosted_stream_close(h, false);
+    assert(h->engine == NULL || (h->state == HOSTED_STREAM_PREPARED && g->replica == NULL));
     g->opening = (struct stream_goal){.stream = g->stream,
                                       .shard = g->shard,
                                       .config = g->config,
@@ -74,7 +80,8 @@ static void open_stream(struct js_goal *g)
                                       .replica = g->replica,
                                       .consumers = g->consumers,
                                       .restored = g->restored,
-                                      .done = stream_opened};
+                                      .done = stream_opened,
+                                      .step = h->engine != NULL ? STREAM_GOAL_GROUP : STREAM_GOAL_SUBSCRIBE};
     stream_goal_reach(&g->opening);
 }
 
@@ -326,7 +333,9 @@ static struct hosted_stream *add_stream(const struct js_goal *g, struct js_accou
 {
     if (!names_reserve(&a->streams))
         return NULL;
-    struct hosted_stream *h = hosted_stream_new(js_node_next_shard(a->node), a, g->name);
+    struct hosted_stream *h = js_early_take(a, g);
+    if (h == NULL)
+        h = hosted_stream_new(js_node_next_shard(a->node), a, g->name);
     if (h != NULL)
         (void)names_put(&a->streams, slice_str(h->name), h); /* The room is reserved. */
     return h;

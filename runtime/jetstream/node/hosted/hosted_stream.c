@@ -237,14 +237,14 @@ static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
-    if (h->engine == NULL) {
+    if (h->engine == NULL || (h->deleted_at != 0 && l->came <= h->deleted_at)) {
         if (l->tag == TAG_PUBLISH)
             js_ingest_dequeued(h, l);
         if (l->traced != NULL)
             msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
         return true;
     }
-    if (!stream_ready(h->engine) || replica_is_leaving(h))
+    if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table)
         return false; /* resume_waiting offers the message again, also after the other refusals below. */
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
@@ -649,6 +649,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     js_refill_end(h);
     h->restored = NULL;
     atomic_store(&h->accepts_publishes, false);
+    if (destroy && h->awaits_table)
+        h->deleted_at = js_shard_now(h->shard);
     if (destroy)
         hosted_source_leave(h);
     hosted_source_close(h);

@@ -117,6 +117,10 @@ struct hosted_stream {
     struct js_refill *refill; /* refill.h */
     bool just_created;        /* a goal has opened it as R1 since the server started */
 
+    /* early.h */
+    bool awaits_table;  /* Its messages and prepared consumers wait, because a delete may be still to come. */
+    int64_t deleted_at; /* when that delete came (monotonic); a successor drops the messages up to then */
+
     /* goal.h */
     unsigned pending_creates; /* [API loop] goals in flight that may open it again */
     bool unwanted;            /* [API loop] its latest goal removes it */

@@ -57,7 +57,7 @@ void hosted_stream_resume(struct hosted_stream *h)
         struct net_task *task = take_task(&h->deferred);
         task->fn(task, h->shard->loop);
     }
-    if (!h->tasks_paused)
+    if (!h->tasks_paused && !h->awaits_table)
         hosted_consumers_drop_prepared(h); /* No task is left that could open them. */
 }
 

@@ -506,7 +506,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
     struct js_account *a = l->account;
     if (l->node->api_shard->stopped)
         return;
-    for (int i = 0; i < STREAMS_A_TURN && l->next < l->streams.count; i++) {
+    for (size_t i = 0; (i < STREAMS_A_TURN || l->node->has_clients) && l->next < l->streams.count; i++) {
         size_t at = l->next++;
         const char *name = l->streams.names[at];
         if (l->streams.is_dir[at] && name[0] == '.')
@@ -553,6 +553,9 @@ bool js_load_begin(struct js_account *a)
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             mark_unrecovered(a, l->streams.names[i]);
     }
-    net_post(n->api_loop, &l->post);
+    if (n->has_clients) /* A reload or a login waits for this task and the tasks that it posts. */
+        run_load(&l->post, n->api_loop);
+    else
+        net_post(n->api_loop, &l->post);
     return true;
 }

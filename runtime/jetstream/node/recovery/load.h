@@ -20,7 +20,7 @@ struct meta_stream;
 /* ---- a whole account ---- */
 
 /* Starts to recover the account's streams, and calls js_account_loaded after it has read all metadata.
- * Returns false on allocation failure. */
+ * On a server that has clients it reads all of it in this call. Returns false on allocation failure. */
 bool js_load_begin(struct js_account *);
 /* [also after the loops have ended] Frees the state of the account's recovery, if it has any. */
 void js_load_end(struct js_account *);

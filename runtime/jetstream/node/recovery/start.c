@@ -26,6 +26,7 @@ static void report(struct js_node *n, const char *failure)
 {
     js_ready_fn ready = n->ready;
     n->ready = NULL;
+    n->has_clients = true;
     if (ready != NULL)
         ready(n->ready_ctx, failure);
 }

@@ -1,0 +1,160 @@
+#include "jetstream/node/recovery/early.h"
+
+#include "jetstream/node/account.h"
+#include "jetstream/node/checks.h"
+#include "jetstream/node/hosted/goal.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/recovery/start.h"
+
+#include <stdlib.h>
+
+/* Each of the two tasks goes to the stream's loop and back, so `end` returns last. */
+struct early_stream {
+    struct net_task begin, end;
+    struct stream_goal goal; /* it owns the consumers */
+    struct stream_config config;
+    bool taken;
+};
+
+static void free_early(struct early_stream *e)
+{
+    js_load_free_consumers(e->goal.consumers);
+    stream_config_free(&e->config);
+    free(e);
+}
+
+static void run_subscribed(struct net_task *task, struct net_loop *l)
+{
+    struct js_node *n = CONTAINER_OF(task, struct early_stream, begin)->goal.shard->node;
+    (void)l;
+    n->subscribing--;
+    js_start_check_ready(n);
+}
+
+/* [stream's loop] */
+static void run_begin(struct net_task *task, struct net_loop *l)
+{
+    struct stream_goal *g = &CONTAINER_OF(task, struct early_stream, begin)->goal;
+    (void)l;
+    if (!g->shard->stopped) {
+        g->stream->awaits_table = true;
+        stream_goal_subscribe(g);
+    }
+    task->fn = run_subscribed;
+    net_post(g->shard->node->api_loop, task);
+}
+
+static void add(struct js_account *a, slice name)
+{
+    struct early_stream *e = calloc(1, sizeof *e);
+    int64_t created = e == NULL ? STORE_TIME_NONE : js_load_stream(a, name, &e->config);
+    if (created == STORE_TIME_NONE) {
+        free(e);
+        return;
+    }
+    bool wanted = e->config.num_replicas <= 1 && slice_eq(e->config.name, name) && names_reserve(&a->early);
+    struct hosted_stream *h = wanted ? hosted_stream_new(js_node_next_shard(a->node), a, name) : NULL;
+    if (h == NULL) {
+        free_early(e);
+        return;
+    }
+    (void)names_put(&a->early, e->config.name, e); /* The room is reserved. */
+    e->goal = (struct stream_goal){.stream = h,
+                                   .shard = h->shard,
+                                   .config = &e->config,
+                                   .created = created,
+                                   .consumers = js_load_read_consumers(a, name)};
+    e->begin.fn = run_begin;
+    a->node->subscribing++;
+    net_post(h->shard->loop, &e->begin);
+}
+
+void js_early_begin(struct js_account *a)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    char dir[DISK_PATH_MAX];
+    struct files_list list = {0};
+    /* clustered_stored.h reports a directory that cannot be read. */
+    if (root_path(&a->node->root, dir, "%.*s/streams", ROOT_TEXT(a->account->name)) &&
+        files_list_dir(a->node->root.disk, dir, &list) == STORE_OK) {
+        for (size_t i = 0; i < list.count; i++) {
+            slice name = slice_str(list.names[i]);
+            if (list.is_dir[i] && list.names[i][0] != '.' && names_get(&a->streams, name) == NULL &&
+                names_get(&a->early, name) == NULL)
+                add(a, name);
+        }
+    }
+    files_free_list(&list);
+}
+
+static void run_ended(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    free_early(CONTAINER_OF(task, struct early_stream, end));
+}
+
+/* [stream's loop] */
+static void run_end(struct net_task *task, struct net_loop *l)
+{
+    const struct early_stream *e = CONTAINER_OF(task, struct early_stream, end);
+    struct hosted_stream *h = e->goal.shard->stopped ? NULL : e->goal.stream;
+    (void)l;
+    if (h != NULL && e->taken) {
+        h->awaits_table = false;
+        internal_sub_resume(&h->box);
+        if (!h->tasks_paused) /* Otherwise the end of its tasks does this. */
+            hosted_consumers_drop_prepared(h);
+    } else if (h != NULL) {
+        (void)hosted_stream_close(h, false); /* It has no store that could fail. */
+        hosted_stream_release(h);
+    }
+    task->fn = run_ended;
+    net_post(e->goal.shard->node->api_loop, task);
+}
+
+static void end(struct js_account *a, slice name)
+{
+    struct early_stream *e = names_take(&a->early, name);
+    if (e->taken && names_get(&a->streams, name) != e->goal.stream)
+        e->goal.stream = NULL; /* It was removed meanwhile. */
+    e->end.fn = run_end;
+    net_post(e->goal.shard->loop, &e->end);
+}
+
+static bool same_subjects(const struct stream_config *a, const struct stream_config *b)
+{
+    bool same = a->subjects.count == b->subjects.count;
+    for (size_t i = 0; same && i < a->subjects.count; i++)
+        same = slice_eq(a->subjects.items[i], b->subjects.items[i]);
+    return same;
+}
+
+struct hosted_stream *js_early_take(struct js_account *a, const struct js_goal *g)
+{
+    struct early_stream *e = names_get(&a->early, g->name);
+    if (e == NULL)
+        return NULL;
+    if (e->taken || g->replica != NULL || g->created != e->goal.created ||
+        !same_subjects(&e->config, g->config)) {
+        end(a, g->name);
+        return NULL;
+    }
+    e->taken = true;
+    return e->goal.stream;
+}
+
+void js_early_end(struct js_account *a)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    while (a->early.count > 0)
+        end(a, a->early.items[a->early.count - 1].name);
+}
+
+void js_early_free(struct js_account *a)
+{
+    for (size_t i = 0; i < a->early.count; i++)
+        free_early(a->early.items[i].value);
+    free(a->early.items);
+}
