@@ -2,6 +2,7 @@
 
 #include "store/format/bytes.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,6 +50,7 @@ bool committed_add_state(struct committed_queue *q, uint64_t index, slice state)
 bool committed_entry_at(const struct committed *c, size_t *at, struct raft_entry *e)
 {
     const uint8_t *p = c->bytes + *at;
+    assert(!c->is_state && *at <= c->len);
     if (*at == c->len)
         return false;
     *e = (struct raft_entry){p[0], slice_make(p + HEAD, get_u32(p + 1))};
@@ -65,11 +67,13 @@ bool committed_entry(const struct committed *c, struct raft_entry *e)
 void committed_advance(struct committed *c, const struct raft_entry *e)
 {
     c->at += HEAD + e->data.len;
+    assert(c->at <= c->len);
 }
 
 void committed_drop(struct committed_queue *q)
 {
     struct committed *c = q->first;
+    assert(c != NULL);
     q->first = c->next;
     if (q->first == NULL)
         q->last = NULL;

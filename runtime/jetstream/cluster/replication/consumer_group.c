@@ -1,6 +1,7 @@
 /* The lifecycle, leadership, snapshots and turns of a consumer group. */
 #include "jetstream/cluster/replication/consumer_group_private.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define S             INT64_C(1000000000)
@@ -91,6 +92,7 @@ static bool open_ahead(struct consumer_group *g, int64_t now)
     const struct consumer_store_options o = {.policy = g->options.policy};
     struct consumer_state copy = {0};
     char why[64] = "";
+    assert(g->leads && g->ahead == NULL);
     if (consumer_store_open(&o, &g->ahead, why) != STORE_OK)
         return false;
     if (!consumer_store_has_state(g->options.state))
@@ -193,6 +195,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
     report(g); /* which may make us the leader */
     if (g->changed)
         take_lead(g, now);
+    assert(g->leads == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
     if (g->leads) {
         consumer_group_propose(g);
         consumer_group_release(g, now);

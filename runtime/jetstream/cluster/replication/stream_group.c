@@ -1,6 +1,7 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/cluster/replication/stream_group_private.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +35,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
 
 void stream_group_join(struct stream_group *g, struct stream *s)
 {
+    assert(g->stream == NULL && !g->leads);
     g->stream = s;
     g->losses = stream_losses(s);
 }
@@ -288,6 +290,7 @@ static void found(struct stream_group *g, int64_t now)
 {
     uint8_t *state = NULL;
     size_t len = 0;
+    assert(g->leads && !g->alone);
     if (group_encode(g, &state, &len) == STORE_OK) {
         const struct raft_entry e = {RAFT_SNAPSHOT, slice_make(state, len)};
         (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
@@ -299,6 +302,7 @@ static void found(struct stream_group *g, int64_t now)
 /* All before our first entry is applied, and nobody else proposes: the numbers go on from here. */
 static void take_lead(struct stream_group *g, int64_t now)
 {
+    assert(g->changed && stream_ready(g->stream));
     if (g->alone && g->will_lead) {
         if (!stream_set_log(g->stream, stream_group_log(g), now))
             return; /* in a later turn */
@@ -345,6 +349,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     bool more = false;
     if (g->stream == NULL)
         return;
+    assert(!g->alone || (g->adopted && !g->leads)); /* A leader proposes every change. */
     if (stream_losses(g->stream) != g->losses && !g->alone)
         group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
     if (stream_ready(g->stream)) {

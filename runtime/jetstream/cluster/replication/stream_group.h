@@ -120,6 +120,10 @@ void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
 /* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
  */
 void stream_group_new_leader(struct stream_group *);
+/* Ends a catch-up that no replica can serve, because damage has cut the end off the files of each. Marks what
+ * is missing as damage, so that the repair engine collects what each peer still has. Does nothing when no
+ * catch-up runs, or when the file store fails. */
+void stream_group_abandon_catchup(struct stream_group *, int64_t now);
 /* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
  * leader. */
 void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);

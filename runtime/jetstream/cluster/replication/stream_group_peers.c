@@ -1,5 +1,6 @@
 /* Runs a stream group's catch-ups: its own fetch, and its feeds for other replicas. */
 #include "jetstream/cluster/replication/stream_group_private.h"
+#include "store/repair.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,20 @@ void group_fetch(struct stream_group *g, uint64_t last, uint64_t min_applied, in
 {
     g->sink.pause(g->sink.ctx, true);
     catchup_fetch_begin(&g->fetch, &g->link, g->stream, g->self, last, min_applied, now);
+}
+
+void stream_group_abandon_catchup(struct stream_group *g, int64_t now)
+{
+    uint64_t last = group_state(g).last;
+    if (!catchup_fetch_runs(&g->fetch) || g->fetch.last <= last)
+        return;
+    const struct stream_entry skip = {.kind = STREAM_SKIP, .seq = last + 1, .count = g->fetch.last - last};
+    if (store_repair_mark_lost_tail(stream_store(g->stream), g->fetch.last) != STORE_OK ||
+        stream_apply(g->stream, &skip, now, NULL) != STREAM_APPLIED)
+        return;
+    catchup_fetch_end(&g->fetch);
+    g->sink.pause(g->sink.ctx, false);
+    g->sink.wake(g->sink.ctx);
 }
 
 void stream_group_new_leader(struct stream_group *g)

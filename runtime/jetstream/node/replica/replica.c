@@ -390,7 +390,7 @@ static bool awaits_consumers(struct replica *r, int64_t now)
     return r->awaited > 0;
 }
 
-/* Before the cluster can hear that we are the last one, and take the log away. */
+/* Tells the stream when it is the only member, before the meta leader can learn that and delete the log. */
 static void follow_members(struct replica *r)
 {
     struct raft_status s;

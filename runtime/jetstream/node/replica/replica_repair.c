@@ -1,6 +1,5 @@
 #include "jetstream/node/replica/replica_repair.h"
 
-#include "jetstream/cluster/replication/stream_group_lost.h"
 #include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
