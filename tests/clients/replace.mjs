@@ -2,6 +2,9 @@
 //
 //     SERVER_UNDER_TEST=build/release/midge NATS_SERVER=build/peer/nats-server node tests/clients/replace.mjs
 //
+// If EARLIER_RELEASE names the program of an earlier release of midge, a cluster of those is upgraded in the same way,
+// and then goes to the Go server.
+//
 // Each server goes on with the folder, the configuration and the ports of the one before. No acknowledged message of a
 // stream with three replicas is lost (cluster.mjs), and none at all between clients of the two other servers.
 import assert from 'node:assert/strict';
@@ -42,18 +45,21 @@ async function replace(peers, i, program, jsm) {
     await peers[i].restart();
     assert.equal(await isMidge(peers[i].port), program !== go);
     await until(`s${i} has everything again`, isWhole(jsm));
-    console.log(`  s${i} is ${program === go ? 'a Go server' : 'midge'} now; ${await stop()} messages went between the others`);
+    console.log(`  s${i} is ${program === go ? 'a Go server' : program} now; ${await stop()} messages went between the others`);
 }
 
-const tests = {
-    'a loaded cluster moves from the Go server to midge and back': () =>
-        withCluster([go, go, go], (peers) =>
-            loseNothing(peers, async (jsm) => {
-                for (const program of [process.env.SERVER_UNDER_TEST, go]) {
-                    for (const i of [0, 1, 2])
-                        await replace(peers, i, program, jsm);
-                }
-            })),
-};
+// The cluster begins with the first program, and takes on each of the others.
+const moves = (first, ...later) => () =>
+    withCluster([first, first, first], (peers) =>
+        loseNothing(peers, async (jsm) => {
+            for (const program of later) {
+                for (const i of [0, 1, 2])
+                    await replace(peers, i, program, jsm);
+            }
+        }));
 
-await runAll(tests, 280000);
+const { SERVER_UNDER_TEST: midge, EARLIER_RELEASE: earlier } = process.env;
+await runAll({
+    'a loaded cluster moves from the Go server to midge and back': moves(go, midge, go),
+    ...(earlier ? { 'a loaded cluster of an earlier release is upgraded, and moves to the Go server': moves(earlier, midge, go) } : {}),
+}, 280000);

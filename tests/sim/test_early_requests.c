@@ -64,7 +64,7 @@ static void a_stream_that_was_created_again_does_not_get_them(void)
     struct sim_client *c = start_alone(server);
     rig_isolate(&rig, server, false);
     rig_run(&rig, 8 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(strstr(sim_client_sync(c), "MSG "));
+    CU_ASSERT_PTR_NULL(strstr(sim_client_sync(c), "MSG _A.1 ")); /* The publish gets no ack. */
     expect(server, "s.a", "new", "\"seq\":1");
     expect(server, NEXT, "1", "NATS/1.0 503");
     rig_close(&rig);
