@@ -199,11 +199,11 @@ static bool is_internal(slice name)
 
 static void run_ls(void)
 {
-    slice filter = flags_apply(SLICE_LIT("{}")), names = SLICE_LIT("[]");
+    slice filter = flags_apply(SLICE_LIT("{}"));
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
     if (flag_on("names") || flag_on("json")) { /* the `nats` tool prints names, too */
-        names = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), filter, "streams");
+        slice names = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), filter, "streams");
         codec_json_array(&all);
         for (struct json_walk w = json_walk_of(names); json_next(&w);) {
             slice name = json_get_text(w.value, "");

@@ -3,7 +3,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.c)
 midge_warnings_for(${sources})
 add_executable(midge-creds ${sources})
 target_include_directories(midge-creds PRIVATE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime)
-target_link_libraries(midge-creds PRIVATE midge-identity midge-codec)
+target_link_libraries(midge-creds PRIVATE midge-commands)
 set_target_properties(midge-creds PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 if(MIDGE_TESTS)

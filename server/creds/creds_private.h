@@ -4,8 +4,9 @@
  *    operator.seed, operator.jwt          the operator
  *    NAME/account.seed, NAME/account.jwt  an account
  *    NAME/USER.creds                      a user's credentials, for clients
+ *    NAME/USER.pub                        the public keys that this user has had, one on each line
  *
- * Seeds and credentials have mode 0600 and are never overwritten. The program has one thread, and every text
+ * Seeds and credentials have mode 0600, and no seed is replaced. The program has one thread, and every text
  * and token that a function returns lives until it exits. No function returns an error: each calls die. */
 #ifndef SERVER_CREDS_CREDS_PRIVATE_H
 #define SERVER_CREDS_CREDS_PRIVATE_H
@@ -67,6 +68,18 @@ slice json_append(slice array, slice value);
 __attribute__((format(printf, 1, 2))) slice format(const char *fmt, ...);
 /* Returns `text` as a JSON string. */
 slice json_text(slice text);
+
+/* ---- users.c ---- */
+/* Writes a user's credentials and records its public key. Returns the path of the credentials. */
+const char *write_user(const char *account, const char *user, const struct key *k, slice token, bool fresh);
+/* Returns the public keys of a user that is given by its name or its key, for next_key. */
+slice user_keys(const char *account, const char *user);
+slice next_key(slice *keys);
+/* `lifetime` is in seconds; 0 keeps that of the present JWT. */
+void renew_user(const char *account, const char *user, int64_t lifetime);
+void list_account(const char *name);
+/* Calls `each` for the entries of a subdirectory, or of the operator's directory for "", in order. */
+void each_name(const char *directory, void (*each)(const char *directory, const char *name));
 
 /* show.c: prints a description of the JWT in `text` to stdout. */
 void show_jwt(slice text);

@@ -2,14 +2,19 @@
 #include "server/creds/creds_private.h"
 
 #include "identity/check.h"
+#include "server/cli/json.h"
+#include "server/cli/push.h"
 
-#include <dirent.h>
+#include <errno.h>
 #include <getopt.h>
+#include <limits.h>
 #include <midge/duration.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #define UNLIMITED                                                                                           \
     "{\"subs\":-1,\"data\":-1,\"payload\":-1,\"imports\":-1,\"exports\":-1,\"wildcards\":true,\"conn\":-1," \
@@ -22,7 +27,10 @@ static const char usage[] =
     "  operator NAME          a new operator, with its system account SYS and that account's user admin\n"
     "  account NAME           a new account, or a change of one\n"
     "  user ACCOUNT NAME      a new user: ACCOUNT/NAME.creds is for its client\n"
-    "  revoke ACCOUNT NAME    revoke the JWTs issued to a user so far\n"
+    "  ls [ACCOUNT]           list the accounts and their users\n"
+    "  renew ACCOUNT NAME     issue a user's JWT again, for --expires or for its last lifetime\n"
+    "  revoke ACCOUNT USER... revoke the JWTs issued so far to users, named or given by their public keys\n"
+    "  push [ACCOUNT...]      send accounts to the servers; see midge creds push --help\n"
     "  config                 print the lines for the server's configuration\n"
     "  show FILE              explain a JWT, a credentials file or a seed (- is the standard input)\n"
     "  key KIND               print a new key: user, account, operator, server or curve\n\n"
@@ -36,15 +44,19 @@ static const char usage[] =
     "      --memory N         bytes of JetStream in memory\n"
     "      --export-stream SUBJECT, --export-service SUBJECT\n"
     "      --import-stream ACCOUNT:SUBJECT, --import-service ACCOUNT:SUBJECT\n"
+    "      --remove-export SUBJECT, --remove-import ACCOUNT:SUBJECT\n"
+    "Options of account and user:\n"
+    "      --tag TAG          add a tag, such as rate_limit.msgs:100; it replaces those that match it up to "
+    "the colon\n"
     "Options of user:\n"
     "      --publish SUBJECT, --subscribe SUBJECT, --no-publish SUBJECT, --no-subscribe SUBJECT\n"
-    "                         permissions (default: everything); each may be repeated\n"
+    "                         permissions (default: everything); each may be repeated, or have commas\n"
     "      --expires TIME     from now on: 30d, 12h, 30m\n"
     "      --bearer           the JWT alone is enough to log in, without the key\n"
     "Options of config:\n"
     "      --resolver DIR     keep accounts in this directory, where they can be changed while the server "
     "runs\n\n"
-    "Files with seeds have mode 0600 and are never overwritten.\n";
+    "Files with seeds have mode 0600, and no seed is ever replaced.\n";
 
 enum {
     OPT_CONNECTIONS = 256,
@@ -56,6 +68,9 @@ enum {
     OPT_EXPORT_SERVICE,
     OPT_IMPORT_STREAM,
     OPT_IMPORT_SERVICE,
+    OPT_REMOVE_EXPORT,
+    OPT_REMOVE_IMPORT,
+    OPT_TAG,
     OPT_PUBLISH,
     OPT_SUBSCRIBE,
     OPT_NO_PUBLISH,
@@ -77,6 +92,9 @@ static const struct option options[] = {
     {"export-service", required_argument, NULL, OPT_EXPORT_SERVICE},
     {"import-stream", required_argument, NULL, OPT_IMPORT_STREAM},
     {"import-service", required_argument, NULL, OPT_IMPORT_SERVICE},
+    {"remove-export", required_argument, NULL, OPT_REMOVE_EXPORT},
+    {"remove-import", required_argument, NULL, OPT_REMOVE_IMPORT},
+    {"tag", required_argument, NULL, OPT_TAG},
     {"publish", required_argument, NULL, OPT_PUBLISH},
     {"subscribe", required_argument, NULL, OPT_SUBSCRIBE},
     {"no-publish", required_argument, NULL, OPT_NO_PUBLISH},
@@ -173,16 +191,33 @@ static int64_t lifetime(const char *text)
     return ns / 1000000000;
 }
 
-/* Adds a subject to the list `rule` (allow or deny) of `side` (pub or sub). */
-static slice with_rule(slice nats, const char *side, const char *rule, const char *subject)
+/* Adds subjects, which have commas between them, to the list `rule` (allow or deny) of `side` (pub or sub).
+ */
+static slice with_rule(slice nats, const char *side, const char *rule, const char *subjects)
 {
     slice rules = json_member(nats, side);
-    check_rule(subject, strcmp(side, "sub") == 0);
     if (rules.len == 0)
         rules = SLICE_LIT("{}");
-    return json_with(
-        nats, side,
-        json_with(rules, rule, json_append(json_member(rules, rule), json_text(slice_str(subject)))));
+    for (const char *at = subjects, *end; at != NULL;
+         at = *end == ',' ? end + 1 + strspn(end + 1, " ") : NULL) {
+        end = strchrnul(at, ',');
+        slice subject = format("%.*s", (int)(end - at), at);
+        check_rule((const char *)subject.ptr, strcmp(side, "sub") == 0);
+        rules = json_with(rules, rule, json_append(json_member(rules, rule), json_text(subject)));
+    }
+    return json_with(nats, side, rules);
+}
+
+static slice with_tag(slice nats, const char *tag)
+{
+    size_t name = (size_t)(strchrnul(tag, ':') - tag);
+    slice tags = SLICE_EMPTY;
+    for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
+        slice old = json_get_text(w.value, "");
+        if (!slice_eq_str(old, tag) && (tag[name] == '\0' || !slice_starts(old, slice_make(tag, name + 1))))
+            tags = json_append(tags, w.value);
+    }
+    return json_with(nats, "tags", json_append(tags, json_text(slice_str(tag))));
 }
 
 static slice apply_user(slice nats, const struct given *g, int64_t *expires)
@@ -196,6 +231,8 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
         return with_rule(nats, "sub", "allow", g->value);
     case OPT_NO_SUBSCRIBE:
         return with_rule(nats, "sub", "deny", g->value);
+    case OPT_TAG:
+        return with_tag(nats, g->value);
     case OPT_BEARER:
         return json_with(nats, "bearer_token", SLICE_LIT("true"));
     default:
@@ -215,23 +252,22 @@ static void make_user(const struct call *c, const char *account, const char *use
         die("there is no account %s here", account);
     struct key by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT),
                k = new_key(CODEC_NKEY_USER);
-    slice token = sign(&by, slice_str(k.public), slice_str(user), expires, nats), seed = seed_text(&k);
-    slice text = format("-----BEGIN NATS USER JWT-----\n"
-                        "%.*s\n"
-                        "------END NATS USER JWT------\n\n"
-                        "Anyone who has the following seed can log in as this user. Keep it secret.\n\n"
-                        "-----BEGIN USER NKEY SEED-----\n"
-                        "%.*s------END USER NKEY SEED------\n",
-                        (int)token.len, (const char *)token.ptr, (int)seed.len, (const char *)seed.ptr);
-    const char *path = path_to(account, (const char *)format("%s.creds", user).ptr);
+    slice token = sign(&by, slice_str(k.public), slice_str(user), expires, nats);
     check_signed(token);
-    write_text(path, text, true, true);
-    printf("user %s of %s: %s\n", user, account, path);
+    printf("user %s of %s: %s\n", user, account, write_user(account, user, &k, token, true));
+}
+
+static void run_renew(const struct call *c)
+{
+    only(c, OPT_EXPIRES, OPT_EXPIRES);
+    renew_user(checked_name("an account", operand(c, 0, "the account")),
+               checked_name("a user", operand(c, 1, "the user's name")),
+               c->count > 0 ? lifetime(c->given[c->count - 1].value) : 0);
 }
 
 static void run_user(const struct call *c)
 {
-    only(c, OPT_PUBLISH, OPT_BEARER);
+    only(c, OPT_TAG, OPT_BEARER);
     make_user(c, checked_name("an account", operand(c, 0, "the account")),
               checked_name("a user", operand(c, 1, "the user's name")));
 }
@@ -281,12 +317,40 @@ static slice export_of(const char *text, const char *type)
                   (const char *)subject.ptr, (int)subject.len, (const char *)subject.ptr, type);
 }
 
+/* Removes the exports of SUBJECT, or the imports of ACCOUNT:SUBJECT. */
+static slice without_share(slice nats, const char *text, bool import)
+{
+    const char *list = import ? "imports" : "exports", *colon = import ? strchr(text, ':') : NULL;
+    slice account = colon == NULL ? SLICE_EMPTY : format("%.*s", (int)(colon - text), text),
+          left = SLICE_LIT("[]");
+    bool found = false;
+    if (import && account.len == 0)
+        die("an import is ACCOUNT:SUBJECT");
+    if (import && !codec_nkey_is(account, CODEC_NKEY_ACCOUNT))
+        account = read_jwt_file(path_to(checked_name("an account", (const char *)account.ptr), "account.jwt"))
+                      ->subject;
+    for (struct json_walk w = json_walk_of(json_member(nats, list)); json_next(&w);) {
+        if (slice_eq_str(json_get_text(w.value, "subject"), import ? colon + 1 : text) &&
+            slice_eq(json_get_text(w.value, "account"), account))
+            found = true;
+        else
+            left = json_append(left, w.value);
+    }
+    if (!found)
+        die("the account has no %s \"%s\"", import ? "import" : "export", text);
+    return json_with(nats, list, left);
+}
+
 static slice apply_account(slice nats, const struct given *g)
 {
     static const char *const limits[] = {"conn", "payload", "subs", "disk_storage", "mem_storage"};
     if (g->id <= OPT_MEMORY)
         return json_with(nats, "limits",
                          json_with(json_member(nats, "limits"), limits[g->id - OPT_CONNECTIONS], number(g)));
+    if (g->id == OPT_TAG)
+        return with_tag(nats, g->value);
+    if (g->id == OPT_REMOVE_EXPORT || g->id == OPT_REMOVE_IMPORT)
+        return without_share(nats, g->value, g->id == OPT_REMOVE_IMPORT);
     bool import = g->id >= OPT_IMPORT_STREAM;
     const char *type = g->id == OPT_EXPORT_STREAM || g->id == OPT_IMPORT_STREAM ? "stream" : "service";
     const char *list = import ? "imports" : "exports";
@@ -332,26 +396,48 @@ static void make_account(const struct call *c, const char *name)
 
 static void run_account(const struct call *c)
 {
-    only(c, OPT_CONNECTIONS, OPT_IMPORT_SERVICE);
+    only(c, OPT_CONNECTIONS, OPT_TAG);
     make_account(c, checked_name("an account", operand(c, 0, "the account's name")));
 }
 
 static void run_revoke(const struct call *c)
 {
-    const char *account = checked_name("an account", operand(c, 0, "the account")),
-               *user = checked_name("a user", operand(c, 1, "the user's name"));
+    const char *account = checked_name("an account", operand(c, 0, "the account"));
+    operand(c, 1, "the user's name");
     only(c, 0, 0);
-    struct jwt *t = read_claims(path_to(account, "account.jwt")),
-               *who = read_jwt_file(path_to(account, (const char *)format("%s.creds", user).ptr));
+    struct jwt *t = read_claims(path_to(account, "account.jwt"));
     slice revoked = json_member(t->generic.json, "revocations");
-    revoked =
-        json_with(revoked.len == 0 ? SLICE_LIT("{}") : revoked,
-                  (const char *)format("%.*s", (int)who->subject.len, (const char *)who->subject.ptr).ptr,
-                  format("%lld", (long long)time(NULL)));
+    for (int i = 1; i < c->operand_count; i++) {
+        for (slice keys = user_keys(account, c->operands[i]); keys.len > 0;) {
+            slice key = next_key(&keys);
+            revoked = json_with(revoked.len == 0 ? SLICE_LIT("{}") : revoked,
+                                (const char *)format("%.*s", (int)key.len, (const char *)key.ptr).ptr,
+                                format("%lld", (long long)time(NULL)));
+        }
+    }
     keep_account(account,
                  sign_account(account, t->subject, json_with(t->generic.json, "revocations", revoked)));
-    printf("user %s of %s is revoked as soon as servers have %s\n", user, account,
-           path_to(account, "account.jwt"));
+    for (int i = 1; i < c->operand_count; i++)
+        printf("user %s of %s is revoked as soon as servers have %s\n", c->operands[i], account,
+               path_to(account, "account.jwt"));
+}
+
+static void list_if_account(const char *directory, const char *name)
+{
+    (void)directory;
+    if (exists(path_to(name, "account.jwt")))
+        list_account(name);
+}
+
+static void run_ls(const struct call *c)
+{
+    only(c, 0, 0);
+    if (c->operand_count > 0)
+        list_account(checked_name("an account", c->operands[0]));
+    else if (!exists(path_to("operator.jwt", NULL)))
+        die("there is no operator here");
+    else
+        each_name("", list_if_account);
 }
 
 /* ---- operators ---- */
@@ -385,6 +471,48 @@ static void print_account(const char *name)
            (const char *)text.ptr);
 }
 
+static void preload_account(const char *directory, const char *name)
+{
+    (void)directory;
+    if (exists(path_to(name, "account.jwt")))
+        print_account(name);
+}
+
+static const char *resolver_dir;
+
+/* A JWT that the resolver has already may be newer, and stays. */
+static void give_to_resolver(const char *directory, const char *name)
+{
+    (void)directory;
+    if (!exists(path_to(name, "account.jwt")))
+        return;
+    slice key = read_jwt_file(path_to(name, "account.jwt"))->subject;
+    const char *path =
+        (const char *)format("%s/%.*s.jwt", resolver_dir, (int)key.len, (const char *)key.ptr).ptr;
+    if (!exists(path))
+        write_text(path, jwt_in_file(read_text(path_to(name, "account.jwt")), NULL), true, true);
+}
+
+/* The resolver gets the accounts as files. In the configuration they would go stale, and a server with
+ * another directory would start without their revocations. */
+static void print_resolver(const char *dir)
+{
+    const char *here = dir[0] == '/' ? "" : kept(getcwd(NULL, 0));
+    if (here == NULL)
+        die("the current directory has no name");
+    resolver_dir = (const char *)format("%s%s%s", here, dir[0] == '/' ? "" : "/", dir).ptr;
+    if (strpbrk(resolver_dir, "\"\\\n") != NULL)
+        die("the resolver's directory must not have a quote, a backslash or a newline in its path");
+    if ((mkdir(resolver_dir, 0700) == 0 || errno == EEXIST) && access(resolver_dir, W_OK) == 0)
+        each_name("", give_to_resolver);
+    else
+        fprintf(stderr,
+                "midge creds: warning: %s cannot be written here; run `midge creds push` after the server's "
+                "start\n",
+                resolver_dir);
+    printf("resolver: { type: full, dir: \"%s\", allow_delete: true }\n", resolver_dir);
+}
+
 static void run_config(const struct call *c)
 {
     only(c, OPT_RESOLVER, OPT_RESOLVER);
@@ -394,19 +522,14 @@ static void run_config(const struct call *c)
     printf("operator: %.*s\nsystem_account: %.*s\n", (int)text.len, (const char *)text.ptr, (int)system.len,
            (const char *)system.ptr);
     if (c->count > 0)
-        printf("resolver: { type: full, dir: \"%s\", allow_delete: true }\n", c->given[c->count - 1].value);
+        print_resolver(c->given[c->count - 1].value);
     else
         printf("resolver: MEMORY\n");
     printf("resolver_preload: {\n");
-    struct dirent **names;
-    int count = scandir(path_to("", NULL), &names, NULL, alphasort);
-    for (int i = 0; i < count; i++) {
-        if (names[i]->d_name[0] != '.' && exists(path_to(names[i]->d_name, "account.jwt")))
-            print_account(names[i]->d_name);
-        free(names[i]);
-    }
-    if (count >= 0)
-        free(names);
+    if (c->count > 0)
+        preload_account("", SYSTEM);
+    else
+        each_name("", preload_account);
     printf("}\n");
 }
 
@@ -478,12 +601,31 @@ static void run_show(const struct call *c)
 static const struct {
     const char *name;
     void (*run)(const struct call *c);
-} commands[] = {
-    {"operator", run_operator}, {"account", run_account}, {"user", run_user}, {"revoke", run_revoke},
-    {"config", run_config},     {"show", run_show},       {"key", run_key}};
+    int operands; /* at most */
+} commands[] = {{"operator", run_operator, 1},
+                {"account", run_account, 1},
+                {"user", run_user, 2},
+                {"ls", run_ls, 1},
+                {"list", run_ls, 1},
+                {"renew", run_renew, 2},
+                {"revoke", run_revoke, INT_MAX},
+                {"config", run_config, 0},
+                {"show", run_show, 1},
+                {"key", run_key, 1}};
+
+/* Push has the options of the client commands, so it is found before they are read. */
+static bool is_push(int argc, char **argv)
+{
+    int i = 1;
+    while (i < argc && argv[i][0] == '-')
+        i += strcmp(argv[i], "-d") == 0 || strcmp(argv[i], "--dir") == 0 ? 2 : 1;
+    return i < argc && strcmp(argv[i], "push") == 0;
+}
 
 int main(int argc, char **argv)
 {
+    if (is_push(argc, argv))
+        return push_main(argc - 1, argv + 1);
     struct call c = {.given = kept(calloc((size_t)argc, sizeof *c.given))};
     int id;
     while (c.given != NULL && (id = getopt_long(argc, argv, "d:h", options, NULL)) != -1) {
@@ -507,6 +649,9 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         if (strcmp(commands[i].name, argv[optind]) != 0)
             continue;
+        if (c.operand_count > commands[i].operands)
+            die("unexpected \"%s\": repeat an option for each of its values, and see midge creds --help",
+                c.operands[commands[i].operands]);
         commands[i].run(&c);
         return fflush(stdout) == 0 ? 0 : 1;
     }

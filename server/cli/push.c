@@ -1,0 +1,96 @@
+#include "server/cli/push.h"
+
+#include "identity/jwt.h"
+#include "server/cli/commands.h"
+#include "server/cli/connection.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/settings.h"
+
+#include <glob.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define GATHER_PAUSE (CLI_SECOND / 4) /* without a further reply, all resolvers have answered */
+
+static const struct flag flags[] = {
+    {"dir d", FLAG_TEXT, "DIR", NULL, "the operator's directory (the current one)"},
+    FLAGS_END,
+};
+
+static slice read_account(const char *name)
+{
+    const char *path =
+        cli_str(cli_format("%s/%s/account.jwt", flag_given("dir") ? flag_text("dir") : ".", name));
+    if (access(path, F_OK) != 0)
+        cli_fail(CLI_NOT_FOUND, "there is no account %s: %s is missing", name, path);
+    return jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
+}
+
+static void push(const char *name)
+{
+    slice inbox = connection_inbox();
+    struct nats_message m;
+    unsigned servers = 0;
+    connection_publish(SLICE_LIT("$SYS.REQ.CLAIMS.UPDATE"), inbox, SLICE_EMPTY, read_account(name));
+    for (int64_t deadline = connection_deadline(); connection_await(inbox, &m, deadline) && m.status == 0;
+         deadline = cli_now() + GATHER_PAUSE) {
+        if (json_get(m.payload, "data").len == 0)
+            cli_fail(CLI_FAILED, "server %.*s has refused account %s: %.*s",
+                     CLI_S(json_get_text(m.payload, "server.name")), name,
+                     CLI_S(json_get_text(m.payload, "error.description")));
+        servers++;
+    }
+    if (servers == 0)
+        cli_fail(
+            CLI_NO_REPLY,
+            "no server has taken account %s: that needs a full resolver, and a user of the system account",
+            name);
+    output_line("account %s was pushed to %u server%s", name, servers, servers == 1 ? "" : "s");
+}
+
+static void push_all(const char *directory)
+{
+    glob_t found;
+    if (glob(cli_str(cli_format("%s/*/account.jwt", directory)), 0, NULL, &found) != 0)
+        cli_fail(CLI_NOT_FOUND, "%s has no accounts", directory);
+    size_t count = found.gl_pathc;
+    const char **names = cli_alloc(count * sizeof *names);
+    for (size_t i = 0; i < count; i++) {
+        *strrchr(found.gl_pathv[i], '/') = '\0';
+        names[i] = cli_str(slice_str(strrchr(found.gl_pathv[i], '/') + 1));
+    }
+    globfree(&found);
+    for (size_t i = 0; i < count; i++)
+        push(names[i]);
+}
+
+static void run_push(void)
+{
+    const char *directory = flag_given("dir") ? flag_text("dir") : ".";
+    const char *admin = cli_str(cli_format("%s/SYS/admin.creds", directory));
+    if (!flag_given("context") && !flag_given("jwt") && access(admin, R_OK) == 0 &&
+        setenv("NATS_CREDS", admin, 0) != 0)
+        cli_fail(CLI_FAILED, "out of memory");
+    settings_get();
+    for (size_t i = 0; i < operand_count(); i++)
+        read_account(operand(i)); /* a mistyped name pushes nothing */
+    for (size_t i = 0; i < operand_count(); i++)
+        push(operand(i));
+    if (operand_count() == 0)
+        push_all(directory);
+}
+
+int push_main(int argc, char **argv)
+{
+    static const struct command commands[] = {{"push", "[ACCOUNT...]", run_push, flags, NULL,
+                                               "Send the JWTs of these accounts, or of all, to the servers. "
+                                               "It logs in with SYS/admin.creds by default.",
+                                               NULL},
+                                              COMMANDS_END};
+    static const struct command top = {"midge creds", "", NULL, flags, NULL, "Manage credentials.", commands};
+    arguments_parse(argc, argv, &top, connection_flags)->run();
+    connection_close();
+    output_flush();
+    return 0;
+}

@@ -1,0 +1,142 @@
+/* The life of a user's credentials after `midge creds user`: listing, renewing and revoking. */
+#include "server/creds/creds_private.h"
+
+#include "base/time_text.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char *user_file(const char *account, const char *user, const char *suffix)
+{
+    return path_to(account, (const char *)format("%s%s", user, suffix).ptr);
+}
+
+const char *write_user(const char *account, const char *user, const struct key *k, slice token, bool fresh)
+{
+    slice seed = seed_text(k);
+    slice text = format("-----BEGIN NATS USER JWT-----\n"
+                        "%.*s\n"
+                        "------END NATS USER JWT------\n\n"
+                        "Anyone who has the following seed can log in as this user. Keep it secret.\n\n"
+                        "-----BEGIN USER NKEY SEED-----\n"
+                        "%.*s------END USER NKEY SEED------\n",
+                        (int)token.len, (const char *)token.ptr, (int)seed.len, (const char *)seed.ptr);
+    const char *keys = user_file(account, user, ".pub");
+    slice earlier = exists(keys) ? read_text(keys) : slice_str("");
+    write_text(user_file(account, user, ".creds"), text, true, fresh);
+    if (strstr((const char *)earlier.ptr, k->public) == NULL)
+        write_text(keys, format("%s%s\n", (const char *)earlier.ptr, k->public), false, false);
+    return user_file(account, user, ".creds");
+}
+
+slice user_keys(const char *account, const char *user)
+{
+    if (codec_nkey_is(slice_str(user), CODEC_NKEY_USER))
+        return format("%s\n", user);
+    const char *creds = user_file(account, checked_name("a user", user), ".creds"),
+               *pub = user_file(account, user, ".pub");
+    slice keys = exists(pub) ? read_text(pub) : slice_str("");
+    if (!exists(creds) && keys.len == 0)
+        die("there is no user %s of %s here; name its public key instead", user, account);
+    if (!exists(creds))
+        return keys;
+    slice key = read_jwt_file(creds)->subject;
+    return memmem(keys.ptr, keys.len, key.ptr, key.len) != NULL
+               ? keys
+               : format("%s%.*s\n", (const char *)keys.ptr, (int)key.len, (const char *)key.ptr);
+}
+
+slice next_key(slice *keys)
+{
+    slice key = slice_first(*keys, CODEC_NKEY_PUBLIC);
+    if (!codec_nkey_is(key, CODEC_NKEY_USER))
+        die("a .pub file has something else than a user's public key on each line");
+    *keys = slice_from(*keys, CODEC_NKEY_PUBLIC + 1);
+    return key;
+}
+
+/* `issued` is in Unix seconds. */
+static bool is_revoked(const char *account, slice key, int64_t issued)
+{
+    const struct claim_revocations *r = &read_jwt_file(path_to(account, "account.jwt"))->account.revocations;
+    for (size_t i = 0; i < r->count; i++) {
+        if (r->items[i].at >= issued &&
+            (slice_eq(r->items[i].key, key) || slice_eq_str(r->items[i].key, "*")))
+            return true;
+    }
+    return false;
+}
+
+void renew_user(const char *account, const char *user, int64_t lifetime)
+{
+    const char *path = user_file(account, user, ".creds");
+    enum codec_nkey_kind kind;
+    uint8_t secret[CODEC_NKEY_KEY];
+    slice seed;
+    jwt_in_file(read_text(path), &seed);
+    const struct jwt *old = read_claims(path);
+    if (!codec_nkey_decode_seed(seed, &kind, secret) || kind != CODEC_NKEY_USER)
+        die("%s has no seed of a user", path);
+    struct key k = key_of_seed(kind, secret),
+               by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT);
+    if (!slice_eq_str(old->issuer, by.public) || !slice_eq_str(old->subject, k.public))
+        die("%s was not issued by the account %s for its seed", path, account);
+    if (is_revoked(account, old->subject, old->issued)) /* a newer JWT would not be */
+        die("user %s of %s is revoked; create a new user instead", user, account);
+    if (lifetime == 0 && old->expires == 0)
+        die("user %s of %s does not expire; --expires gives it a lifetime", user, account);
+    int64_t expires = command_time() + (lifetime > 0 ? lifetime : old->expires - old->issued);
+    write_user(account, user, &k, sign(&by, old->subject, old->name, expires, old->generic.json), false);
+    printf("user %s of %s is renewed: %s\n", user, account, path);
+}
+
+static void list_user(const char *account, const char *user)
+{
+    const char *creds = user_file(account, user, ".creds");
+    const struct jwt *t = exists(creds) ? read_jwt_file(creds) : NULL;
+    char time[TIME_TEXT_MAX];
+    for (slice keys = user_keys(account, user); keys.len > 0;) {
+        slice key = next_key(&keys);
+        bool here = t != NULL && slice_eq(key, t->subject);
+        slice state = is_revoked(account, key, here ? t->issued : 0) ? SLICE_LIT("revoked")
+                      : !here ? SLICE_LIT("its credentials are not here")
+                      : t->expires <= 0 || t->expires > INT64_MAX / 1000000000
+                          ? SLICE_LIT("valid")
+                          : format("%s %s", t->expires <= command_time() ? "expired" : "expires",
+                                   (const char *)time_text(t->expires * 1000000000, time).ptr);
+        printf("  %-22s %.*s  %.*s\n", user, (int)key.len, (const char *)key.ptr, (int)state.len,
+               (const char *)state.ptr);
+    }
+}
+
+void each_name(const char *directory, void (*each)(const char *directory, const char *name))
+{
+    struct dirent **names;
+    int count = scandir(path_to(directory, NULL), &names, NULL, alphasort);
+    if (count < 0)
+        die("%s cannot be read", path_to(directory, NULL));
+    kept(names);
+    for (int i = 0; i < count; i++)
+        kept(names[i]);
+    for (int i = 0; i < count; i++) {
+        if (names[i]->d_name[0] != '.')
+            each(directory, names[i]->d_name);
+    }
+}
+
+static void list_if_user(const char *account, const char *file)
+{
+    const char *dot = strrchr(file, '.');
+    const char *user = dot == NULL ? NULL : (const char *)format("%.*s", (int)(dot - file), file).ptr;
+    if (user != NULL && (strcmp(dot, ".creds") == 0 ||
+                         (strcmp(dot, ".pub") == 0 && !exists(user_file(account, user, ".creds")))))
+        list_user(account, user);
+}
+
+void list_account(const char *name)
+{
+    slice key = read_jwt_file(path_to(name, "account.jwt"))->subject;
+    printf("%-24s %.*s\n", name, (int)key.len, (const char *)key.ptr);
+    each_name(name, list_if_user);
+}
