@@ -14,10 +14,11 @@ COPY --from=build /files/root /
 COPY --from=build --chown=1000:1000 /files/writable /
 LABEL org.opencontainers.image.title="midge" \
       org.opencontainers.image.description="A NATS server in C, with JetStream" \
-      org.opencontainers.image.licenses="Apache-2.0"
+      org.opencontainers.image.licenses="Apache-2.0 AND LGPL-2.1-or-later AND BSD-2-Clause AND BSD-3-Clause AND BSL-1.0 AND MIT AND MPL-2.0 AND Zlib AND GPL-3.0-or-later WITH GCC-exception-3.1"
 ENV PATH=/usr/local/bin:/
 USER 1000:1000
 WORKDIR /
 EXPOSE 4222 6222 8222
+HEALTHCHECK --start-period=1m CMD ["/nats-server", "health", "--quiet"]
 ENTRYPOINT ["/nats-server"]
 CMD ["--config", "/etc/nats/nats-server.conf"]

@@ -7,6 +7,10 @@ x-server: &server
   read_only: true
   cap_drop: [ALL]
   restart: unless-stopped
+  healthcheck:
+    test: ["CMD", "/nats-server", "health", "http://127.0.0.1:8222"]
+    interval: 10s
+    start_period: 1m
 
 services:
   n1:

@@ -7,6 +7,7 @@
 #include "net/env_uv.h"
 #include "server/config/flags.h"
 #include "server/heap/allocator.h"
+#include "server/process/host_setup.h"
 #include "server/process/log_open.h"
 #include "server/config/options_report.h"
 #include "server/process/processors.h"
@@ -397,24 +398,13 @@ static int run(struct program *p)
     return start(p);
 }
 
-/* Started with one of the standard descriptors closed: the next files and sockets would get its number, and
- * what is printed. */
-static void fill_standard_descriptors(void)
-{
-    int fd;
-    do {
-        fd = open("/dev/null", O_RDWR);
-    } while (fd >= 0 && fd <= STDERR_FILENO);
-    if (fd >= 0)
-        close(fd);
-}
-
 int main(int argc, char **argv)
 {
     struct program p = {0};
     slice error = SLICE_EMPTY;
-    fill_standard_descriptors();
+    host_setup_descriptors();
     tools_run(argc, argv);
+    host_setup_crypto(CRYPTO_PROGRAM);
     p.arena = arena_new(0);
     p.env = env_uv_new();
     p.log = p.env != NULL ? log_new(p.env) : NULL;

@@ -38,6 +38,10 @@ trap 'rm -rf "$work"' EXIT
 tree=$work/midge-$version
 mkdir -p "$tree"
 cp -r tools/deb "$tree/debian"
+if [ -f /usr/share/doc/libjemalloc-dev/copyright ]; then # its licence wants its text beside the binary
+    { printf ' .\n The server may contain jemalloc, with this notice:\n .\n' &&
+        sed -n '/^Copyright:/,/^$/{/^$/q;s/^ \?/ /p}' /usr/share/doc/libjemalloc-dev/copyright; } >>"$tree/debian/copyright"
+fi
 
 # ---- what is installed, where Debian has it ----
 

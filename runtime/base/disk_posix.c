@@ -28,6 +28,7 @@
 struct posix_file {
     struct disk_file base;
     int fd;
+    bool locked;
 };
 
 static const struct disk_ops posix_ops;
@@ -53,7 +54,7 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
         mode |= O_EXCL;
     if (flags & DISK_TRUNC)
         mode |= O_TRUNC;
-    struct posix_file *f = malloc(sizeof *f);
+    struct posix_file *f = calloc(1, sizeof *f);
     if (f == NULL)
         return -ENOMEM;
     do {
@@ -73,6 +74,8 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
 
 static int posix_file_close(struct disk_file *f)
 {
+    if (((struct posix_file *)f)->locked) /* close alone leaves the lock to a forked child of the host */
+        (void)flock(fd_of(f), LOCK_UN);
     int rc = result(close(fd_of(f)));
     free(f);
     return rc;
@@ -347,7 +350,10 @@ static int posix_sync_dir(struct disk *d, const char *path)
 
 static int posix_lock(struct disk_file *f)
 {
-    return result(flock(fd_of(f), LOCK_EX | LOCK_NB));
+    int rc = result(flock(fd_of(f), LOCK_EX | LOCK_NB));
+    if (rc == 0)
+        ((struct posix_file *)f)->locked = true;
+    return rc;
 }
 
 static int posix_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)

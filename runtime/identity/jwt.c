@@ -606,6 +606,8 @@ static slice next_block(slice *rest)
 
 slice jwt_in_file(slice text, slice *seed)
 {
+    if (slice_starts(text, SLICE_LIT("\xef\xbb\xbf"))) /* a UTF-8 byte order mark */
+        text = slice_from(text, 3);
     slice rest = text, token = next_block(&rest);
     slice second = token.len == 0 ? SLICE_EMPTY : next_block(&rest);
     if (seed != NULL)

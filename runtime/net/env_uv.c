@@ -443,6 +443,7 @@ static void real_listener_close(struct env_listener *s)
     /* The descriptor last: once it is closed another thread may get its number, and libuv still uses it here.
      */
     uv_close((uv_handle_t *)&r->poll, free_data);
+    (void)shutdown(r->fd, SHUT_RDWR); /* close alone leaves the port to a forked child of the host */
     close(r->fd);
 }
 
@@ -570,14 +571,19 @@ static void discard_unread(int fd)
         n = recv(fd, scrap, sizeof scrap, MSG_DONTWAIT);
 }
 
+/* A forked child of the host may share the socket, so the connection is ended before it is closed. */
 static void real_pipe_close(struct env_pipe *ep, bool reset)
 {
     struct real_pipe *p = pipe_of(ep);
     if (reset) {
         struct linger now = {.l_onoff = 1, .l_linger = 0};
         setsockopt(p->fd, SOL_SOCKET, SO_LINGER, &now, sizeof now);
+        if (connect(p->fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr)) !=
+            0) /* resets TCP */
+            (void)shutdown(p->fd, SHUT_RDWR);
     } else {
         discard_unread(p->fd);
+        (void)shutdown(p->fd, SHUT_WR);
     }
     p->closed = true;
     if (!p->attached) {

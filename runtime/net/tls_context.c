@@ -1,9 +1,11 @@
+#include "net/pem.h"
 #include "net/tls_private.h"
 #include "net/tls_name.h"
 #include "net/tls_verify.h"
 #include "net/tls_groups.h"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,11 +46,39 @@ static void set_security(struct net_tls_context *ctx, SSL_CTX *ssl)
     SSL_CTX_set_security_callback(ssl, judge_security);
 }
 
+static bool load_chain(SSL_CTX *ssl, const char *path)
+{
+    BIO *in = pem_of_file(path);
+    X509 *cert = in == NULL ? NULL : PEM_read_bio_X509_AUX(in, NULL, NULL, NULL);
+    bool ok = cert != NULL && SSL_CTX_use_certificate(ssl, cert) == 1;
+    X509_free(cert);
+    while (ok && (cert = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL) {
+        ok = SSL_CTX_add1_chain_cert(ssl, cert) == 1;
+        X509_free(cert);
+    }
+    ok = ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE; /* the end of the file */
+    if (ok)
+        ERR_clear_error();
+    BIO_free(in);
+    return ok;
+}
+
+static bool load_key(SSL_CTX *ssl, const char *path)
+{
+    BIO *in = pem_of_file(path);
+    char no_password[] = ""; /* an encrypted key is an error, not a prompt */
+    EVP_PKEY *key = in == NULL ? NULL : PEM_read_bio_PrivateKey(in, NULL, NULL, no_password);
+    bool ok = key != NULL && SSL_CTX_use_PrivateKey(ssl, key) == 1;
+    EVP_PKEY_free(key);
+    BIO_free(in);
+    return ok;
+}
+
 static bool load_pair(SSL_CTX *ssl, const struct net_tls_pair *p, char *err, size_t size)
 {
-    if (SSL_CTX_use_certificate_chain_file(ssl, p->cert_file) != 1)
+    if (!load_chain(ssl, p->cert_file))
         return fail(err, size, "loading certificate", p->cert_file);
-    if (SSL_CTX_use_PrivateKey_file(ssl, p->key_file, SSL_FILETYPE_PEM) != 1)
+    if (!load_key(ssl, p->key_file))
         return fail(err, size, "loading private key", p->key_file);
     if (SSL_CTX_check_private_key(ssl) != 1)
         return fail(err, size, "matching private key", p->key_file);

@@ -1,14 +1,19 @@
 #include "net/tls_verify.h"
 
 #include "base/time_text.h"
+#include "net/pem.h"
 #include "net/tls_private.h"
 #include "net/tls_name.h"
 
+#include <dirent.h>
+#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define NS_PER_S INT64_C(1000000000)
@@ -118,8 +123,53 @@ static X509 *issuer_of(X509_STORE_CTX *store, X509 *x)
     return best;
 }
 
-/* The file with all authorities of the system takes most of a MiB: it is read when its folder, where each has
- * a name to find it by, does not know the one that is wanted. */
+static X509 *next_certificate(BIO *in);
+
+/* Returns whether the file is named as OpenSSL names an authority, such as "1a2b3c4d.0". */
+static bool has_hashed_name(const char *name)
+{
+    return strspn(name, "0123456789abcdef") == 8 && name[8] == '.' && name[9] >= '0' && name[9] <= '9';
+}
+
+/* As Go does, trusts the certificates of every file in the directory, whatever its name. */
+static void read_directory(X509_STORE *store, const char *path, const struct stat *bundle)
+{
+    DIR *dir = opendir(path);
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+        char file[PATH_MAX];
+        struct stat st;
+        if (has_hashed_name(e->d_name) ||
+            snprintf(file, sizeof file, "%s/%s", path, e->d_name) >= (int)sizeof file ||
+            stat(file, &st) != 0 || !S_ISREG(st.st_mode) ||
+            (st.st_dev == bundle->st_dev && st.st_ino == bundle->st_ino))
+            continue;
+        BIO *in = pem_of_file(file);
+        for (X509 *cert; in != NULL && (cert = next_certificate(in)) != NULL; X509_free(cert))
+            (void)X509_STORE_add_cert(store, cert); /* without it a peer is refused */
+        BIO_free(in);
+    }
+    if (dir != NULL)
+        closedir(dir);
+}
+
+static void read_directories(X509_STORE *store)
+{
+    const char *list = getenv(X509_get_default_cert_dir_env()),
+               *file = getenv(X509_get_default_cert_file_env());
+    struct stat bundle = {.st_ino = 0};
+    (void)stat(file != NULL ? file : X509_get_default_cert_file(), &bundle); /* there may be none */
+    if (list == NULL || list[0] == '\0')
+        list = "/etc/ssl/certs:/etc/pki/tls/certs";
+    for (const char *end; list != NULL; list = *end == ':' ? end + 1 : NULL) {
+        char path[PATH_MAX];
+        end = strchrnul(list, ':');
+        if (snprintf(path, sizeof path, "%.*s", (int)(end - list), list) < (int)sizeof path)
+            read_directory(store, path, &bundle);
+    }
+}
+
+/* All authorities of the system take most of a MiB. They are read once, when the wanted one has no file with
+ * a hashed name. */
 static void read_roots(struct net_tls_context *ctx)
 {
     pthread_mutex_lock(&ctx->roots);
@@ -128,6 +178,7 @@ static void read_roots(struct net_tls_context *ctx)
         ERR_set_mark();
         if (file != NULL)
             (void)X509_LOOKUP_load_file(file, NULL, X509_FILETYPE_DEFAULT); /* there may be none */
+        read_directories(SSL_CTX_get_cert_store(ctx->ssl));
         ERR_pop_to_mark();
         ctx->has_roots = true;
     }
@@ -246,7 +297,7 @@ static X509 *next_certificate(BIO *in)
 
 static bool load_authorities(SSL_CTX *ssl, const char *file)
 {
-    BIO *in = BIO_new_file(file, "r");
+    BIO *in = pem_of_file(file);
     bool ok = in != NULL;
     int found = 0;
     for (X509 *cert; ok && (cert = next_certificate(in)) != NULL; found++) {

@@ -1,6 +1,7 @@
 /* Do the certificates, keys and authorities of a tls block load? The texts are Go's where it has one of its
  * own; for what only a parser of X.509 or keys can say, the parsers differ. */
 #include "base/errtext.h"
+#include "net/pem.h"
 #include "server/config/options_read_private.h"
 #include <errno.h>
 #include <openssl/err.h>
@@ -193,8 +194,8 @@ static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *p
         return error;
     add_content(content, cert_text);
     add_content(content, key_text);
-    BIO *cert_bio = BIO_new_mem_buf(cert_text.ptr, (int)cert_text.len);
-    BIO *key_bio = BIO_new_mem_buf(key_text.ptr, (int)key_text.len);
+    BIO *cert_bio = pem_of_text(cert_text);
+    BIO *key_bio = pem_of_text(key_text);
     X509 *leaf = NULL;
     EVP_PKEY *key = NULL;
     if (cert_bio == NULL || key_bio == NULL)
@@ -226,7 +227,7 @@ static const char *check_authorities(struct opt_reader *r, slice path, EVP_MD_CT
     if (error != NULL)
         return error;
     add_content(content, pem);
-    BIO *bio = BIO_new_mem_buf(pem.ptr, (int)pem.len);
+    BIO *bio = pem_of_text(pem);
     struct skipped skipped = {.count = 0};
     struct pem_block block;
     bool found = false;

@@ -4,6 +4,7 @@
 #include "base/errtext.h"
 #include "net/env_uv.h"
 #include "server/embed/embed_log.h"
+#include "server/process/host_setup.h"
 #include "server/version.h"
 
 #include <errno.h>
@@ -128,6 +129,7 @@ void midge_server_free(midge_server *server)
 {
     if (midge_server_stop(server) != MIDGE_OK)
         return;
+    embed_exit_forget(server);
     pthread_cond_destroy(&server->changed);
     pthread_mutex_destroy(&server->lock);
     free(server->config_path);
@@ -204,6 +206,10 @@ enum midge_status midge_server_start(midge_server *server, const char *config, s
 {
     if (config == NULL)
         return embed_fail(error, MIDGE_MISUSE, "the configuration is NULL");
+    if (server != NULL && !embed_log_in_callback()) {
+        host_setup_descriptors();
+        embed_exit_watch(server);
+    }
     if (!lock_to_wait(server, error))
         return MIDGE_MISUSE;
     if (!is_idle(server))

@@ -42,6 +42,7 @@ struct embed_request {
 struct midge_server {
     pthread_mutex_t lock;
     pthread_cond_t changed;
+    struct midge_server *next_started; /* under the lock of embed_exit.c */
 
     /* The settings change only while the server is idle. */
     midge_log_fn *log_fn;
@@ -68,5 +69,10 @@ enum midge_status embed_fail(struct midge_error *error, enum midge_status status
 void embed_enqueue(struct midge_server *s, struct embed_request *request);
 /* The control thread. Its argument is the server, in the phase EMBED_CREATING. */
 void *embed_control(void *server);
+
+/* embed_exit.c: from embed_exit_watch until embed_exit_forget, an exit of the host stops the server. The
+ * caller must not hold the server's lock. */
+void embed_exit_watch(struct midge_server *s);
+void embed_exit_forget(struct midge_server *s);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/http/http_socket.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 enum { REDIRECTS_MAX = 10 };
 
@@ -58,6 +59,53 @@ static ssize_t receive(struct fetch *f)
     return n;
 }
 
+static bool is_space(uint8_t c)
+{
+    return c == ' ' || c == '\t';
+}
+
+static bool has_name(const uint8_t *line, size_t len, const char *name)
+{
+    return len > strlen(name) && strncasecmp((const char *)line, name, strlen(name)) == 0;
+}
+
+/* Rewrites in place what a client must accept in a head and the strict parser refuses (RFC 9112, 5.1, 5.2 and
+ * 6.3): folded lines, blanks before a colon, and a length beside a transfer coding. */
+static void repair_head(uint8_t *head, size_t len)
+{
+    uint8_t *length = NULL;
+    bool coded = false;
+    for (size_t i = 1; i + 1 < len; i++) {
+        if (head[i] == '\n' && is_space(head[i + 1])) {
+            head[i] = ' ';
+            head[i - 1] = head[i - 1] == '\r' ? ' ' : head[i - 1];
+        }
+    }
+    for (uint8_t *line = head, *end = head + len;
+         (line = memchr(line, '\n', (size_t)(end - line))) != NULL && ++line < end;) {
+        uint8_t *colon = line;
+        while (colon < end && *colon != ':' && *colon != '\n')
+            colon++;
+        for (; colon < end && colon > line && *colon == ':' && is_space(colon[-1]); colon--)
+            memcpy(colon - 1, ": ", 2); /* NOLINT(bugprone-not-null-terminated-result) */
+        coded = coded || has_name(line, (size_t)(end - line), "Transfer-Encoding:");
+        length = has_name(line, (size_t)(end - line), "Content-Length:") ? line : length;
+    }
+    if (coded && length != NULL)
+        *length = 'X';
+}
+
+/* Returns the end of the first empty line that begins after `from`, or 0. */
+static size_t head_end(const struct fetch *f, size_t from)
+{
+    for (size_t i = from; i + 1 < f->received; i++) {
+        size_t next = i + 1 + (f->buffer[i + 1] == '\r');
+        if (f->buffer[i] == '\n' && next < f->received && f->buffer[next] == '\n')
+            return next + 1;
+    }
+    return 0;
+}
+
 /* Sends a request, frees its bytes, and reads the head of the response. */
 static bool exchange(struct fetch *f, struct codec_out *out)
 {
@@ -67,13 +115,21 @@ static bool exchange(struct fetch *f, struct codec_out *out)
         return fail(f, "", complete ? f->socket.error : "out of memory");
     http_head_init(&f->head);
     f->received = 0;
-    for (;;) {
-        ssize_t n = receive(f);
-        if (n <= 0)
-            return n == 0 ? fail(f, "", "unexpected EOF") : false;
-        enum http_head_rc rc = http_head_read(&f->head, received(f));
+    for (size_t start = 0, searched = 0;;) { /* interim responses have heads of their own */
+        size_t end = head_end(f, searched);
+        searched = end > 0 ? end : f->received > start + 2 ? f->received - 2 : start;
+        ssize_t n = end > 0 ? 1 : receive(f);
+        if (end > 0)
+            repair_head(f->buffer + start, end - start);
+        /* The status line is judged at once, and a head that the peer has cut off at its end. */
+        const uint8_t *line = memchr(f->buffer + start, '\n', f->received - start);
+        size_t known = end > 0 ? end : n <= 0 || line == NULL ? f->received : (size_t)(line - f->buffer) + 1;
+        enum http_head_rc rc = http_head_read(&f->head, slice_first(received(f), known));
         if (rc != HTTP_HEAD_MORE)
             return rc == HTTP_HEAD_DONE || fail(f, "invalid response: ", f->head.error);
+        if (n <= 0)
+            return n == 0 ? fail(f, "", "unexpected EOF") : false;
+        start = end > 0 ? end : start;
     }
 }
 
@@ -132,7 +188,8 @@ static void put_request(const struct fetch *f, struct codec_out *out)
     codec_out_put(out, slice_str(url->target));
     codec_out_put(out, SLICE_LIT(" HTTP/1.1\r\nHost: "));
     http_put_authority(out, slice_str(url->host), port);
-    codec_out_put(out, SLICE_LIT("\r\nUser-Agent: midge\r\nConnection: close\r\n"));
+    codec_out_put(out,
+                  SLICE_LIT("\r\nUser-Agent: midge\r\nAccept-Encoding: identity\r\nConnection: close\r\n"));
     if (url->has_login)
         http_put_basic(out, "Authorization", http_url_user(url), http_url_password(url));
     if (f->forwarded && f->proxy.has_login)

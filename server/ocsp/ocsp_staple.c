@@ -1,6 +1,8 @@
 /* The server's own certificate: its status is got when a context is made, and renewed at half its time. */
 #include "server/ocsp/ocsp_private.h"
 
+#include "net/pem.h"
+
 #include "base/time_text.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -87,7 +89,7 @@ static X509 *find_authority(X509 *cert, slice ca_file)
 /* The first two certificates of the file: the server's and, perhaps, its issuer. */
 static bool read_certificates(struct staple_watch *w, const struct opt_tls *t, char *err, size_t err_size)
 {
-    BIO *in = BIO_new_file(w->file, "r");
+    BIO *in = pem_of_file(w->file);
     w->cert = in == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, NULL);
     w->issuer = w->cert == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, NULL);
     BIO_free(in);

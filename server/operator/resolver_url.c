@@ -13,7 +13,7 @@ enum { SHOWN_MAX = 300 }; /* bytes of a URL in an error text */
 struct url_resolver {
     atomic_uint refs;
     struct env *env;
-    struct net_tls_context *tls; /* NULL without resolver_tls */
+    struct net_tls_context *tls;
     char url[];
 };
 
@@ -28,7 +28,11 @@ struct url_resolver *url_resolver_new(struct env *env, struct ocsp *ocsp, const 
     atomic_init(&r->refs, 1);
     r->env = env;
     memcpy(r->url, slice_ptr(options->url), options->url.len);
-    if (options->tls != NULL && (r->tls = settings_tls(ocsp, TLS_OF_RESOLVER, options->tls, err)) == NULL) {
+    /* One context reads the system's authorities once for all fetches. */
+    r->tls = options->tls != NULL
+                 ? settings_tls(ocsp, TLS_OF_RESOLVER, options->tls, err)
+                 : net_tls_context_new(&(struct net_tls_config){.dials = true}, err, SETTINGS_ERROR_MAX);
+    if (r->tls == NULL) {
         free(r);
         return NULL;
     }

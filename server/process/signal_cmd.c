@@ -1,4 +1,5 @@
 #include "server/process/signal_cmd.h"
+#include "server/process/tools.h"
 #include "base/arena.h"
 #include "base/errtext.h"
 #include <dirent.h>
@@ -10,6 +11,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -41,6 +43,31 @@ static int pid_of(const char *name)
     return *end == '\0' && n > 0 && n <= INT_MAX ? (int)n : 0;
 }
 
+/* Returns whether that process runs the same file as this one, under whatever name. */
+static bool is_same_program(const char *pid)
+{
+    char path[64];
+    struct stat own, other;
+    snprintf(path, sizeof path, "/proc/%.20s/exe", pid);
+    return stat("/proc/self/exe", &own) == 0 && stat(path, &other) == 0 && own.st_dev == other.st_dev &&
+           own.st_ino == other.st_ino;
+}
+
+/* A static build runs its tools, such as `midge sub`, under the server's name. */
+static bool runs_a_tool(const char *pid)
+{
+    char path[64], line[256] = "", *argv[4];
+    int argc = 0;
+    snprintf(path, sizeof path, "/proc/%.20s/cmdline", pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd < 0 ? -1 : read(fd, line, sizeof line - 1);
+    if (fd >= 0)
+        close(fd);
+    for (char *at = line; argc < 4 && at - line < n; at += strlen(at) + 1)
+        argv[argc++] = at;
+    return tools_select(argc, argv) != NULL;
+}
+
 static int system_next(void *ctx, int after)
 {
     char own[NAME_MAX_LEN], name[NAME_MAX_LEN];
@@ -56,7 +83,8 @@ static int system_next(void *ctx, int after)
         int pid = pid_of(e->d_name);
         if (pid <= after || (least != 0 && pid > least) || pid == (int)getpid())
             continue;
-        if (process_name(e->d_name, name) && strcmp(name, own) == 0)
+        if (process_name(e->d_name, name) && (strcmp(name, own) == 0 || is_same_program(e->d_name)) &&
+            !runs_a_tool(e->d_name))
             least = pid;
     }
     closedir(proc);

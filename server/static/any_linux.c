@@ -1,4 +1,6 @@
 /* Makes a static build independent of the distribution that its libraries came from. Runs before main. */
+#include "server/process/host_setup.h"
+
 #include <nss.h>
 #include <openssl/x509.h>
 #include <stdlib.h>
@@ -38,6 +40,7 @@ static void find_trusted_roots(void)
 
 static __attribute__((constructor)) void adapt_to_host(void)
 {
+    host_setup_crypto(CRYPTO_STATIC);
     resolve_without_modules();
     find_trusted_roots();
 }

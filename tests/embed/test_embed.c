@@ -540,7 +540,58 @@ static void a_stop_may_overlap_other_calls(void)
     host_free(h);
 }
 
+static void a_stop_releases_everything_while_a_forked_child_lives(void)
+{
+    struct host *h = host_new();
+    int until_closed[2], status = -1;
+    char byte;
+    CU_ASSERT_EQUAL_FATAL(start(h, TEXT(LOCAL "jetstream { store_dir: \"%s\" }", h->dir)), MIDGE_OK);
+    int port = midge_server_port(h->server), client = connect_tcp(port);
+    CU_ASSERT_FATAL(line_with(client, "INFO") != NULL);
+    CU_ASSERT_FATAL(pipe(until_closed) == 0);
+    pid_t child = fork();
+    if (child == 0) {
+        close(until_closed[1]);
+        _exit((int)read(until_closed[0], &byte, 1));
+    }
+    CU_ASSERT_EQUAL(midge_server_stop(h->server), MIDGE_OK);
+    CU_ASSERT_PTR_NULL(line_with(client, "no such line")); /* it sees the end */
+    CU_ASSERT_EQUAL(start(h, TEXT("listen: \"127.0.0.1:%d\"\njetstream { store_dir: \"%s\" }", port, h->dir)),
+                    MIDGE_OK);
+    close(until_closed[1]);
+    CU_ASSERT(waitpid(child, &status, 0) == child && status == 0);
+    close(until_closed[0]);
+    close(client);
+    host_free(h);
+}
+
+static midge_server *left_running;
+
+static void check_stopped(void)
+{
+    _exit(midge_server_port(left_running) > 0 ? 1 : 7);
+}
+
+/* The first test, because the child must register its exit handler before the library does. */
+static void a_host_may_close_its_descriptors_and_exit(void)
+{
+    int status = -1;
+    fflush(NULL);
+    pid_t child = fork();
+    if (child == 0) {
+        close(STDIN_FILENO);
+        left_running = midge_server_new();
+        if (atexit(check_stopped) != 0 || midge_server_start(left_running, LOCAL, NULL) != MIDGE_OK ||
+            midge_server_wait_ready(left_running, -1, NULL) != MIDGE_OK)
+            _exit(2);
+        exit(3);
+    }
+    CU_ASSERT(waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 7);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_host_may_close_its_descriptors_and_exit),
+    UNIT_TEST(a_stop_releases_everything_while_a_forked_child_lives),
     UNIT_TEST(two_servers_start_and_stop_100_times),
     UNIT_TEST(errors_come_as_text),
     UNIT_TEST(misuse_is_refused),

@@ -92,8 +92,9 @@ def test_messages(p):
     assert "no reply" in p.run("request", "silent", "--timeout", "1s", code=NO_REPLY)
     assert "at most 4096" in p.run("pub", "a", stdin=b"x" * 5000, code=REFUSED)
     assert "JetStream" in p.run("stream", "ls", code=NO_REPLY)
-    for wrong in (["pub", "a.*", "x"], ["pub", "a b", "x"], ["pub", "a", "x", "y"], ["pub", "a", "x", "-H", "a:b\r\nc:d"],
-                  ["pub"], ["stream", "info", "a.b"], ["stream", "add", "S", "--max-age", "soon"]):
+    for wrong in (["pub", "a.*", "x"], ["pub", "a b", "x"], ["pub", "a", "x", "y"], ["pub"],
+                  ["pub", "a", "x", "-H", "a:b\r\nc:d"], ["stream", "info", "a.b"],
+                  ["stream", "add", "S", "--max-age", "soon"]):
         p.run(*wrong, code=USAGE)
     assert "--subjects?" in p.run("stream", "add", "S", "--subjcts", "a", code=USAGE)
     assert "purge?" in p.run("stream", "prge", "S", code=USAGE)
@@ -140,7 +141,8 @@ def test_streams_and_consumers(p):
     for answer, code in ((b"n\n", REFUSED), (b"y\n", 0)):
         master, terminal = pty.openpty()
         os.write(master, answer)
-        r = subprocess.run([MIDGE, "stream", "purge", "S", "--keep", "2"], env=p.env, stdin=terminal, capture_output=True)
+        r = subprocess.run([MIDGE, "stream", "purge", "S", "--keep", "2"], env=p.env, stdin=terminal,
+                           capture_output=True)
         assert r.returncode == code and p.json("stream", "info", "S")["state"]["messages"] == (12 if code else 2)
         os.close(master)
         os.close(terminal)
@@ -233,7 +235,8 @@ def test_logins(p):
     assert "Permissions Violation" in p.run("pub", "no", "x", env=user, code=REFUSED)
     assert "Permissions Violation" in p.run("stream", "ls", env=user, code=REFUSED)
     (p.dir / "nats/context").mkdir(parents=True)
-    (p.dir / "nats/context/c.json").write_text(json.dumps({"url": p.env.pop("NATS_URL"), "user": "u", "password": "p@ss"}))
+    context = {"url": p.env.pop("NATS_URL"), "user": "u", "password": "p@ss"}
+    (p.dir / "nats/context/c.json").write_text(json.dumps(context))
     p.run("pub", "ok", "x", "--context", "c")
     p.run("pub", "ok", "x", "--context", "d", code=USAGE)
     (p.dir / "nats/context.txt").write_text("c")
@@ -241,19 +244,58 @@ def test_logins(p):
     assert "does not offer TLS" in p.run("pub", "ok", "x", "--tlsca", "certs/ca.pem", code=UNREACHABLE)
     (p.dir / "nats/context.txt").unlink()
 
+    for name in ("ca.pem", "server.pem", "client-key.pem"):  # as a paste may leave them
+        (p.dir / "certs" / name).write_text((p.dir / "certs" / name).read_text().replace("\n", "\n\n"))
+    (p.dir / "roots").mkdir()
+    (p.dir / "roots/any-name.crt").symlink_to("../certs/ca.pem")
     for first in ([], ["--tlsfirst"]):
         p.serve("authorization { token: t }\ntls { cert_file: certs/server.pem, key_file: certs/server-key.pem,"
-                f" ca_file: certs/ca.pem, verify: true, timeout: 60, handshake_first: {bool(first)} }}", f"t{len(first)}")
+                f" ca_file: certs/ca.pem, verify: true, timeout: 60, handshake_first: {bool(first)} }}",
+                f"t{len(first)}")
         mine = ["--tlscert", "certs/client.pem", "--tlskey", "certs/client-key.pem", "--token", "t", *first]
         p.run("pub", "a", "x", "--tlsca", "certs/ca.pem", *mine)
+        p.run("pub", "a", "x", *mine, env={"SSL_CERT_DIR": f"/nonexistent:{p.dir}/roots"})
         assert "certificate" in p.run("pub", "a", "x", *mine, code=UNREACHABLE)
 
-    p.run("creds", "operator", "O")
-    p.run("creds", "account", "A")
-    p.run("creds", "user", "A", "ada")
-    p.serve(p.run("creds", "config"), "operator")
-    p.run("pub", "a", "x", "--creds", "A/ada.creds")
     assert "cannot connect" in p.run("health", "-s", f"127.0.0.1:{p.port()}", code=UNREACHABLE)
+
+
+def test_credentials(p):
+    p.run("creds", "operator", "O")
+    p.run("creds", "account", "A", "--export-stream", "e", "--export-service", "f")
+    p.run("creds", "user", "A", "ada", "--no-publish", "secret,admin", "--expires", "1h")
+    p.run("creds", "user", "A", "eve", "--no-publish", "secret", "admin", code=1)
+    config = p.run("creds", "config", "--resolver", "accounts")
+    assert f'"{p.dir}/accounts"' in config and "# A" not in config
+    p.serve(config)
+    p.run("pub", "a", "x", "--creds", "A/ada.creds")
+    p.run("pub", "admin", "x", "--creds", "A/ada.creds", code=REFUSED)
+    before = p.run("creds", "ls", "A")
+    p.run("creds", "renew", "A", "ada", "--expires", "30d")
+    assert p.run("creds", "ls", "A") != before and p.run("creds", "ls", "A").split()[:5] == before.split()[:5]
+    p.run("pub", "admin", "x", "--creds", "A/ada.creds", code=REFUSED)
+
+    p.run("creds", "account", "B", "--import-stream", "A:e", "--import-service", "A:f", "--tag", "team:b")
+    p.run("creds", "account", "B", "--remove-import", "A:e")
+    p.run("creds", "account", "A", "--remove-export", "e")
+    p.run("creds", "account", "A", "--remove-export", "e", code=1)
+    shown = p.run("creds", "show", "A/account.jwt") + p.run("creds", "show", "B/account.jwt")
+    assert not re.search(r"\be\b", shown) and len(re.findall(r"\bf\b", shown)) >= 2
+    for user in ("bob", "cy", "dan"):
+        p.run("creds", "user", "B", user)
+    p.run("pub", "a", "x", "--creds", "B/bob.creds", code=UNREACHABLE)
+    assert p.run("creds", "push").count("pushed to 1 server") == 3
+    p.run("pub", "a", "x", "--creds", "B/bob.creds")
+    (p.dir / "B/bob.creds").rename(p.dir / "bob.creds")
+    p.run("creds", "revoke", "B", "bob", re.search(r"cy +(U\w+)", p.run("creds", "ls"))[1])
+    assert p.run("creds", "ls", "B").count("revoked") == 2
+    assert "revoked" in p.run("creds", "renew", "B", "cy", "--expires", "1h", code=1)
+    p.run("creds", "-d", ".", "push", "B")
+    for creds, code in (("bob.creds", UNREACHABLE), ("B/cy.creds", UNREACHABLE), ("B/dan.creds", 0)):
+        p.run("pub", "a", "x", "--creds", creds, code=code)
+    p.run("creds", "push", "B", "--creds", "B/dan.creds", code=NO_REPLY)
+    (p.dir / "marked.creds").write_bytes(b"\xef\xbb\xbf" + (p.dir / "B/dan.creds").read_bytes())
+    p.run("pub", "a", "x", "--creds", "marked.creds")
 
 
 def test_cluster(p):
@@ -262,7 +304,8 @@ def test_cluster(p):
         servers.append(p.serve(
             f"jetstream {{ store_dir: js{i} }}\ncluster {{ name: c, listen: 127.0.0.1:{route}, routes: "
             f"{json.dumps([f'nats://127.0.0.1:{r}' for r in routes])} }}\nno_auth_user: a\n"
-            "accounts { A { jetstream: on, users: [{user: a, password: a}] }, $SYS { users: [{user: s, password: s}] } }\n"
+            "accounts { A { jetstream: on, users: [{user: a, password: a}] }\n"
+            "$SYS { users: [{user: s, password: s}] } }\n"
             + (f"http: 127.0.0.1:{monitor}" if i == 2 else ""), f"n{i}"))
     system = ["--user", "s", "--password", "s"]
     p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
@@ -274,7 +317,7 @@ def test_cluster(p):
     p.run("cluster", "remove", "n0", *system, code=USAGE)
     p.run("cluster", "remove", "n9", "-f", *system, code=REFUSED)
     servers[0][0].send_signal(signal.SIGKILL)
-    while not re.search("^n0 .* offline", state := p.run("cluster", "info", *system), re.M) or "meta leader" not in state:
+    while not re.search("meta leader.*^n0 .* offline", p.run("cluster", "info", *system), re.M | re.S):
         time.sleep(0.1)
     p.run("cluster", "remove", "n0", "-f", *system)
     while "n0" in p.run("cluster", "info", *system):

@@ -122,6 +122,8 @@ static void test_body_framing(void)
         OK "Transfer-Encoding: chunked\r\n\r\n2;x=y\r\nfo\r\n3\r\nund\r\n0\r\nTrailer: t\r\n\r\n",
         "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" FOUND,
         "HTTP/1.0 200\ncontent-length: 5\n\nfound",
+        OK "X-Note: one\r\n two\r\n\tthree\r\nContent-Length : 5\r\n\r\nfound",
+        OK "Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nfound\r\n0\r\n\r\n",
     };
     for (size_t i = 0; i < 2 * sizeof self_delimiting / sizeof self_delimiting[0]; i++)
         expect(&(struct mock){.responses = {self_delimiting[i / 2]}, .stays = true, .bytewise = i % 2},

@@ -134,7 +134,8 @@ static void test_texts(void)
     CHECK(rows);
     static struct outcome o;
     run(midge, "-h", &o);
-    CU_ASSERT_EQUAL(strlen(o.out), 3665);
+    CU_ASSERT_PTR_EQUAL(strstr(o.out, "Commands (midge COMMAND"),
+                        o.out + 3665); /* after the Go server's text */
 }
 
 /* covers: CF-65 CF-66 CF-67 CF-68 CF-70 CF-75 */

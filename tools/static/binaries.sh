@@ -9,12 +9,25 @@ out=${DIST_DIR:-dist}
 [ $# -gt 0 ] || set -- "${all_targets[@]}"
 for arch; do select_target "$arch"; done
 
-# describe_libraries SYSROOT: prints the Debian packages that the build drew on, and then their copyright files.
+# describe_libraries SYSROOT: prints the Debian packages that the build drew on, their copyright files, and the licence
+# texts to which those refer.
 describe_libraries() {
     local package
+    local licence
+    cat <<'END'
+midge is under the Apache License 2.0. This file is statically linked with the Debian 13 packages listed below, unchanged.
+The GNU C Library and libxcrypt are under the GNU LGPL 2.1. https://snapshot.debian.org/ has the source of each package in this
+version. To link midge with a changed library, take its source at the commit that `midge --version` prints, run
+`./build.sh dist static`, replace the archive under build/static/sysroot-ARCH, and run that command again.
+
+END
     grep -v libcunit "$1/packages.txt"
     grep -v libcunit "$1/packages.txt" | while read -r package _; do
         [ -L "$1/usr/share/doc/$package" ] || printf '\n==== %s ====\n\n%s\n' "$package" "$(cat "$1/usr/share/doc/$package/copyright")"
+    done
+    for licence in Apache-2.0 LGPL-2.1 GPL-2 GPL-3; do
+        printf '\n==== /usr/share/common-licenses/%s ====\n\n' "$licence"
+        cat "/usr/share/common-licenses/$licence"
     done
 }
 
