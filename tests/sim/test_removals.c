@@ -241,7 +241,50 @@ static void the_look_ahead_goes_on_after_a_deleted_message(void)
     rig_close(&rig);
 }
 
+/* The stream's server learns of both changes together, so the create finds the old stream's name in use. */
+static void a_stream_is_created_while_its_predecessor_is_deleted(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    char create[256];
+    rig_open(&rig, 1, 3, "");
+    expect(CREATE, STREAM(""), "\"did_create\":true");
+    publish("s.a", "old");
+    rig_replicas(&rig, 0, order);
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+    rig_stop(&rig, order[2]); /* The new stream can only go to the same server or to the meta leader. */
+    rig_run(&rig, 5 * RIG_SECOND);
+    for (unsigned i = 0; i < 8; i++) {
+        struct sim_client *c = rig_client(&rig, order[1], false);
+        snprintf(create, sizeof create, STREAM(",\"description\":\"%u\""), i);
+        send_request(c, "$JS.API.STREAM.DELETE.S", "_A.1", "");
+        send_request(c, CREATE, "_A.2", create);
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_sync(c), "\"did_create\":true"));
+        CU_ASSERT(rig_expect(&rig, order[1], "s.a", "new", "\"seq\":1}"));
+    }
+    rig_close(&rig);
+}
+
+static void an_account_purge_sends_each_advisory_once(void)
+{
+    for (int replicated = 0; replicated < 2; replicated++) {
+        open_with_stream(3, replicated ? STREAM(",\"num_replicas\":3") : STREAM(""));
+        expect(CONSUMER_PUT, CONSUMER(""), "\"num_pending\"");
+        struct sim_client *streams = rig_client(&rig, 0, false), *consumers = rig_client(&rig, 0, false);
+        sim_client_send(streams, "SUB $JS.EVENT.ADVISORY.STREAM.DELETED.S 2\r\n");
+        sim_client_send(consumers, "SUB $JS.EVENT.ADVISORY.CONSUMER.DELETED.S.C 2\r\n");
+        rig_run(&rig, RIG_SECOND);
+        rig_request(&rig, 0, true, "$JS.API.ACCOUNT.PURGE.A", "", RIG_SECOND);
+        rig_run(&rig, 2 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(streams, "\"action\":\"delete\""), 1);
+        CU_ASSERT_EQUAL(sim_client_count(consumers, "\"action\":\"delete\""), 1);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_stream_is_created_while_its_predecessor_is_deleted),
+    UNIT_TEST(an_account_purge_sends_each_advisory_once),
     UNIT_TEST(a_repeated_consumer_delete_waits_for_the_commit),
     UNIT_TEST(a_repeated_stream_delete_waits_for_the_commit),
     UNIT_TEST(an_update_to_limits_retention_ends_removals_by_interest),
