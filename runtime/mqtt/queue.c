@@ -274,8 +274,8 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_
     uint64_t random, pause = (uint64_t)MQTT_SECOND / 1000
                              << (ack.delivered < DOUBLINGS_MAX ? ack.delivered : DOUBLINGS_MAX);
     env_random(s->loop->env, &random, sizeof random);
-    snprintf(body, sizeof body, "-NAK {\"delay\":%llu}",
-             (unsigned long long)(pause / 2 + random % (pause / 2)));
+    pause = pause / 2 + random % (pause / 2);
+    snprintf(body, sizeof body, "-NAK {\"delay\":%llu}", (unsigned long long)pause);
     tell_consumer(s, e, slice_str(body));
     take_out(&s->queue, e);
     destroy(s, e);

@@ -10,6 +10,13 @@
  * many servers, and their number is not known. */
 #define STRAGGLERS_NS INT64_C(1000000000)
 
+/* Ends a search that could not be made, so that its clients retry. */
+static void finish_busy(struct account_search *q)
+{
+    q->busy = true;
+    account_search_finish(q);
+}
+
 /* Passes a search to a job that reads the JWT in `text`. */
 static void read_jwt(struct claims *c, struct account_search *q, slice text, enum opt_resolver_kind resolver)
 {
@@ -21,8 +28,7 @@ static void read_jwt(struct claims *c, struct account_search *q, slice text, enu
     if (call != NULL && jwt_accounts_submit(c->jwt_accounts, &call->task))
         return;
     free(call);
-    q->busy = true;
-    account_search_finish(q);
+    finish_busy(q);
 }
 
 /* ---- other servers ---- */
@@ -70,8 +76,7 @@ void claims_look_up(struct account_source *s, struct account_search *q)
     struct claims_lookup *l = calloc(1, sizeof *l);
     if (l == NULL || !names_put(&c->lookups, slice_str(q->account), l)) {
         free(l);
-        q->busy = true;
-        account_search_finish(q);
+        finish_busy(q);
         return;
     }
     int64_t wait = c->resolver.timeout_ns > 0 ? c->resolver.timeout_ns : TIMEOUT_NS;
@@ -157,8 +162,7 @@ static void start_fetch(struct claims *c, struct account_search *q)
     }
     url_resolver_drop(resolver);
     free(f);
-    q->busy = true;
-    account_search_finish(q);
+    finish_busy(q);
 }
 
 void claims_start_fetches(struct account_source *s)
@@ -188,13 +192,11 @@ void claims_fetch(struct account_source *s, struct account_search *q)
 
 void claims_drop_lookups(struct claims *c)
 {
-    while (c->unfetched != NULL || c->lookups.count > 0) {
+    while (c->unfetched != NULL) {
         struct account_search *q = c->unfetched;
-        if (q != NULL)
-            c->unfetched = q->next;
-        else
-            q = end_lookup(c->lookups.items[c->lookups.count - 1].value);
-        q->busy = true;
-        account_search_finish(q);
+        c->unfetched = q->next;
+        finish_busy(q);
     }
+    for (size_t i = c->lookups.count; i-- > 0;)
+        finish_busy(end_lookup(c->lookups.items[i].value));
 }

@@ -41,7 +41,7 @@ static bool replace(struct deletions *d, struct deletion *old, const struct dele
 {
     if (old == NULL && d->count == DELETIONS_MAX)
         old = &d->list[0];
-    if (old == NULL && d->count == d->room) {
+    if (old == NULL && (d->list == NULL || d->count == d->room)) {
         size_t room = d->room == 0 ? 16 : 2 * d->room;
         struct deletion *list = realloc(d->list, room * sizeof *list);
         if (list == NULL)

@@ -255,6 +255,28 @@ async function aDeletionFromAnotherServerNeedsTheOperatorsSignature() {
     await full.close();
 }
 
+// A push that changes no import keeps those of the previous table, and a later one still replaces them.
+async function importsOutliveThePushesThatDoNotChangeThem() {
+    const [exporter, importer] = [new Account(), new Account()];
+    const exports = [{ subject: 'svc', type: 'service' }, { subject: 'ev', type: 'stream' }];
+    exporter.issue({ exports });
+    importer.issue({ imports: exports.map((e) => ({ ...e, account: exporter.key })) });
+    const [full] = await cluster([FULL], exporter, importer);
+    const [service, client] = [await exporter.connect(full), await importer.connect(full)];
+    const requests = service.subscribe('svc', { callback: (_, m) => (service.publish('ev'), m.respond()) });
+    const events = client.subscribe('ev', { callback: () => {} });
+    await service.flush();
+    for (let i = 1; i <= 3; i++) {
+        await full.admin('$SYS.REQ.CLAIMS.UPDATE', exporter.issue({ exports, limits: { ...LIMITS, conn: 10 + i } }));
+        await client.request('svc', '', { timeout: WAIT_MS });
+        assert.deepEqual([requests.getReceived(), events.getReceived()], [i, i]);
+    }
+    await full.admin('$SYS.REQ.CLAIMS.UPDATE', exporter.issue());
+    await assert.rejects(client.request('svc', '', { timeout: WAIT_MS }), /no responders/);
+    await Promise.all([service.close(), client.close()]);
+    await full.close();
+}
+
 const probe = await Peer.start();
 const onMidge = await isMidge(probe.port);
 await probe.close();
@@ -266,5 +288,5 @@ await runAll({
     loginsShareOneFetchAndAccountsAreFetchedSideBySide, anOverloadedAccountServerIsNoVerdictOnTheUser,
     anExpiredAccountIsFetchedAgain, noClientSeesItsAccountBeforeItsExporters, aCacheLearnsWhatItMissed,
     aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
-    aDeletionFromAnotherServerNeedsTheOperatorsSignature,
+    aDeletionFromAnotherServerNeedsTheOperatorsSignature, importsOutliveThePushesThatDoNotChangeThem,
 });
