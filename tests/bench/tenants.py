@@ -91,9 +91,10 @@ def fan_out(count: int) -> Callable[[Client], None]:
     return load
 
 
-LOADS = {"4 million small messages": small_messages, "200,000 wildcard subscriptions, and their end": wildcards,
-         "30,000 stream infos": infos, "200 lists of 50,000 subjects": subject_lists, "2,000 new streams": new_streams,
-         **{f"2,000 messages to {n:,} subscriptions": fan_out(n) for n in (1000, 5000, 10000)}}
+LOADS: dict[str, Callable[[Client], None]] = {
+    "4 million small messages": small_messages, "200,000 wildcard subscriptions, and their end": wildcards,
+    "30,000 stream infos": infos, "200 lists of 50,000 subjects": subject_lists, "2,000 new streams": new_streams,
+    **{f"2,000 messages to {n:,} subscriptions": fan_out(n) for n in (1000, 5000, 10000)}}
 
 
 @contextmanager
