@@ -226,7 +226,8 @@ static enum store_rc take_message(struct restore *r, const struct entry *e)
         return invalid(r);
     if (e->seq < r->next || e->seq > r->state.last)
         return fail(r, STORE_CORRUPT, "message sequence %llu out of order", seq);
-    if (above(r->opt.max_payload, size))
+    if (above(r->opt.max_payload,
+              e->data.len)) /* a server may have added headers to a message of that size */
         return fail(r, STORE_TOO_LARGE, "message sequence %llu exceeds maximum payload size", seq);
     if (above(r->opt.max_msg_size, size))
         return fail(r, STORE_TOO_LARGE, "message sequence %llu exceeds maximum message size", seq);

@@ -16,6 +16,7 @@ struct source {
     size_t name_len;
     struct source_key key;
     uint64_t seq;
+    uint64_t as_of; /* the sequence of this stream at which that position held */
     uint8_t identity[IDENTITY_MAX];
     size_t identity_len;
     bool found; /* by the scan that is under way */
@@ -138,23 +139,21 @@ static bool parse_seq(slice s, uint64_t *out)
     return s.len > 0;
 }
 
-/* Another identity is another stream of that name, which counts from 1 again. */
-static void move_to(struct source_table *t, struct source *s, uint64_t seq, slice identity)
+/* The newest message decides, even with a lower position: its origin has then begun again. */
+static void move_to(struct source_table *t, struct source *s, uint64_t seq, slice identity, uint64_t as_of)
 {
-    bool other = identity.len > 0 && s->identity_len > 0 &&
-                 !slice_eq(identity, slice_make(s->identity, s->identity_len));
     t->found += !s->found;
     s->found = true;
-    if (seq <= s->seq && !other)
+    if (as_of < s->as_of)
         return;
+    s->as_of = as_of;
     s->seq = seq;
     s->identity_len = identity.len <= IDENTITY_MAX ? identity.len : 0;
     if (s->identity_len > 0)
         memcpy(s->identity, identity.ptr, s->identity_len);
 }
 
-/* Take a header's value; `scan`: it is older than what is found already. */
-static bool take(struct source_table *t, slice value, bool scan)
+bool source_table_stored(struct source_table *t, slice value, uint64_t as_of)
 {
     uint64_t seq;
     slice stream = take_word(&value), number = take_word(&value), filter = take_word(&value),
@@ -167,14 +166,8 @@ static bool take(struct source_table *t, slice value, bool scan)
     size_t i = lower_bound(t, &key);
     if (!has_key(t, i, &key))
         return false;
-    if (!scan || !t->sorted[i]->found)
-        move_to(t, t->sorted[i], seq, identity);
+    move_to(t, t->sorted[i], seq, identity, as_of);
     return true;
-}
-
-bool source_table_stored(struct source_table *t, slice value)
-{
-    return take(t, value, false);
 }
 
 static struct source *find(const struct source_table *t, slice name)
@@ -187,11 +180,11 @@ static struct source *find(const struct source_table *t, slice name)
     return NULL;
 }
 
-void source_table_restore(struct source_table *t, slice name, uint64_t seq, slice identity)
+void source_table_restore(struct source_table *t, slice name, uint64_t seq, slice identity, uint64_t as_of)
 {
     struct source *s = find(t, name);
     if (s != NULL)
-        move_to(t, s, seq, identity);
+        move_to(t, s, seq, identity, as_of);
 }
 
 bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, slice *identity)
@@ -226,7 +219,7 @@ bool source_table_encode(const struct source_table *t, uint64_t last, struct byt
 static void forget(struct source_table *t)
 {
     for (size_t i = 0; i < t->count; i++) {
-        t->all[i].seq = 0;
+        t->all[i].seq = t->all[i].as_of = 0;
         t->all[i].identity_len = 0;
     }
 }
@@ -241,7 +234,7 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     while (f == SIDE_GOOD && (f = side_get_source(&r, &e)) == SIDE_GOOD) {
         struct source *s = find(t, e.name);
         if (s != NULL)
-            move_to(t, s, e.seq, e.identity);
+            move_to(t, s, e.seq, e.identity, r.stamp > 0 ? r.stamp - 1 : 0);
     }
     if (f == SIDE_END)
         return SIDE_GOOD;
@@ -279,7 +272,7 @@ void source_table_keep(struct source_table *t, struct store *s, const struct sou
     for (size_t i = 0; i < t->count; i++) {
         const struct source *was = find(old, name_of(&t->all[i]));
         if (was != NULL && (was->found || complete))
-            move_to(t, &t->all[i], was->seq, slice_make(was->identity, was->identity_len));
+            move_to(t, &t->all[i], was->seq, slice_make(was->identity, was->identity_len), was->as_of);
     }
 }
 
@@ -301,7 +294,8 @@ enum store_rc source_table_piece(struct source_table *t, struct store *s, size_t
         t->at = m.seq - 1;
         slice value = msg_header(m.hdr, SLICE_LIT("Nats-Stream-Source"));
         if (value.len > 0)
-            (void)take(t, value, true); /* of a source no longer configured: nothing to note */
+            (void)source_table_stored(t, value,
+                                      m.seq); /* of a source no longer configured: nothing to note */
     }
     return rc == STORE_EOF ? STORE_OK : rc;
 }

@@ -22,11 +22,12 @@ struct source_table;
 struct source_table *source_table_new(const slice *names, size_t count);
 void source_table_free(struct source_table *);
 
-/* The value of a message's Nats-Stream-Source was stored: false when it says nothing of a source of the
- * table. A position never falls. */
-bool source_table_stored(struct source_table *, slice value);
-/* Takes a position from a replica's snapshot, so that no message has to be read for this source. */
-void source_table_restore(struct source_table *, slice name, uint64_t seq, slice identity);
+/* Takes the Nats-Stream-Source of the message that was stored as `as_of`, unless a later message has set the
+ * position. Returns false if the value names no source of the table. */
+bool source_table_stored(struct source_table *, slice value, uint64_t as_of);
+/* Takes a position from a replica's snapshot that ends at `as_of`, so that no message has to be read for this
+ * source. */
+void source_table_restore(struct source_table *, slice name, uint64_t seq, slice identity, uint64_t as_of);
 /* Returns false while source_table_piece has to read more messages. */
 bool source_table_is_complete(const struct source_table *);
 /* Where a source stands: false when it is none of the table. The identity may be empty; valid until the next

@@ -63,12 +63,15 @@ enum store_rc __wrap_stream_set_policy(struct stream *s, const struct stream_pol
     return __real_stream_set_policy(s, bug == LIMITS_FROM_CONFIG ? NULL : p);
 }
 
-void __real_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity);
-void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity);
-void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity)
+void __real_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+                                    uint64_t as_of);
+void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+                                    uint64_t as_of);
+void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+                                    uint64_t as_of)
 {
     if (bug != POSITIONS_FORGOTTEN)
-        __real_stream_restore_position(s, name, seq, identity);
+        __real_stream_restore_position(s, name, seq, identity, as_of);
 }
 
 static const char *play(uint64_t seed, FILE *log)

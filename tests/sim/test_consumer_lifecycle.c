@@ -86,6 +86,28 @@ static void a_kill_just_after_a_new_filter_deletes_no_job(void)
     rig_close(&rig);
 }
 
+/* The consumer's leader dies, and the filters change before another one is elected. */
+static void a_new_filter_without_a_leader_deletes_no_job(void)
+{
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\",\"num_replicas\":3}");
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 5, 20));
+    CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(",\"filter_subject\":\"s.0\""), "num_pending"));
+    CU_ASSERT(rig_lead_meta(&rig, 0) && rig_lead(&rig, 2) && rig_lead_consumer(&rig, 2, "C"));
+    finish_job("message-5-");
+    rig_run(&rig, RIG_SECOND);
+    rig_isolate(&rig, 2, true);
+    (void)rig_request(&rig, 0, false, CREATE, CONSUMER(",\"filter_subject\":\"s.*\""), 100 * RIG_MS);
+    rig_kill(&rig, 2);
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"filter_subject\":\"s.*\""));
+    rig_isolate(&rig, 2, false);
+    rig_start(&rig, 2);
+    CU_ASSERT(rig_lead(&rig, 2));
+    restart_all();
+    CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":4,"));
+    rig_close(&rig);
+}
+
 static void a_deleted_stream_sends_an_advisory_for_its_consumer(void)
 {
     for (int replicated = 0; replicated < 2; replicated++) {
@@ -133,6 +155,7 @@ static void lame_duck_mode_expires_no_consumer(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
     UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
+    UNIT_TEST(a_new_filter_without_a_leader_deletes_no_job),
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),

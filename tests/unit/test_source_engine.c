@@ -105,6 +105,19 @@ static void grant(struct world *w, const char *name, unsigned seq)
     receive(w, "answer", "", "Nats-Stream-Identity: id\n", json);
 }
 
+static bool asks_for(const struct world *w, const char *text)
+{
+    return strstr(w->request, text) != NULL;
+}
+
+/* The next request is the probe. The origin's first message that is newer than the last copy is `seq`. */
+static void probe(struct world *w, unsigned seq)
+{
+    await_request(w);
+    CU_ASSERT(asks_for(w, "\"by_start_time\"") && !asks_for(w, "\"sourcing\""));
+    grant(w, "probe", seq);
+}
+
 static void deliver(struct world *w, const char *name, unsigned count, unsigned seq, unsigned delivery)
 {
     char reply[128], text[16];
@@ -174,14 +187,15 @@ static void test_mirror(void)
     message_is(&w, "10", "o.x|NATS/1.0;A: b;;|10");
     deliver(&w, "c", 1, 12, 5); /* others were lost on the way */
     state_is(&w, "2 7 10");
-    await_request(&w);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "\"opt_start_seq\":11,"));
-    grant(&w, "d", 11);
-    deliver(&w, "d", 1, 11, 1);
+    probe(&w, 11);
+    CU_ASSERT(asks_for(&w, "\"opt_start_seq\":10,"));
+    grant(&w, "d", 10);
+    deliver(&w, "d", 1, 10, 1);
+    deliver(&w, "d", 1, 11, 2);
     receive(&w, "to", "", NULL, "no delivery at all");
     state_is(&w, "3 7 11");
-    await_request(&w); /* nothing is heard any more */
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "\"opt_start_seq\":12,"));
+    probe(&w, 12); /* nothing is heard any more */
+    CU_ASSERT(asks_for(&w, "\"opt_start_seq\":11,"));
     stop(&w);
 }
 
@@ -196,9 +210,9 @@ static void test_source(void)
     message_is(&w, "1", "o.x|NATS/1.0;A: b;Nats-Stream-Source: O 3 > > o.x id;;|3");
     deliver(&w, "c", 1, 6, 3); /* there is no room */
     state_is(&w, "2 1 2");
-    CU_ASSERT_STRING_EQUAL(w.log, "");
-    await_request(&w);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "\"opt_start_seq\":6,"));
+    probe(&w, 6);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "copies nothing from its source 'O': maximum messages exceeded"));
+    CU_ASSERT(asks_for(&w, "\"opt_start_seq\":5,"));
     CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "Nats-Stream-Identity: id;"));
     stop(&w);
 }
@@ -266,8 +280,8 @@ static void test_reset_consumer_is_asked_again(void)
     receive(&w, "o", "$JS.ACK.O.c.1.1.1.1000.0", NULL, "one");
     receive(&w, "o", "$JS.ACK.O.c.1.2.1.1000.0", NULL, "two");
     CU_ASSERT_EQUAL(w.listening, 0);
-    await_request(&w);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "\"opt_start_seq\":2"));
+    probe(&w, 2);
+    CU_ASSERT(asks_for(&w, "\"opt_start_seq\":1,"));
     stop(&w);
 }
 
@@ -311,34 +325,96 @@ static void test_lost_request_is_repeated_soon(void)
     stop(&w);
 }
 
-/* As after a change of leader: the mirror has a message, and no identity of its origin. */
-static void start_unverified(struct world *w)
+/* The stream copies messages 1 and 2, and then gets a new engine, as after a change of leader. */
+static void start_again(struct world *w, const char *members)
 {
-    start(w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    start(w, members, "memory");
     grant(w, "c", 1);
     deliver(w, "c", 1, 1, 1);
+    deliver(w, "c", 1, 2, 2);
     sourcing_free(w->sourcing);
     begin_sourcing(w);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w->request, "\"opt_start_seq\":1"));
-    grant(w, "c", 1);
-    CU_ASSERT_EQUAL(sourcing_mirrored(w->sourcing).len, 0);
+    CU_ASSERT(asks_for(w, "\"by_start_time\""));
 }
 
-static void test_mirror_verifies_an_unknown_origin(void)
+static void test_mirror_verifies_its_origin(void)
 {
     struct world w;
-    start_unverified(&w);
-    deliver(&w, "c", 1, 1, 1);
-    CU_ASSERT(slice_eq_str(sourcing_mirrored(w.sourcing), "id"));
+    start_again(&w, MIRROR);
+    grant(&w, "probe", 3);
+    grant(&w, "c", 2);
+    CU_ASSERT(sourcing_mirrored(w.sourcing).len == 0 && !sourcing_caught_up(w.sourcing));
+    deliver(&w, "c", 1, 2, 1);
+    CU_ASSERT(slice_eq_str(sourcing_mirrored(w.sourcing), "id") && sourcing_caught_up(w.sourcing));
     stop(&w);
 
-    start_unverified(&w);
-    receive(&w, "o.x", "$JS.ACK.O.c.1.1.1.1800000000000000000.1", NULL, "of a new stream");
-    deliver(&w, "c", 1, 2, 2);
-    CU_ASSERT_STRING_EQUAL(rig_ask(&w.rig, &(struct step)STATE(NULL)), "1 1 1");
+    start_again(&w, MIRROR);
+    grant(&w, "probe", 3);
+    grant(&w, "c", 2);
+    receive(&w, "o.x", "$JS.ACK.O.c.1.2.1.1600000000000000000.1", NULL, "of an older stream");
+    deliver(&w, "c", 1, 3, 2);
+    state_is(&w, "2 1 2");
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "midge.mirror_resume=2"));
+    rig_update(&w.rig, MIRROR ",\"metadata\":{\"midge.mirror_resume\":\"2\"}");
+    CU_ASSERT_TRUE(sourcing_update(w.sourcing, w.rig.now));
     await_request(&w);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "Nats-Stream-Identity: unknown"));
+    CU_ASSERT(asks_for(&w, "\"opt_start_seq\":3,"));
+    grant(&w, "c", 3);
+    deliver(&w, "c", 1, 3, 1);
+    state_is(&w, "3 1 3");
+    CU_ASSERT_FALSE(sourcing_caught_up(w.sourcing)); /* it lacks the origin's first messages */
     stop(&w);
+}
+
+static void request_flow(struct world *w)
+{
+    const struct sourcing_msg l = {.tag = w->tag,
+                                   .reply = SLICE_LIT("flow"),
+                                   .hdr = SLICE_LIT("NATS/1.0 100 FlowControl Request\r\n\r\n")};
+    CU_ASSERT_TRUE(sourcing_receive(w->sourcing, &l, w->rig.now));
+}
+
+static void test_source_begins_again_and_acknowledges_nothing_unverified(void)
+{
+    struct world w;
+    start_again(&w, SOURCES);
+    grant(&w, "probe", 2); /* the origin ends at 1 */
+    await_request(&w);
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
+    grant(&w, "c", 1);
+    deliver(&w, "c", 1, 1, 1);
+    state_is(&w, "3 1 3");
+    stop(&w);
+
+    start_again(&w, SOURCES);
+    grant(&w, "probe", 3);
+    grant(&w, "c", 1);
+    receive(&w, "o.x", "$JS.ACK.O.c.1.1.1.1000.1", NULL, "of an older stream");
+    request_flow(&w);
+    CU_ASSERT_STRING_EQUAL(w.sent, "flow||");
+    receive(&w, "o.x", "$JS.ACK.O.c.1.2.2.1000.0", NULL, "not what was copied");
+    await_request(&w);
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
+    stop(&w);
+}
+
+static void test_mirror_obeys_its_stream(void)
+{
+    static const char *const rules[] = {MIRROR ",\"max_msgs\":1,\"discard\":\"new\"",
+                                        MIRROR ",\"max_bytes\":60,\"discard\":\"new\"",
+                                        MIRROR ",\"max_msg_size\":19", MIRROR};
+    for (size_t i = 0; i < 4; i++) {
+        struct world w;
+        start(&w, rules[i], "memory");
+        grant(&w, "c", 9);
+        deliver(&w, "c", 1, 9, 1);
+        if (i == 3)
+            rig_update(&w.rig, MIRROR ",\"sealed\":true");
+        deliver(&w, "c", 1, 10, 2);
+        state_is(&w, "1 9 9");
+        CU_ASSERT_FALSE(sourcing_caught_up(w.sourcing));
+        stop(&w);
+    }
 }
 
 int main(int argc, char **argv)
@@ -348,7 +424,9 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
-        UNIT_TEST(test_mirror_verifies_an_unknown_origin),
+        UNIT_TEST(test_mirror_verifies_its_origin),
+        UNIT_TEST(test_source_begins_again_and_acknowledges_nothing_unverified),
+        UNIT_TEST(test_mirror_obeys_its_stream),
         UNIT_TEST(test_lost_request_is_repeated_soon),
         UNIT_TEST(test_reset_consumer_is_asked_again),
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),

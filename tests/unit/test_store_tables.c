@@ -362,9 +362,11 @@ static void test_positions(void)
         const char *value;
         bool known;
     } said[] = {{"A 7 > > a.b Id1", true},
-                {"A 5 > > a.b Id1", true}, /* older: the position never falls */
+                {"A 5 > > a.b Id1", true}, /* stored before the first one: see below */
                 {"D 7 > > a.b Id1", true},
-                {"D 5 > > a.b Id2", true}, /* but another stream of that name counts anew */
+                {"D 5 > > a.b Id2", true},
+                {"B 7 > > a.b Id1", true},
+                {"B 0 > > a.b", true}, /* a later message lowers the position */
                 {"A 9 x.* y.$1 x.q", true},
                 {"C 5 > > a Id", false},
                 {"A 8 > z a Id", false},
@@ -373,7 +375,7 @@ static void test_positions(void)
                 {"A", false},
                 {"", false}};
     for (size_t i = 0; i < sizeof said / sizeof said[0]; i++)
-        CU_ASSERT_EQUAL(source_table_stored(t, slice_str(said[i].value)), said[i].known);
+        CU_ASSERT_EQUAL(source_table_stored(t, slice_str(said[i].value), i == 1 ? 1 : 2 + i), said[i].known);
     stands(t, "A > >", 7, "Id1");
     stands(t, "A x.* y.$1", 9, "");
     stands(t, "B > >", 0, "");
@@ -419,9 +421,9 @@ static void test_many_sources(void)
     for (unsigned i = 0; i < COUNT; i++) {
         char value[64];
         snprintf(value, sizeof value, "S%u %u f%u > a", i * 7 % 100, i + 1, i / 100);
-        CU_ASSERT_TRUE(source_table_stored(t, slice_str(value)));
+        CU_ASSERT_TRUE(source_table_stored(t, slice_str(value), 1));
     }
-    CU_ASSERT_FALSE(source_table_stored(t, SLICE_LIT("T 1 f0 > a")));
+    CU_ASSERT_FALSE(source_table_stored(t, SLICE_LIT("T 1 f0 > a"), 1));
     for (unsigned i = 0; i < COUNT; i++)
         stands(t, text[i], i + 1, "");
     source_table_free(t);

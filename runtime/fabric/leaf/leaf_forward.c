@@ -36,6 +36,20 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
             leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject));
 }
 
+/* A peer closes the connection when it gets more than its max_payload, so such a message is dropped here. */
+static bool fits(const struct leaf *f, const struct message *m)
+{
+    int32_t most = f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
+    size_t size = m->hdr.len + m->data.len;
+    size_t added = m->hdr.len < f->link.header_allowance ? m->hdr.len : f->link.header_allowance;
+    if (most <= 0 || size - added <= (size_t)most)
+        return true;
+    log_limited_key(f->link.params->log, LOG_WRN, SLICE_LIT("leaf payload"),
+                    "Leafnode connection drops a message of %zu bytes: the peer's max_payload is %d", size,
+                    (int)most);
+    return false;
+}
+
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *whole)
 {
@@ -52,7 +66,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct frame_texts texts;
     leaf_note_sent(f, m, d->loop->now);
     bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
-                link_send(&f->link, d, &e, m);
+                fits(f, m) && link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
     if (sent)
         frame_count_out(d, a, ACCOUNT_LEAFS, m);

@@ -22,6 +22,31 @@ static void say(struct leaf *f, struct codec_out *out)
 
 /* ---- what this side says ---- */
 
+/* Adds LEAF_LIMIT_KEY to the JSON object that ends the line in `out`. */
+static void put_limit(const struct leaf *f, struct codec_out *out)
+{
+    char text[64];
+    if (!codec_out_ok(out))
+        return;
+    while (out->len > 0 && out->ptr[--out->len] != '}') {
+    }
+    int n = snprintf(text, sizeof text, ",\"" LEAF_LIMIT_KEY "\":%d}\r\n", (int)f->link.params->max_payload);
+    codec_out_put(out, slice_make(text, (size_t)n));
+}
+
+static void take_limit(struct leaf *f, slice json)
+{
+    static const char key[] = ",\"" LEAF_LIMIT_KEY "\":";
+    const uint8_t *at = memmem(json.ptr, json.len, key, sizeof key - 1);
+    int32_t limit = 0;
+    if (at == NULL)
+        return;
+    for (at += sizeof key - 1; at < json.ptr + json.len && *at >= '0' && *at <= '9'; at++)
+        limit = limit < INT32_MAX / 10 ? limit * 10 + (*at - '0') : INT32_MAX;
+    f->peer_max_payload = limit;
+    f->link.header_allowance = LEAF_HEADER_ALLOWANCE;
+}
+
 static void make_nonce(struct leaf *f)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -78,6 +103,8 @@ static void send_info(struct leaf *f, bool answer)
         info.compression = link_compression(&f->link);
     }
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    if (answer && f->link.header_allowance > 0)
+        put_limit(f, &out);
     free(urls);
     say(f, &out);
 }
@@ -127,6 +154,8 @@ static void send_connect(struct leaf *f)
                                    .remote_account = f->principal.account->name,
                                    .protocol = LINK_TRACES};
     codec_leaf_connect_write(&out, &c);
+    if (f->peer_is_midge)
+        put_limit(f, &out);
     say(f, &out);
     f->sent_connect = true;
     leaf_await(f, ANSWER);
@@ -277,6 +306,7 @@ void leaf_on_connect(struct link *l, slice json)
         send_info(f, true);
         leaf_readvertise(f);
     } else if (!l->received_connect) {
+        take_limit(f, json);
         leaf_authenticate(f, check);
         return;
     }
@@ -393,6 +423,8 @@ static void meet(struct leaf *f, const struct codec_info *info)
         return;
     know_peer(f, info->cluster, info->server_name);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
+    f->peer_max_payload = info->max_payload;
+    f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
     l->peer.traces = info->proto >= LINK_TRACES;
     f->isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
     f->info_on_connect = info->info_on_connect;
@@ -445,6 +477,8 @@ void leaf_on_info(struct link *l, slice json)
     struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
     struct codec_info info = {0};
     struct codec_json_error error;
+    if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL)
+        take_limit(leaf_of(l), json);
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else

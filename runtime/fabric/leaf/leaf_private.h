@@ -67,6 +67,8 @@ struct leaf {
     bool sent_connect;
     char offered_compression[20]; /* the compression mode in the hub's first INFO */
     bool info_on_connect;         /* the hub replies to CONNECT with an INFO */
+    int32_t peer_max_payload;     /* 0: unknown, and taken to be this server's */
+    bool peer_is_midge;           /* its INFO says so in `go` */
     bool headers;                 /* the peer supports headers */
     bool isolated;                /* it receives no interest of other leaf nodes */
     uint8_t nonce[15];
@@ -332,6 +334,11 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice pay
 /* Records the hub's name for the bound account. Returns false on allocation failure; the caller must then
  * close the link, because our name may mean another account there. */
 bool leaf_learn_alias(struct leaf *f);
+/* Servers add headers to stored messages, such as Nats-Stream-Source. Two midge servers that have exchanged
+ * this key, with their max_payload as its value, let so many bytes of headers exceed that limit. */
+#define LEAF_LIMIT_KEY        "midge_max_payload"
+#define LEAF_HEADER_ALLOWANCE 8192
+
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */
 bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr);

@@ -388,7 +388,8 @@ static void end_pending(struct link *l, slice payload)
 static bool is_too_large(const struct link *l, const struct codec_fabric_msg *m)
 {
     int32_t most = l->params->max_payload;
-    return (most > 0 && m->size > (uint32_t)most) || m->size > l->max_payload;
+    uint32_t added = m->hdr_size < l->header_allowance ? m->hdr_size : l->header_allowance;
+    return (most > 0 && m->size - added > (uint32_t)most) || m->size > l->max_payload;
 }
 
 static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)

@@ -132,6 +132,7 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
+    uint32_t header_allowance;             /* bytes of headers that do not count toward the server's limit */
     uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
     bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
     bool received_connect;                 /* the acceptor has received CONNECT */

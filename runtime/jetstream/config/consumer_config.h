@@ -111,4 +111,7 @@ bool consumer_meta_read(slice json, bool strict, int64_t *created, slice *name, 
                         struct js_failure *);
 void consumer_meta_write(struct codec_out *, int64_t created, slice name, const struct consumer_config *);
 
+/* Returns true if both have the same subject filters, in the same order. */
+bool consumer_config_same_filters(const struct consumer_config *, const struct consumer_config *);
+
 #endif

@@ -76,3 +76,19 @@ bool consumer_config_equal(const struct consumer_config *a, const struct consume
     free(my);
     return equal;
 }
+
+static const slice *filters_of(const struct consumer_config *c, size_t *count)
+{
+    *count = c->filter_subjects.count > 0 ? c->filter_subjects.count : c->filter_subject.len > 0;
+    return c->filter_subjects.count > 0 ? c->filter_subjects.items : &c->filter_subject;
+}
+
+bool consumer_config_same_filters(const struct consumer_config *a, const struct consumer_config *b)
+{
+    size_t count, other;
+    const slice *x = filters_of(a, &count), *y = filters_of(b, &other);
+    bool same = count == other;
+    for (size_t i = 0; same && i < count; i++)
+        same = slice_eq(x[i], y[i]);
+    return same;
+}

@@ -91,3 +91,12 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
     const struct codec_json_pair own[] = {{KEY_LEVEL, digit(JS_API_LEVEL)}, {KEY_VERSION, version}};
     return merge(map, own, 2);
 }
+
+slice js_metadata_get(const struct codec_json_map *map, const char *key)
+{
+    for (size_t i = 0; i < map->count; i++) {
+        if (slice_eq_str(map->items[i].key, key))
+            return map->items[i].value;
+    }
+    return SLICE_EMPTY;
+}

@@ -11,6 +11,8 @@
 /* Returns the bytes of all keys and values. */
 size_t js_metadata_size(const struct codec_json_map *);
 
+/* Returns the value of a key, or an empty slice. */
+slice js_metadata_get(const struct codec_json_map *, const char *key);
 /* Returns the value of _nats.req.level, or an empty slice. */
 slice js_metadata_required(const struct codec_json_map *);
 /* Returns true if _nats.req.level is absent, or a number up to JS_API_LEVEL. */

@@ -27,18 +27,6 @@ void consumer_pause(struct consumer *c, int64_t until, int64_t now)
 
 /* ---- update ---- */
 
-static bool same_filters(const struct consumer *c, const struct consumer_config *old)
-{
-    const struct store_filter now = filter_of(c);
-    size_t count = old->filter_subjects.count > 0 ? old->filter_subjects.count : old->filter_subject.len > 0;
-    const slice *subjects =
-        old->filter_subjects.count > 0 ? old->filter_subjects.items : &old->filter_subject;
-    bool same = now.count == count;
-    for (size_t i = 0; same && i < count; i++)
-        same = slice_eq(now.subjects[i], subjects[i]);
-    return same;
-}
-
 static bool same_waits(const struct consumer_config *a, const struct consumer_config *b)
 {
     size_t bytes = a->backoff.count * sizeof a->backoff.items[0];
@@ -64,7 +52,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
 bool consumer_note_skipped(struct consumer *c, const struct consumer_config *next, int64_t now)
 {
     if (c->stream->config->retention != RETENTION_WORKQUEUE || state_of(c)->skipped_through >= c->next - 1 ||
-        same_filters(c, next))
+        consumer_config_same_filters(&c->config, next))
         return false;
     (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
     return true;
@@ -94,7 +82,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
         start_pause(c, now);
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
         release_pin(c, NULL, now);
-    if (!same_filters(c, &old)) {
+    if (!consumer_config_same_filters(&c->config, &old)) {
         filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_restart(c);

@@ -293,6 +293,9 @@ static void go_on(struct consumer *c, int64_t now)
         c->next = c->config.opt_start_seq;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
+    /* This replica may have set the mark by itself (consumer_group_note_filters), and the others need it. */
+    if (c->sink->decided != NULL && c->next > 1 && state_of(c)->skipped_through == c->next - 1)
+        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
     if (state_of(c)->delivered_at != 0) /* under the previous leader */
         c->last_delivery = state_of(c)->delivered_at;
     if (state_of(c)->acked_at != 0)

@@ -3,6 +3,16 @@
 
 #include "jetstream/config/js_time.h"
 
+#define UNREACHABLE_AFTER INT64_C(15000000000) /* ns without a message or heartbeat */
+
+const char *upstream_problem(const struct upstream *in, int64_t now)
+{
+    int64_t since = in->last_received != STORE_TIME_NONE ? in->last_received : in->began;
+    if (in->error.error != JS_OK || in->all->config->sealed)
+        return NULL;
+    return now - since >= UNREACHABLE_AFTER ? "the origin does not reply" : in->full;
+}
+
 static void write_transforms(struct codec_json_writer *w, const struct stream_source *c)
 {
     const struct subject_mapping *m = c->subject_transforms.items;
@@ -43,6 +53,8 @@ static void write_upstream(struct codec_json_writer *w, const struct upstream *i
         codec_json_key(w, SLICE_LIT("error"));
         js_failure_write(w, &in->error);
     }
+    if (upstream_problem(in, now) != NULL)
+        codec_json_put_string(w, "midge_problem", slice_str(upstream_problem(in, now)));
     if (c->filter_subject.len > 0)
         codec_json_put_string(w, "filter_subject", c->filter_subject);
     write_transforms(w, c);

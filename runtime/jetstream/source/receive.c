@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NEAR        10 /* messages behind the end */
-#define STALLS_TOLD 3  /* heartbeats in a row that say so */
+#define NEAR        10   /* messages behind the end */
+#define FAR         1000 /* messages behind the end at which a mirror is no longer near */
+#define STALLS_TOLD 3    /* heartbeats in a row that say so */
 
 /* ---- headers ---- */
 
@@ -107,22 +108,24 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     return stream_ingest(s->options.stream, &e, now);
 }
 
-/* A full stream that refuses new messages is no news: they are asked for again. */
-static bool is_full(const struct js_failure *why)
+/* Returns the text of the limit that refused a message, or NULL. A full stream is no error: the upstream
+ * requests the message again. */
+static const char *limit_of(const struct js_failure *why)
 {
     static const enum store_rc full[] = {STORE_MAX_MSGS, STORE_MAX_BYTES, STORE_MAX_PER_SUBJECT};
     for (size_t i = 0; i < sizeof full / sizeof full[0]; i++) {
         if (strcmp(why->text, store_rc_text(full[i])) == 0)
-            return true;
+            return store_rc_text(full[i]);
     }
-    return false;
+    return NULL;
 }
 
 static void refused(struct upstream *in, const struct js_failure *why, int64_t now)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
-    if (!is_full(why)) {
+    in->full = limit_of(why);
+    if (in->full == NULL) {
         in->error = *why;
         source_log(s, 2, "Error processing inbound %s '%.*s' for '%.*s' > '%.*s': %s",
                    upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
@@ -133,12 +136,15 @@ static void refused(struct upstream *in, const struct js_failure *why, int64_t n
 }
 
 /* What the origin has no more, or does not send, has no place in the mirror either. */
-static bool skip_to(struct upstream *in, uint64_t seq, int64_t now)
+static bool skip_to(struct upstream *in, const struct codec_ack_reply *r, int64_t now)
 {
-    const struct stream_entry e = {.kind = STREAM_SKIP, .seq = in->seq + 1, .count = seq - 1 - in->seq};
-    if (e.count > 0 && stream_ingest(in->all->options.stream, &e, now) != STREAM_APPLIED)
+    const struct stream_entry e = {
+        .kind = STREAM_SKIP, .seq = in->seq + 1, .count = r->stream_seq - 1 - in->seq};
+    if (e.count == 0)
+        return true;
+    if (stream_ingest(in->all->options.stream, &e, now) != STREAM_APPLIED)
         return false;
-    in->seq = seq - 1;
+    upstream_advance(in, r->stream_seq - 1, r->timestamp, false);
     return true;
 }
 
@@ -150,42 +156,31 @@ static void clear_stall(struct upstream *in)
         in->error.error = JS_OK;
 }
 
-/* Compares the origin's message at the mirror's last sequence with the mirror's copy, if it still has one.
- * Another timestamp means another stream of that name. The mirror then asks for an identity that no stream
- * has, so the origin refuses it as if the old one were known. Returns false while the store fetches. */
-static bool verify_origin(struct upstream *in, const struct codec_ack_reply *r, int64_t now)
+static void note_lag(struct upstream *in, uint64_t pending)
 {
-    struct store_msg own;
-    enum store_rc rc = store_load(stream_store(in->all->options.stream), r->stream_seq, &own);
-    if (rc == STORE_AGAIN)
-        return false;
-    in->unverified = rc == STORE_OK && own.ts != r->timestamp;
-    if (in->unverified) {
-        in->identity.len = 0;
-        codec_out_put(&in->identity, SLICE_LIT("unknown"));
-        upstream_retry(in, true, now);
-    }
-    return true;
+    in->lag = pending > 0 ? pending - 1 : 0;
+    in->near = in->check.step == CHECK_DONE && pending < (in->near ? FAR : NEAR);
 }
 
 static bool take_message(struct upstream *in, const struct codec_ack_reply *r, const struct sourcing_msg *l,
                          int64_t now)
 {
     struct js_failure why = {0};
-    bool next = r->consumer_seq == in->delivery + 1;
-    if (r->delivered > 1)
+    if (r->delivered > 1 || (r->consumer_seq == in->delivery && r->stream_seq == in->seq &&
+                             r->timestamp == in->last.ts)) /* the same message again */
+        return true;
+    if (r->consumer_seq != in->delivery + 1) { /* a delivery is missing, or the consumer began again */
+        upstream_retry(in, false, now);
+        return true;
+    }
+    if (in->check.step != CHECK_DONE && !verify_message(in, r, l, now))
         return true;
     if (r->stream_seq <= in->seq) {
-        if (in->unverified && r->stream_seq == in->seq && !verify_origin(in, r, now))
-            return false;
-        in->delivery += next;
+        in->delivery++;
+        note_lag(in, r->pending);
         return true;
     }
-    if (!next && !(upstream_is_mirror(in) && r->stream_seq == in->seq + 1)) {
-        upstream_retry(in, false, now); /* a delivery is missing, or the consumer was reset */
-        return true;
-    }
-    if (upstream_is_mirror(in) && !skip_to(in, r->stream_seq, now)) {
+    if (upstream_is_mirror(in) && !skip_to(in, r, now)) {
         upstream_retry(in, false, now);
         return true;
     }
@@ -197,14 +192,15 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
         break;
     case STREAM_REFUSED:
     case STREAM_BROKEN:
+        in->lag = r->pending + 1;
         refused(in, &why, now);
         return true;
     }
-    in->seq = r->stream_seq;
-    in->unverified = false; /* the origin had nothing to compare */
+    upstream_advance(in, r->stream_seq, r->timestamp, true);
     in->delivery = r->consumer_seq;
-    in->lag = r->pending > 0 ? r->pending - 1 : 0;
-    in->near = in->near || r->pending < NEAR;
+    in->recreated = false;
+    in->full = NULL;
+    note_lag(in, r->pending);
     clear_stall(in);
     return true;
 }
@@ -240,6 +236,11 @@ void upstream_confirm(struct upstream *in)
 
 static void on_flow_request(struct upstream *in, slice reply)
 {
+    const struct sourcing_sink *sink = &in->all->options.sink;
+    if (in->check.step != CHECK_DONE) { /* an empty reply opens the window and acknowledges nothing */
+        sink->send(sink->ctx, &(struct stream_message){.subject = reply});
+        return;
+    }
     in->flow_reply.len = 0;
     codec_out_put(&in->flow_reply, reply);
     if (!codec_out_ok(&in->flow_reply))
@@ -283,13 +284,14 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     char last[24];
     int n = snprintf(last, sizeof last, "%" PRIu64, in->delivery);
     if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
-        !slice_eq_str(value, "0") && !slice_eq(value, slice_make(last, (size_t)n)))
-        upstream_retry(in, false, now); /* something is missing */
+        !slice_eq(value, slice_make(last, (size_t)n)))
+        upstream_retry(in, false, now); /* a delivery is missing, or the consumer began again */
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         stalled(in, value);
-    else {
+    else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* it has nothing to send */
         clear_stall(in);
-        in->near = true; /* it has nothing to send */
+        in->full = NULL;
+        in->near = in->check.step == CHECK_DONE;
     }
 }
 

@@ -13,11 +13,13 @@
 #define ANSWER_WAIT_MAX (30 * SECOND)
 #define HEARTBEAT       SECOND
 #define INACTIVE        (10 * SECOND)
-#define ACK_WAIT        (INT64_C(22) * 3600 * SECOND)
-#define API_CREATE      "$JS.API.CONSUMER.CREATE."
-#define API_RESET       "$JS.API.CONSUMER.RESET."
-#define API_DELETE      "$JS.API.CONSUMER.DELETE."
-#define METADATA_MAX    3
+#define PROBE_INACTIVE \
+    (SECOND / 2) /* it ends before the first ack, because the origin keeps messages for it */
+#define ACK_WAIT     (INT64_C(22) * 3600 * SECOND)
+#define API_CREATE   "$JS.API.CONSUMER.CREATE."
+#define API_RESET    "$JS.API.CONSUMER.RESET."
+#define API_DELETE   "$JS.API.CONSUMER.DELETE."
+#define METADATA_MAX 3
 /* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
 #define UNREACHABLE_FAILS 2
 
@@ -54,12 +56,15 @@ static void choose_start(const struct upstream *in, struct consumer_config *c)
     store_state(stream_store(in->all->options.stream), &st);
     bool some = st.last > 0 && st.last_ts != STORE_TIME_NONE;
     struct js_time newest = js_time_at(some ? st.last_ts : 0);
-    if (in->seq > 0)
-        start_at(c, in->unverified ? in->seq : in->seq + 1);
+    if (in->check.step == CHECK_PROBE)
+        start_when(c, js_time_at(in->last.latest < INT64_MAX ? in->last.latest + 1 : INT64_MAX));
+    else if (in->seq > 0)
+        start_at(c, in->check.step == CHECK_REREAD ? in->seq : in->seq + 1);
     else if (o->opt_start_seq > 0)
         start_at(c, o->opt_start_seq);
     else if (o->has_opt_start_time) /* a source that was added late does not bring what is older than all */
-        start_when(c, !upstream_is_mirror(in) && some && js_time_cmp(o->opt_start_time, newest) < 0
+        start_when(c, !upstream_is_mirror(in) && some && !in->recreated &&
+                              js_time_cmp(o->opt_start_time, newest) < 0
                           ? newest
                           : o->opt_start_time);
     else if (!upstream_is_mirror(in) && some && st.first > 1 && !in->recreated)
@@ -113,7 +118,8 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
                                 .flow_control = true,
                                 .direct = true,
                                 .sourcing = in->level != LEVEL_PLAIN,
-                                .inactive_threshold = INACTIVE,
+                                .inactive_threshold =
+                                    in->check.step == CHECK_PROBE ? PROBE_INACTIVE : INACTIVE,
                                 .metadata = {pairs, origin_metadata(in, pairs)}};
     choose_start(in, &c);
     choose_filters(o, &c, several);
@@ -138,7 +144,7 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
     codec_headers_begin(hdr, 0, SLICE_EMPTY);
     codec_headers_field(hdr, SLICE_LIT("Nats-Required-Api-Level"), slice_str(level));
     if (in->level == LEVEL_IDENTITY)
-        codec_headers_field(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->identity));
+        codec_headers_field(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->offered));
     codec_headers_end(hdr);
 }
 
@@ -251,24 +257,42 @@ static void choose_delivery(struct upstream *in)
     source_random(in->all, &in->deliver);
 }
 
-void upstream_request_consumer(struct upstream *in, int64_t now)
+/* At this level the origin adds nothing to the consumer's name, so the name gets a random suffix here. */
+static void use_plain_level(struct upstream *in)
+{
+    in->level = LEVEL_PLAIN;
+    codec_out_byte(&in->consumer, '_');
+    source_random(in->all, &in->consumer);
+}
+
+/* Requests the probe or the real consumer, as the verification demands. */
+static void request_next(struct upstream *in, int64_t now)
 {
     const struct stream_config *config = in->all->config;
     bool ok = true;
     in->requested_at = now;
-    /* A mirror asks for it when there is something to compare; the first answer tells it in any case. */
-    in->level = upstream_is_mirror(in) && in->identity.len == 0 ? LEVEL_SOURCING : LEVEL_IDENTITY;
-    in->unverified |= upstream_is_mirror(in) && in->identity.len == 0 && in->seq > 0;
+    /* A mirror asks for the identity only when it has one to compare; the reply names it in any case. */
+    in->level = upstream_is_mirror(in) && in->offered.len == 0 ? LEVEL_SOURCING : LEVEL_IDENTITY;
     clear(&in->consumer);
     choose_delivery(in);
     if (in->config->has_consumer)
         codec_out_put(&in->consumer, in->config->consumer.name);
     else
         ok = source_consumer_name(in->all, config, in->config, in->shares_origin, &in->consumer);
-    if (ok && codec_out_ok(&in->consumer) && codec_out_ok(&in->deliver))
+    if (in->check.step == CHECK_PROBE)
+        use_plain_level(in);
+    if (ok && codec_out_ok(&in->consumer) && codec_out_ok(&in->deliver) && codec_out_ok(&in->offered))
         send_request(in, now);
     else
         fail(in, setup_error(in), "insufficient resources", now);
+}
+
+void upstream_request_consumer(struct upstream *in, int64_t now)
+{
+    if (upstream_is_mirror(in))
+        upstream_locate(in);
+    verify_begin(in, now);
+    request_next(in, now);
 }
 
 static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
@@ -278,7 +302,7 @@ static void remove_consumer(const struct upstream *in, const struct stream_confi
     const struct sourcing_sink *sink = &s->options.sink;
     struct codec_out name = js_out(), to = js_out(), reply = js_out();
     codec_out_put(&reply, SLICE_LIT("$JSC.R."));
-    source_random(s, &reply); /* nobody listens: it was worth a try */
+    source_random(s, &reply); /* the reply is not awaited */
     if (!c->has_consumer && source_consumer_name(s, config, c, shares_origin, &name) &&
         name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, &to) && codec_out_ok(&reply))
         sink->send(sink->ctx, &(struct stream_message){.subject = codec_out_slice(&to),
@@ -311,10 +335,15 @@ static const struct codec_json_table refusal_table =
 struct made {
     slice deliver_subject;
     slice ack_policy;
+    uint64_t opt_start_seq;
+    struct js_time opt_start_time;
+    bool has_opt_start_time;
 };
 static const struct codec_json_field made_rows[] = {
     FIELD(struct made, deliver_subject, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct made, ack_policy, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct made, opt_start_seq, CODEC_JSON_T_UINT, KEEP),
+    FIELD_TIME(struct made, opt_start_time),
 };
 static const struct codec_json_table made_table =
     CODEC_JSON_TABLE("server.ConsumerConfig", struct made, made_rows);
@@ -337,6 +366,8 @@ struct answer {
     struct made config;
     struct position delivered;
     struct position ack_floor;
+    struct js_time ts;
+    bool has_ts;
     bool has_error;
     bool has_config;
 };
@@ -346,6 +377,7 @@ static const struct codec_json_field answer_rows[] = {
     FIELD_OBJECT(struct answer, config, &made_table),
     FIELD_FIXED(struct answer, delivered, &position_table),
     FIELD_FIXED(struct answer, ack_floor, &position_table),
+    FIELD_TIME(struct answer, ts),
 };
 static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.JSApiConsumerCreateResponse", struct answer, answer_rows);
@@ -353,33 +385,28 @@ static const struct codec_json_table answer_table =
 /* Its server is older: ask for less. */
 static void lower_level(struct upstream *in, int64_t now)
 {
-    in->level = in->level == LEVEL_IDENTITY ? LEVEL_SOURCING : LEVEL_PLAIN;
-    if (in->level == LEVEL_PLAIN) { /* which gives the consumer no name of its own */
-        codec_out_byte(&in->consumer, '_');
-        source_random(in->all, &in->consumer);
-    }
+    if (in->level == LEVEL_IDENTITY)
+        in->level = LEVEL_SOURCING;
+    else
+        use_plain_level(in);
     send_request(in, now);
-}
-
-/* The origin is another stream of that name. A mirror has the messages of the old one, under numbers that the
- * new one gives away again: it keeps them, and says why it does not go on. */
-static bool may_restart(const struct upstream *in)
-{
-    struct store_state st;
-    store_state(stream_store(in->all->options.stream), &st);
-    return !upstream_is_mirror(in) || st.last == 0;
 }
 
 static void refused(struct upstream *in, const struct answer *a, int64_t now)
 {
     const struct sourcing *s = in->all;
     enum js_error e = (enum js_error)a->error.err_code;
-    if (a->has_error && e == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH && may_restart(in)) {
-        in->seq = in->delivery = 0;
-        clear(&in->identity);
-        in->recreated = true;
-        in->requested_at = STORE_TIME_NONE; /* at once: this question has another answer */
-        upstream_retry(in, false, now);
+    if (a->has_error && e == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH) {
+        if (in->check.step == CHECK_DONE)
+            upstream_diverged(in, "is another stream", now);
+        else /* it was replaced after the probe */
+            upstream_retry(in, true, now);
+        return;
+    }
+    if (a->has_error && in->check.step == CHECK_PROBE &&
+        (js_error_code(e) == 400 || e == JS_ERR_CONSUMER_NOT_FOUND)) {
+        in->check.step = CHECK_REREAD; /* an origin that allows no probe is judged without one */
+        request_next(in, now);
         return;
     }
     if (a->has_error && in->level != LEVEL_PLAIN && !in->config->has_consumer &&
@@ -416,38 +443,21 @@ static bool follow_start(struct upstream *in, uint64_t delivered, int64_t now)
     return stream_ingest(stream, &e, now) == STREAM_APPLIED;
 }
 
-/* false: a mirror must not follow it. */
-static bool note_identity(struct upstream *in, slice identity, int64_t now)
+static bool takes_acks(const struct answer *a)
 {
-    const struct sourcing *s = in->all;
-    bool other = identity.len > 0 && in->identity.len > 0 && !slice_eq(identity, text_of(&in->identity));
-    if (other && !may_restart(in)) {
-        js_fail_text(&in->error, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, "%.*s", (int)identity.len,
-                     (const char *)identity.ptr);
-        upstream_retry(in, true, now);
-        return false;
-    }
-    if (in->recreated || other) {
-        source_log(
-            s, 2,
-            "JetStream %s stream \"%.*s\" for stream '%.*s > %.*s' was recreated, resetting source state",
-            upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
-            (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
-            (int)s->config->name.len, (const char *)s->config->name.ptr);
-        in->seq = 0;
-    }
-    in->recreated = false;
-    clear(&in->identity);
-    codec_out_put(&in->identity, identity);
-    return true;
+    return slice_eq_str(a->config.ack_policy, "flow_control");
+}
+
+static int64_t origin_time(const struct answer *a)
+{
+    return a->has_ts ? js_time_ns(a->ts) : STORE_TIME_NONE;
 }
 
 /* The origin's sequence after which the consumer delivers. What a durable consumer has delivered without an
  * ack may never have arrived. Skipping it would acknowledge it with the next flow control reply. */
 static uint64_t start_of(const struct answer *a)
 {
-    bool acked = slice_eq_str(a->config.ack_policy, "flow_control");
-    return acked && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
+    return takes_acks(a) && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
 }
 
 static void run(struct upstream *in, const struct answer *a, int64_t now)
@@ -466,12 +476,11 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         return;
     }
     if (in->seq < start)
-        in->seq = start;
+        upstream_advance(in, start, origin_time(a), false);
     if (in->renamed) /* until now it has made an interest stream keep the messages */
         remove_consumer(in, in->all->config, !in->shares_origin);
     in->renamed = false;
     in->delivery = 0;
-    in->fails = 0;
     in->stalls = 0;
     clear(&in->stalled);
     in->last_received = now;
@@ -483,13 +492,53 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         fail(in, setup_error(in), "insufficient resources", now);
 }
 
+static void take_probe(struct upstream *in, const struct answer *a, int64_t now)
+{
+    bool outdated = verify_note_clock(in, origin_time(a)) && a->delivered.stream_seq < in->seq;
+    if (outdated || verify_probe(in, a->delivered.stream_seq, now))
+        request_next(in, now);
+}
+
+/* A durable consumer keeps the start that it was created with. Returns true if that start makes it pass over
+ * messages that the upstream needs, or deliver messages that a resumed mirror would acknowledge unstored. */
+static bool starts_wrong(const struct upstream *in, const struct answer *a)
+{
+    const struct stream_source *o = in->config;
+    if (!takes_acks(a))
+        return false;
+    if (upstream_is_resumed(in))
+        return start_of(a) < in->seq;
+    return in->recreated && in->seq == 0 && !o->has_consumer &&
+           (a->config.opt_start_seq > (o->opt_start_seq > 0 ? o->opt_start_seq : 1) ||
+            (a->config.has_opt_start_time && !o->has_opt_start_time));
+}
+
+/* Returns false if the upstream must not use the consumer, and has scheduled its next request. */
+static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t now)
+{
+    if (starts_wrong(in, a)) {
+        remove_consumer(in, in->all->config, in->shares_origin);
+        fail(in, setup_error(in), "the origin's consumer starts at the wrong sequence", now);
+        return false;
+    }
+    if (in->check.step != CHECK_DONE) {
+        (void)verify_note_clock(in, origin_time(a));
+        return start_of(a) < in->seq || verify_without_message(in, now);
+    }
+    if (upstream_has_other_identity(in) && !upstream_is_resumed(in)) {
+        upstream_diverged(in, "is another stream", now);
+        return false;
+    }
+    upstream_accept_origin(in);
+    return true;
+}
+
 void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_t now)
 {
     struct answer a = {.memory = NULL};
     struct js_failure why = {0};
     slice identity = SLICE_EMPTY;
     upstream_unsubscribe(in, &in->answers);
-    in->error = (struct js_failure){0};
     in->unanswered = 0;
     if (!js_document_read(&answer_table, &a, l->data, false, &why)) {
         in->error = why;
@@ -504,7 +553,11 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         upstream_retry(in, true, now);
     } else {
         codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
-        if (note_identity(in, identity, now))
+        clear(&in->offered);
+        codec_out_put(&in->offered, identity);
+        if (in->check.step == CHECK_PROBE)
+            take_probe(in, &a, now);
+        else if (accept_consumer(in, &a, now))
             run(in, &a, now);
     }
     js_document_free(&answer_table, &a);

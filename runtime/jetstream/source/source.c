@@ -74,6 +74,7 @@ static void stop(struct upstream *in)
     upstream_unsubscribe(in, &in->deliveries);
     in->answer_tag = in->delivery_tag = 0;
     in->flow_reply.len = 0;
+    in->near = false;
 }
 
 void upstream_retry(struct upstream *in, bool failed, int64_t now)
@@ -81,8 +82,6 @@ void upstream_retry(struct upstream *in, bool failed, int64_t now)
     stop(in);
     if (failed)
         in->fails++;
-    if (upstream_is_mirror(in))
-        upstream_locate(in);
     in->state = UPSTREAM_WAITING;
     in->at = now + delay(in, now);
     wake(in->all, in->at);
@@ -116,6 +115,7 @@ static void free_upstream(struct upstream *in)
     free(in->consumer.ptr);
     free(in->deliver.ptr);
     free(in->identity.ptr);
+    free(in->offered.ptr);
     free(in->flow_reply.ptr);
     free(in->stalled.ptr);
     free(in);
@@ -150,7 +150,9 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .deliver = js_out(),
                             .requested_at = STORE_TIME_NONE,
                             .last_received = STORE_TIME_NONE,
+                            .began = STORE_TIME_NONE,
                             .identity = js_out(),
+                            .offered = js_out(),
                             .flow_reply = js_out(),
                             .stalled = js_out()};
     codec_out_put(&in->name, name);
@@ -172,7 +174,7 @@ static struct upstream *find(const struct sourcing *s, slice name)
 slice sourcing_mirrored(const struct sourcing *s)
 {
     const struct upstream *in = s->config->has_mirror ? find(s, SLICE_EMPTY) : NULL;
-    return in != NULL && !in->unverified ? codec_out_slice(&in->identity) : SLICE_EMPTY;
+    return in != NULL ? codec_out_slice(&in->identity) : SLICE_EMPTY;
 }
 
 /* One that nobody has. false without memory. */
@@ -334,8 +336,15 @@ bool sourcing_update(struct sourcing *s, int64_t now)
         drop(s, i);
     s->config = config;
     free_config(old);
+    struct upstream *mirror = find(s, SLICE_EMPTY);
+    if (mirror != NULL && mirror->placed && mirror->state == UPSTREAM_WAITING &&
+        upstream_is_resumed(mirror)) {
+        mirror->at = now;
+        wake(s, now);
+    }
     if (!ok || !changed)
         return ok;
+    s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
     wake(s, now);
@@ -351,6 +360,7 @@ static void restart(struct sourcing *s, int64_t now)
         stop(s->slots[i]);
         s->slots[i]->placed = false;
     }
+    s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
     wake(s, now);
@@ -403,27 +413,55 @@ void sourcing_free(struct sourcing *s)
 
 /* ---- turns ---- */
 
-/* The next piece of looking for those of which it is not known yet where they are. */
-static void locate(struct sourcing *s, int64_t now)
+/* Takes a step in finding the position of each upstream that is not placed, and then its last copy. */
+static enum store_rc locate_step(struct sourcing *s, int64_t now)
 {
+    if (s->search.begun)
+        return source_search_step(s, now);
     enum store_rc rc = stream_track_step(s->options.stream);
-    if (rc == STORE_MORE)
-        wake(s, now);
-    if (rc == STORE_MORE || rc == STORE_AGAIN) /* then the stream has another turn when it was fetched */
-        return;
+    if (rc == STORE_MORE || rc == STORE_AGAIN)
+        return rc;
     if (rc != STORE_OK)
         source_log(s, 3, "Stream '%.*s': the positions of its sources could not be read: %s",
                    (int)s->config->name.len, (const char *)s->config->name.ptr, store_rc_text(rc));
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->slots[i] != NULL && !s->slots[i]->placed)
+            upstream_locate(s->slots[i]);
+    }
+    source_search_begin(s);
+    return source_search_step(s, now);
+}
+
+static void locate(struct sourcing *s, int64_t now)
+{
+    enum store_rc rc = locate_step(s, now);
+    if (rc == STORE_MORE)
+        wake(s, now);
+    if (rc != STORE_OK) /* after STORE_AGAIN the stream gets a turn when the read is complete */
+        return;
     s->locating = false;
     for (size_t i = 0; i < s->count; i++) {
         struct upstream *in = s->slots[i];
         if (in == NULL || in->placed)
             continue;
-        upstream_locate(in);
         in->placed = true;
+        in->began = now;
         in->state = UPSTREAM_WAITING;
         in->at = s->options.at_once ? now : now + jitter(s);
     }
+}
+
+/* Logs a problem once, and again only after the upstream has been without one. */
+static void report_problem(struct upstream *in, int64_t now)
+{
+    const struct sourcing *s = in->all;
+    const char *problem = upstream_problem(in, now);
+    if (problem != NULL && !in->reported)
+        source_log(s, 2, "JetStream stream '%.*s > %.*s' copies nothing from its %s '%.*s': %s",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+                   (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
+                   (int)in->config->name.len, (const char *)in->config->name.ptr, problem);
+    in->reported = problem != NULL || (in->reported && in->lag > 0);
 }
 
 static void look_after(struct upstream *in, int64_t now)
@@ -432,6 +470,7 @@ static void look_after(struct upstream *in, int64_t now)
     upstream_confirm(in);
     if (in->at > now)
         return;
+    report_problem(in, now);
     if (in->state == UPSTREAM_WAITING)
         upstream_request_consumer(in, now);
     else if (in->state == UPSTREAM_REQUESTING)
@@ -440,6 +479,14 @@ static void look_after(struct upstream *in, int64_t now)
         upstream_retry(in, false, now);
     else
         in->at = in->last_received + silence;
+}
+
+/* Sends the last flow control reply if it is due, and then stops listening to the origin. */
+static void seal(struct upstream *in)
+{
+    upstream_confirm(in);
+    stop(in);
+    in->state = UPSTREAM_WAITING;
 }
 
 void sourcing_run(struct sourcing *s, int64_t now)
@@ -452,6 +499,13 @@ void sourcing_run(struct sourcing *s, int64_t now)
         restart(s, now);
     if (s->locating)
         locate(s, now);
+    if (s->config != NULL && s->config->sealed) { /* for good: a stream cannot be unsealed */
+        for (size_t i = 0; i < s->count; i++) {
+            if (s->slots[i] != NULL)
+                seal(s->slots[i]);
+        }
+        return;
+    }
     for (size_t i = 0; i < s->count; i++) {
         struct upstream *in = s->slots[i];
         if (in == NULL || !in->placed)
@@ -480,7 +534,7 @@ bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t 
 
 bool sourcing_settled(const struct sourcing *s)
 {
-    for (size_t i = 0; i < s->count; i++) {
+    for (size_t i = 0; i < s->count && !s->config->sealed; i++) {
         const struct upstream *in = s->slots[i];
         if (in != NULL && (!in->placed || (in->state != UPSTREAM_RUNNING && in->fails == 0)))
             return false;
@@ -491,5 +545,11 @@ bool sourcing_settled(const struct sourcing *s)
 bool sourcing_caught_up(const struct sourcing *s)
 {
     const struct upstream *mirror = find(s, SLICE_EMPTY);
-    return mirror != NULL && mirror->near;
+    struct store_state st;
+    if (mirror == NULL || !mirror->near || mirror->error.error != JS_OK || !source_mirrors_all(s->config))
+        return false;
+    store_state(stream_store(s->options.stream), &st);
+    bool evicts =
+        s->config->discard != STORE_DISCARD_NEW && (s->config->max_msgs > 0 || s->config->max_bytes > 0);
+    return !evicts || st.first <= 1;
 }

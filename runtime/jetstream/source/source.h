@@ -3,7 +3,8 @@
  * An *origin* is a stream that is read, and its *identity* distinguishes it from a later stream of the
  * same name. The engine has one *upstream* for the mirror or for each source. An upstream requests a push
  * consumer from the origin's API and stores what it delivers. After a gap or missed heartbeats it requests
- * a new consumer that starts after the last stored message. See docs/spec/jetstream-semantics.md 14.
+ * a new consumer, and verifies that the origin still has what was copied (verify.c).
+ * See docs/spec/jetstream-semantics.md 14.
  *
  * Persistence. The owner saves only the identity of a mirror's origin (sourcing_mirrored). A mirror
  * resumes after its last sequence, which equals the origin's. A source resumes after the last message that
@@ -87,8 +88,8 @@ slice sourcing_mirrored(const struct sourcing *);
 /* Returns true if every upstream is running or has failed to get a consumer. */
 bool sourcing_settled(const struct sourcing *);
 
-/* Returns true once a mirror has nearly caught up with its origin, so that it may serve the origin's
- * direct gets. */
+/* Returns true while a mirror may serve its origin's direct gets: it copies and keeps all messages, is
+ * attached to a verified origin, and has nearly caught up. */
 bool sourcing_caught_up(const struct sourcing *);
 
 /* Write the JSON values of `mirror` (an object) and `sources` (an array) for the stream's info. Each

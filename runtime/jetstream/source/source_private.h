@@ -9,7 +9,15 @@
 #include "base/names.h"
 #include "jetstream/source/source.h"
 
-enum { HASH_LEN = 8 };
+#include <midge/ack.h>
+
+/* A mirror whose last sequence is the value of this metadata key accepts any origin, and goes on after it. */
+#define MIRROR_RESUME_KEY "midge.mirror_resume"
+
+enum {
+    HASH_LEN = 8,
+    STOPPED_FAILS = 5, /* failures that count toward a stopped mirror's backoff, which stays at 8 s */
+};
 
 /* The API level of the consumer request. An upstream lowers it when the origin's server is too old. */
 enum request_level {
@@ -22,6 +30,33 @@ enum upstream_state {
     UPSTREAM_WAITING,    /* requests a consumer at `at` */
     UPSTREAM_REQUESTING, /* awaits the reply to that request, which times out at `at` */
     UPSTREAM_RUNNING,    /* receives messages; checks for missed heartbeats at `at` */
+};
+
+/* What an upstream knows about the origin's message at its position. */
+struct last_copied {
+    uint64_t seq;         /* the other fields hold only while this is the upstream's `seq` */
+    int64_t ts;           /* the message's timestamp at the origin, or STORE_TIME_NONE */
+    int64_t latest;       /* no message up to `seq` is newer; STORE_TIME_NONE: unknown */
+    bool by_origin_clock; /* otherwise `latest` is the time at which this stream stored a copy */
+    bool has_digest;
+    uint64_t digest; /* of its subject and payload */
+};
+
+/* The progress of the verification of one attachment (verify.c). */
+struct origin_check {
+    enum { CHECK_PROBE, CHECK_REREAD, CHECK_DONE } step;
+    bool probed;  /* the probe has passed */
+    bool adjoins; /* the origin's first newer message is the one after the position */
+};
+
+/* The search for the last copy from each source, backward from the stream's end. */
+struct copy_search {
+    bool begun;
+    bool gap;       /* a removed message was passed, which may have been a copy that is sought */
+    uint64_t at;    /* the next sequence to read */
+    size_t left;    /* messages that may still be read */
+    size_t sought;  /* upstreams whose copy has not been found */
+    int64_t latest; /* no copy that is still sought was stored later */
 };
 
 struct upstream {
@@ -54,12 +89,16 @@ struct upstream {
     uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */
     uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
-    bool near;                 /* it has come within 10 messages of the origin's end */
+    bool near;                 /* it is close to the origin's end */
     int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
-    struct codec_out identity; /* of the origin; may be empty */
-    /* A mirror that has messages but knew no identity: it reads its last message again and compares. */
-    bool unverified;
-    bool recreated; /* the origin was recreated, so it is read from its beginning */
+    int64_t began;             /* when the upstream was created */
+    struct codec_out identity; /* of the origin that was last accepted; may be empty */
+    struct codec_out offered;  /* of the origin that replies now; may be empty */
+    struct last_copied last;
+    struct origin_check check;
+    bool recreated;   /* the origin is read from its beginning, and nothing has been stored since */
+    const char *full; /* the limit of this stream that refused the last message, or NULL */
+    bool reported;    /* the log has said that the upstream is full or cannot reach its origin */
     struct js_failure error;
 
     /* A flow control reply that waits until sequence `safe` is visible. */
@@ -78,6 +117,7 @@ struct sourcing {
     struct names by_name; /* name -> upstream */
     uint64_t losses;      /* the last value of stream_losses */
     bool locating;        /* the positions of some upstreams are still being searched */
+    struct copy_search search;
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
     int64_t wake_requested;
@@ -119,6 +159,43 @@ void upstream_remove_consumer(const struct upstream *, const struct stream_confi
 bool upstream_receive(struct upstream *, const struct sourcing_msg *, int64_t now);
 /* Sends the waiting flow control reply if all earlier messages are durable. */
 void upstream_confirm(struct upstream *);
+
+/* ---- verify.c ---- */
+
+/* Moves the position. `ts` is the origin's timestamp of that message if `exact`, otherwise a later time of
+ * the origin's clock or STORE_TIME_NONE. */
+void upstream_advance(struct upstream *, uint64_t seq, int64_t ts, bool exact);
+/* Fill in `last` of the upstreams that are located and not yet placed. The step returns STORE_MORE or
+ * STORE_AGAIN until it returns STORE_OK. */
+void source_search_begin(struct sourcing *);
+enum store_rc source_search_step(struct sourcing *, int64_t now);
+/* Returns true if MIRROR_RESUME_KEY names the mirror's position. */
+bool upstream_is_resumed(const struct upstream *);
+/* Returns true if a mirror's configuration copies every message of its origin and keeps it. */
+bool source_mirrors_all(const struct stream_config *);
+/* Chooses the checks for a new attachment. */
+void verify_begin(struct upstream *, int64_t now);
+/* Converts last.latest to the clock of an origin that replied at `origin_now`. Returns true if it moved. */
+bool verify_note_clock(struct upstream *, int64_t origin_now);
+/* Each of these judges one observation, and returns false after it has called upstream_diverged: the probe
+ * starts after `start`; the origin lacks the message at the position; the consumer has delivered a message;
+ * the consumer has nothing more to deliver. */
+bool verify_probe(struct upstream *, uint64_t start, int64_t now);
+bool verify_without_message(struct upstream *, int64_t now);
+bool verify_message(struct upstream *, const struct codec_ack_reply *, const struct sourcing_msg *,
+                    int64_t now);
+bool verify_idle(struct upstream *, int64_t now);
+bool upstream_has_other_identity(const struct upstream *);
+/* Ends the verification in the origin's favour. */
+void upstream_accept_origin(struct upstream *);
+/* Stops a mirror that has a position, and makes any other upstream begin again. `why` completes the sentence
+ * "The origin ...". */
+void upstream_diverged(struct upstream *, const char *why, int64_t now);
+
+/* ---- info.c ---- */
+
+/* Returns why the upstream copies nothing although it has no error, or NULL. */
+const char *upstream_problem(const struct upstream *, int64_t now);
 
 /* ---- source.c ---- */
 

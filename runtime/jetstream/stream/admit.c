@@ -172,3 +172,17 @@ enum verdict batch_check_first(struct incoming *d)
         v = admit_quota(d, message_size(d->s->config.storage, d->subject, d->hdr, d->data));
     return v == VERDICT_PASS ? rule_size(d) : v;
 }
+
+enum verdict admit_mirrored(struct incoming *d)
+{
+    static const struct inflight nothing;
+    enum verdict v = incoming_begin(d) ? batch_check_first(d) : refuse_no_memory(d);
+    if (v == VERDICT_PASS)
+        v = rule_record_size(d);
+    if (v != VERDICT_PASS || !is_replicated(d->s)) /* with one replica the store checks the limits */
+        return v;
+    d->batch = &nothing;
+    v = admit_limits(d);
+    d->batch = NULL;
+    return v;
+}

@@ -93,7 +93,7 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
     if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->ts))
         stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
-        source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE));
+        source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
 }
 
 /* Remove what is older than a message on its subject, or in the stream (`filter` empty). */
@@ -209,15 +209,16 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
         give_back(s);
         return refused(s, d);
     }
-    struct store_append a = {.seq = d->entry->mirrored ? d->entry->seq : 0,
-                             .ts = d->ts,
-                             .ttl_s = d->ttl,
-                             .subject = d->subject,
-                             .hdr = d->hdr,
-                             .data = d->data,
-                             .refuse_over_limit = !d->admitted,
-                             .more = d->entry->more || d->entry->batch.len > 0,
-                             .rollup = header_found(&d->headers, HEADER_ROLLUP)};
+    struct store_append a = {
+        .seq = d->entry->mirrored ? d->entry->seq : 0,
+        .ts = d->ts,
+        .ttl_s = d->ttl,
+        .subject = d->subject,
+        .hdr = d->hdr,
+        .data = d->data,
+        .refuse_over_limit = !d->admitted || (d->entry->mirrored && !d->entry->copied && !is_replicated(s)),
+        .more = d->entry->more || d->entry->batch.len > 0,
+        .rollup = header_found(&d->headers, HEADER_ROLLUP)};
     slice copy_to;
     uint64_t last = 0;
     bool copied =

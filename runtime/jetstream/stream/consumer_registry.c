@@ -159,8 +159,10 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     m->internal -= is_internal(who->config);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
+    /* The probe of a mirror or source never acknowledges, and may have kept jobs that others have. */
+    bool kept_jobs = who->config->direct && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
-    if (deleted && s->config.retention == RETENTION_INTEREST)
+    if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
         retention_sweep(s, m->count == 0 ? 1 : floor + 1);
 }
 

@@ -43,8 +43,8 @@ bool stream_knows_positions(const struct stream *s)
     return s->config.sources.count == 0 || (s->sources != NULL && source_table_is_complete(s->sources));
 }
 
-void stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity)
+void stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity, uint64_t as_of)
 {
     if (s->sources != NULL)
-        source_table_restore(s->sources, name, seq, identity);
+        source_table_restore(s->sources, name, seq, identity, as_of);
 }

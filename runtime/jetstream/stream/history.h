@@ -20,7 +20,8 @@ bool stream_history_read(struct stream *, slice bytes, uint64_t last);
 
 /* Returns true if the position of every configured source is known. */
 bool stream_knows_positions(const struct stream *);
-/* Moves a source forward to a position from a snapshot. Ignores names that are not tracked. */
-void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity);
+/* Takes a source's position from a snapshot that ends at `as_of`, unless a later one is known. Ignores names
+ * that are not tracked. */
+void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
 
 #endif

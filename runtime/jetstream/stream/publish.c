@@ -69,9 +69,7 @@ static enum stream_applied take_message(struct incoming *d)
                                                [VERDICT_REFUSED] = STREAM_REFUSED,
                                                [VERDICT_DUPLICATE] = STREAM_DUPLICATE,
                                                [VERDICT_LATER] = STREAM_LATER};
-    enum verdict v = VERDICT_PASS;
-    if (!d->entry->mirrored) /* a mirror has all that its origin has */
-        v = batch_check_first(d);
+    enum verdict v = d->entry->mirrored ? VERDICT_PASS : batch_check_first(d);
     if (v == VERDICT_PASS && !d->entry->mirrored)
         v = stream_admit(d);
     if (v != VERDICT_PASS)
@@ -90,10 +88,9 @@ enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e
         .s = s, .entry = e, .now = now, .ts = stream_wall(s, now), .why = e->why != NULL ? e->why : &why};
     if (!s->leads)
         return STREAM_LATER;
-    /* A mirror skips the stream's rules, but not the quota. */
-    if (e->kind == STREAM_STORE && e->mirrored &&
-        admit_quota(&d, message_size(s->config.storage, e->message.subject, e->message.hdr,
-                                     e->message.data)) != VERDICT_PASS)
+    if (e->kind != STREAM_STORE && rule_sealed(&d) != VERDICT_PASS)
+        return STREAM_REFUSED;
+    if (e->kind == STREAM_STORE && e->mirrored && admit_mirrored(&d) != VERDICT_PASS)
         return STREAM_REFUSED;
     if (s->options.log.propose == NULL)
         return stream_apply(s, e, now, NULL);

@@ -256,6 +256,10 @@ enum verdict admit_quota(struct incoming *, uint64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);
 
+/* Checks a mirrored message against the stream's own seal, sizes, limits and quotas. The origin has acted on
+ * its headers already. */
+enum verdict admit_mirrored(struct incoming *);
+
 /* ---- atomic_batch.c ---- */
 
 /* Adds a message to its atomic batch, and stores or proposes the batch at its commit. Returns false if the

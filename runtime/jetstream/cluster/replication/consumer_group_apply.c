@@ -124,6 +124,10 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
     struct consumer_state state = {0};
     char why[64];
     enum store_rc rc = consumer_state_decode(&state, bytes, why, sizeof why);
+    uint64_t marked =
+        consumer_store_state(g->options.state)->skipped_through; /* perhaps on this replica alone */
+    marked = marked < state.delivered.stream ? marked : state.delivered.stream;
+    state.skipped_through = marked > state.skipped_through ? marked : state.skipped_through;
     if (rc == STORE_OK)
         rc = consumer_store_update(g->options.state, &state, true, group_wall(g, now), why);
     consumer_state_free(&state);
@@ -131,6 +135,19 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
         consumer_group_stop(g, rc == STORE_BAD_STATE || rc == STORE_INVALID ? why : store_rc_text(rc));
     else if (g->options.keeps_interest)
         g->sink.settled(g->sink.ctx, 0); /* it may have been done with some meanwhile */
+}
+
+static void mark_skipped(struct consumer_group *g)
+{
+    const struct consumer_state *s = consumer_store_state(g->options.state);
+    if (s->skipped_through < s->delivered.stream)
+        consumer_store_raise(g->options.state, s->delivered.stream);
+}
+
+void consumer_group_note_filters(struct consumer_group *g, uint64_t index)
+{
+    g->old_filters_through = index;
+    mark_skipped(g);
 }
 
 void consumer_group_apply(struct consumer_group *g, int64_t now)
@@ -152,6 +169,8 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         }
         if (g->stopped)
             return;
+        if (c->index <= g->old_filters_through)
+            mark_skipped(g);
         g->processed = c->index;
         g->since_entries += !c->is_state;
     }

@@ -27,6 +27,7 @@ struct consumer_group {
     /* The log. */
     struct committed_queue log;
     uint64_t processed, reported;
+    uint64_t old_filters_through; /* see consumer_group_note_filters */
     struct entry_scratch room;
     bool stopped;
     bool has_state;

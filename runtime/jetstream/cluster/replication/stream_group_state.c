@@ -96,9 +96,15 @@ static void find_extension(void *ctx, slice name, uint64_t seq, slice identity)
         *(slice *)ctx = slice_from(identity, 1);
 }
 
+struct restoring {
+    struct stream *stream;
+    uint64_t last;
+};
+
 static void take_position(void *ctx, slice name, uint64_t seq, slice identity)
 {
-    stream_restore_position(ctx, name, seq, identity);
+    const struct restoring *r = ctx;
+    stream_restore_position(r->stream, name, seq, identity, r->last);
 }
 
 /* A snapshot in the older JSON form has no sources. */
@@ -117,7 +123,7 @@ enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
     enum store_rc rc = extension.len > 0 ? group_policy_read(g, &r) : stream_set_policy(g->stream, NULL);
     if (rc != STORE_OK)
         return rc;
-    each_source(state, take_position, g->stream);
+    each_source(state, take_position, &(struct restoring){g->stream, last});
     return stream_history_read(g->stream, slice_make(r.p, reader_left(&r)), last) ? STORE_OK
                                                                                   : STORE_BAD_STATE;
 }

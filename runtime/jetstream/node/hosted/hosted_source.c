@@ -379,7 +379,9 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
         call_waiter(s);
     if (now - s->saved > SAVED_EVERY)
         hosted_source_save(h);
-    if (c->mirror_direct && c->has_mirror && s->direct[0] == NULL && sourcing_caught_up(s->engine))
+    if (!c->mirror_direct || !c->has_mirror || !sourcing_caught_up(s->engine))
+        stand_back(s);
+    else if (s->direct[0] == NULL)
         stand_in(s, c);
 }
 

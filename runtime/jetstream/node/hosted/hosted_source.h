@@ -4,7 +4,7 @@
  * turn after the stream is ready starts it. It has "settled" when each origin has a consumer for it or has
  * failed to create one; before that, an origin with interest retention may drop messages. The positions in
  * the origins are kept in sources.db, and the identity of a mirror's origin in origin.db. A mirror with
- * mirror_direct also serves its origin's direct gets, after it has caught up.
+ * mirror_direct also serves its origin's direct gets, while it is complete and current.
  *
  * Owner thread: the stream's loop. All functions accept a stream that has no mirror or sources. */
 #ifndef JETSTREAM_NODE_HOSTED_SOURCE_H

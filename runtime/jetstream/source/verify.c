@@ -1,0 +1,302 @@
+/* Verifies that an origin still has the history that was copied from it, whenever an upstream attaches.
+ *
+ * An identity proves nothing: a restored stream has a new one, and a stream that lost its messages keeps the
+ * old one. Two checks decide instead. Both use only consumers, so they work with a Go server, and through an
+ * import that offers nothing else.
+ *
+ *   1. The *probe* is a consumer that starts just after the time of the last copied message and never
+ *      delivers. If it starts at or below the position, the origin has newer messages there or ends earlier.
+ *      The probe comes first, because a durable consumer cannot be moved below its configured start.
+ *   2. The *reread*: the real consumer starts at the position, and its message is compared with the copy.
+ *      An origin that has removed that message is judged by the probe alone.
+ *
+ * Until both have passed, nothing is stored and nothing is acknowledged. If one fails, a source copies the
+ * origin from its beginning, and a mirror stops. */
+#include "jetstream/source/source_private.h"
+
+#include "base/hash.h"
+#include "jetstream/config/metadata.h"
+
+#include <inttypes.h>
+#include <midge/headers.h>
+#include <stdio.h>
+
+#define SEARCH_MAX  16384 /* newest messages among which the last copy from each source is sought */
+#define SEARCH_STEP 1024
+
+/* No stream has this identity. A mirror that saves it needs a proof to go on, also after a restart. */
+#define STOPPED SLICE_LIT("stopped")
+
+/* ---- what is known about the message at the position ---- */
+
+static uint64_t digest_of(slice subject, slice data)
+{
+    return hash_bytes(data, hash_bytes(subject, 0));
+}
+
+void upstream_advance(struct upstream *in, uint64_t seq, int64_t ts, bool exact)
+{
+    int64_t latest = in->last.seq > 0 && in->last.by_origin_clock ? in->last.latest : STORE_TIME_NONE;
+    in->seq = seq;
+    in->last = (struct last_copied){.seq = seq,
+                                    .ts = exact ? ts : STORE_TIME_NONE,
+                                    .latest = ts > latest || ts == STORE_TIME_NONE ? ts : latest,
+                                    .by_origin_clock = true};
+}
+
+static bool is_filtered(const struct stream_source *c)
+{
+    return (c->filter_subject.len > 0 && !slice_eq_str(c->filter_subject, ">")) ||
+           c->subject_transforms.count > 0;
+}
+
+/* A mirror stores the origin's timestamps. If its last sequence was skipped because of a filter, the origin's
+ * message there may be newer than all of them. */
+static enum store_rc recall_mirrored(struct upstream *in, int64_t now)
+{
+    struct stream *stream = in->all->options.stream;
+    struct store_state st;
+    struct store_msg m;
+    store_state(stream_store(stream), &st);
+    enum store_rc rc = store_load(stream_store(stream), in->seq, &m);
+    in->last =
+        (struct last_copied){.seq = in->seq,
+                             .ts = STORE_TIME_NONE,
+                             .latest = is_filtered(in->config) ? stream_wall(stream, now) : st.last_ts};
+    if (rc == STORE_OK)
+        upstream_advance(in, in->seq, m.ts, true);
+    return rc;
+}
+
+static slice take_word(slice *rest)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
+    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, word.len + 1);
+    return word;
+}
+
+static bool is_number(slice text, uint64_t value)
+{
+    char digits[24];
+    return slice_eq(text, slice_make(digits, (size_t)snprintf(digits, sizeof digits, "%" PRIu64, value)));
+}
+
+static bool is_sought(const struct upstream *in)
+{
+    return in != NULL && !in->placed && in->seq > 0 && in->last.seq != in->seq;
+}
+
+/* Notes the message if it is the last copy from a source that is being placed. */
+static void recognize(struct sourcing *s, const struct store_msg *m)
+{
+    slice value;
+    if (!codec_headers_get(m->hdr, SLICE_LIT("Nats-Stream-Source"), &value))
+        return;
+    slice stream = take_word(&value), seq = take_word(&value), filter = take_word(&value);
+    slice destination = take_word(&value), subject = take_word(&value);
+    s->text.len = 0;
+    codec_out_put(&s->text, stream);
+    codec_out_byte(&s->text, ' ');
+    codec_out_put(&s->text, filter);
+    codec_out_byte(&s->text, ' ');
+    codec_out_put(&s->text, destination);
+    struct upstream *in = codec_out_ok(&s->text) ? names_get(&s->by_name, codec_out_slice(&s->text)) : NULL;
+    if (!is_sought(in) || !is_number(seq, in->seq))
+        return;
+    in->last = (struct last_copied){.seq = in->seq,
+                                    .ts = STORE_TIME_NONE,
+                                    .latest = m->ts,
+                                    .has_digest = subject.len > 0 && !s->config->allow_msg_counter,
+                                    .digest = digest_of(subject, m->data)};
+    s->search.sought--;
+}
+
+void source_search_begin(struct sourcing *s)
+{
+    struct store_state st;
+    store_state(stream_store(s->options.stream), &st);
+    s->search = (struct copy_search){.at = st.last, .left = SEARCH_MAX, .latest = st.last_ts, .begun = true};
+    for (size_t i = 0; i < s->count; i++)
+        s->search.sought += is_sought(s->slots[i]);
+}
+
+enum store_rc source_search_step(struct sourcing *s, int64_t now)
+{
+    struct copy_search *q = &s->search;
+    struct upstream *mirror = names_get(&s->by_name, SLICE_EMPTY);
+    struct store_msg m;
+    if (is_sought(mirror) && recall_mirrored(mirror, now) == STORE_AGAIN) {
+        mirror->last.seq = 0;
+        return STORE_AGAIN;
+    }
+    for (unsigned n = 0; mirror == NULL && q->sought > 0 && q->left > 0 && q->at > 0; n++, q->left--) {
+        enum store_rc rc = n == SEARCH_STEP
+                               ? STORE_MORE
+                               : store_prev(stream_store(s->options.stream), STORE_ALL, q->at, &m, NULL);
+        if (rc == STORE_MORE || rc == STORE_AGAIN)
+            return rc;
+        if (rc != STORE_OK)
+            break;
+        q->gap |= m.seq != q->at;
+        q->latest = q->gap ? q->latest : m.ts;
+        q->at = m.seq - 1;
+        recognize(s, &m);
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        struct upstream *in = s->slots[i];
+        if (is_sought(in))
+            in->last = (struct last_copied){.seq = in->seq, .ts = STORE_TIME_NONE, .latest = q->latest};
+    }
+    return STORE_OK;
+}
+
+/* ---- the verdict ---- */
+
+bool upstream_is_resumed(const struct upstream *in)
+{
+    return upstream_is_mirror(in) && in->seq > 0 &&
+           is_number(js_metadata_get(&in->all->config->metadata, MIRROR_RESUME_KEY), in->seq);
+}
+
+bool source_mirrors_all(const struct stream_config *c)
+{
+    return !is_filtered(&c->mirror) && c->mirror.opt_start_seq <= 1 && !c->mirror.has_opt_start_time &&
+           c->retention == RETENTION_LIMITS && js_metadata_get(&c->metadata, MIRROR_RESUME_KEY).len == 0;
+}
+
+void verify_begin(struct upstream *in, int64_t now)
+{
+    if (upstream_is_mirror(in) && in->seq > 0 && in->last.seq != in->seq)
+        (void)recall_mirrored(in, now); /* without the message, the probe decides */
+    bool known = in->seq > 0 && in->seq >= in->config->opt_start_seq && in->last.seq == in->seq &&
+                 in->last.latest != STORE_TIME_NONE && !upstream_is_resumed(in);
+    in->check = (struct origin_check){.step = !known                     ? CHECK_DONE
+                                              : in->config->has_consumer ? CHECK_REREAD
+                                                                         : CHECK_PROBE};
+    in->offered.len = 0;
+    if (!known && !upstream_is_resumed(in))
+        codec_out_put(&in->offered, codec_out_slice(&in->identity));
+}
+
+bool verify_note_clock(struct upstream *in, int64_t origin_now)
+{
+    if (in->last.by_origin_clock || origin_now == STORE_TIME_NONE)
+        return false;
+    int64_t asked = stream_wall(in->all->options.stream, in->requested_at), later;
+    in->last.by_origin_clock = true;
+    if (origin_now <= asked || __builtin_add_overflow(in->last.latest, origin_now - asked, &later))
+        return false;
+    in->last.latest = later;
+    return true;
+}
+
+static void stop_mirror(struct upstream *in, const char *why, int64_t now)
+{
+    const struct sourcing *s = in->all;
+    bool news = in->error.error != JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH;
+    js_fail_two(&in->error, JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH, codec_out_slice(&in->offered),
+                SLICE_EMPTY);
+    if (news)
+        source_log(
+            s, 2,
+            "JetStream stream '%.*s > %.*s' cannot create a consumer for its mirror '%.*s': %s. The "
+            "origin %s. The mirror keeps its messages and stops until the origin is restored, or until "
+            "an update sets its metadata " MIRROR_RESUME_KEY "=%" PRIu64,
+            (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+            (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr,
+            in->error.text, why, in->seq);
+    in->identity.len = 0;
+    codec_out_put(&in->identity, STOPPED);
+    in->fails = in->fails < STOPPED_FAILS ? in->fails : STOPPED_FAILS;
+    upstream_retry(in, true, now);
+}
+
+void upstream_diverged(struct upstream *in, const char *why, int64_t now)
+{
+    const struct sourcing *s = in->all;
+    if (upstream_is_mirror(in) && in->seq > 0) {
+        stop_mirror(in, why, now);
+        return;
+    }
+    source_log(s, 2,
+               "JetStream %s stream \"%.*s\" for stream '%.*s > %.*s' was recreated, resetting source state: "
+               "the origin %s (sequence %" PRIu64 "), so it is copied from its beginning",
+               upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
+               (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
+               (int)s->config->name.len, (const char *)s->config->name.ptr, why, in->seq);
+    in->seq = in->last.seq = in->delivery = 0;
+    in->identity.len = 0;
+    in->recreated = true;
+    in->fails = 0;
+    in->requested_at = STORE_TIME_NONE; /* the next request is a different one, so it need not wait */
+    upstream_retry(in, false, now);
+}
+
+void upstream_accept_origin(struct upstream *in)
+{
+    in->check.step = CHECK_DONE;
+    in->identity.len = 0;
+    codec_out_put(&in->identity, codec_out_slice(&in->offered));
+    in->error.error = JS_OK;
+    in->fails = 0;
+}
+
+bool upstream_has_other_identity(const struct upstream *in)
+{
+    return in->offered.len > 0 && in->identity.len > 0 &&
+           !slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity));
+}
+
+bool verify_probe(struct upstream *in, uint64_t start, int64_t now)
+{
+    if (start < in->seq) {
+        upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
+        return false;
+    }
+    in->check = (struct origin_check){.step = CHECK_REREAD, .probed = true, .adjoins = start == in->seq};
+    return true;
+}
+
+/* A source loses nothing by going on, but a mirror would join two histories. A stream of another identity is
+ * therefore accepted by a mirror only if it continues at exactly the mirror's next sequence. */
+bool verify_without_message(struct upstream *in, int64_t now)
+{
+    const struct origin_check *k = &in->check;
+    bool proven = k->probed && (k->adjoins || !upstream_is_mirror(in));
+    if (!proven && upstream_has_other_identity(in)) {
+        upstream_diverged(in, "is another stream, and lacks the last copied message", now);
+        return false;
+    }
+    upstream_accept_origin(in);
+    return true;
+}
+
+bool verify_message(struct upstream *in, const struct codec_ack_reply *r, const struct sourcing_msg *m,
+                    int64_t now)
+{
+    const struct last_copied *last = &in->last;
+    bool at_position = r->stream_seq == in->seq;
+    if (r->stream_seq > in->seq)
+        return verify_without_message(in, now);
+    if (r->timestamp > last->latest ||
+        (at_position && last->ts != STORE_TIME_NONE && r->timestamp != last->ts) ||
+        (at_position && last->has_digest && digest_of(m->subject, m->data) != last->digest)) {
+        upstream_diverged(in, "has other messages than those that were copied", now);
+        return false;
+    }
+    if (at_position) {
+        upstream_advance(in, in->seq, r->timestamp, true);
+        upstream_accept_origin(in);
+    }
+    return true;
+}
+
+bool verify_idle(struct upstream *in, int64_t now)
+{
+    if (in->check.probed)
+        return verify_without_message(in, now);
+    if (in->delivery > 0)
+        upstream_diverged(in, "ends before the last copied message", now);
+    return in->delivery == 0;
+}
